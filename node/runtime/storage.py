@@ -107,12 +107,11 @@ class StorageStage:
 
     def _save_now(self, work: Work) -> bool:
         """Save it while everybody waits; False when there is no space for it."""
-        began = self._begin()
+        failpoint("before-save")
         try:
             self._save([work])
         except NoSpace:
             return False
-        self._pace.note(trio.current_time() - began)
         self._saved([work])
         if self._journal.has_space() is self._was_short:
             self._arrived.set()  # `run` takes care of that
@@ -134,11 +133,8 @@ class StorageStage:
             self._is_saving = True
             self._taken.set()
             self._taken = trio.Event()
-            began = self._begin()
+            failpoint("before-save")
             await self._save_when_there_is_space(group)
-            # To switch a journal takes longer, and says nothing about an fsync.
-            if not any(work.switches for work in group):
-                self._pace.note(trio.current_time() - began)
             self._is_saving = False
             self._saved(group)
         await trio.to_thread.run_sync(self._journal.sync, limiter=self._thread)
@@ -177,13 +173,10 @@ class StorageStage:
             _log.info("there is space on the disk again")
         self._was_short = is_short
 
-    def _begin(self) -> float:
-        failpoint("before-save")
-        return trio.current_time()
-
     def _save(self, group: Sequence[Work]) -> None:
         """Append the group's records; fsync if anything is waiting for them. It blocks."""
         records = write_journal(self._journal, self._codec, group)
+        began = time.perf_counter()  # to switch a journal takes longer, and says nothing of an fsync
         if records:
             self._journal.append(records)
         if any(work.messages_after_persist for work in group):
@@ -191,6 +184,7 @@ class StorageStage:
             started = time.perf_counter()
             self._journal.sync()
             self._syncs.add(time.perf_counter() - started)
+        self._pace.note(time.perf_counter() - began)
 
     def _saved(self, group: Sequence[Work]) -> None:
         failpoint("after-save")
@@ -205,6 +199,9 @@ class _Pace:
     A thread there and back costs two switches and the lock of the interpreter: as much as an fsync
     of a good disk, again. But the whole replica stands still meanwhile. So a disk has to prove
     itself quick, and one that has stalled once has to prove it again, for long.
+
+    Only the disk's own time counts. The way to a thread and back is longest on a busy machine, which
+    would then keep the thread for good, just where it costs most.
     """
 
     def __init__(self) -> None:

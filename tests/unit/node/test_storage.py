@@ -4,6 +4,7 @@ import errno
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -262,18 +263,26 @@ async def test_a_cancellation_does_not_hide_what_the_disk_said() -> None:
     assert scope.cancel_called
 
 
+@pytest.mark.parametrize("way_to_thread_s", [0.0001, 0.01])
 async def test_a_disk_that_is_quick_needs_no_thread_and_one_that_stalls_gets_it_back(
-    autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
+    autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch, way_to_thread_s: float
 ) -> None:
     threads: list[int] = []
-    saving_takes_s = 0.0001
+    sync_takes_s = 0.0001
+    sync = Journal.sync
 
     async def run_sync(call: Callable[..., None], *arguments: object, **_: object) -> None:
         threads.append(1)
-        await trio.sleep(saving_takes_s)
+        await trio.sleep(way_to_thread_s)
         call(*arguments)
 
+    def slow_sync(journal: Journal) -> None:
+        autojump_clock.jump(sync_takes_s)
+        sync(journal)
+
     monkeypatch.setattr(trio.to_thread, "run_sync", run_sync)
+    monkeypatch.setattr(Journal, "sync", slow_sync)
+    monkeypatch.setattr(storage, "time", SimpleNamespace(perf_counter=autojump_clock.current_time))
     async with running() as stage:
 
         async def save(count: int) -> int:
@@ -286,14 +295,7 @@ async def test_a_disk_that_is_quick_needs_no_thread_and_one_that_stalls_gets_it_
         assert 1 < await save(100) < 100
         assert await save(100) == 0
         assert stage.syncs == 200
-        with monkeypatch.context() as patched:
-            sync = stage.journal.sync
-
-            def stall() -> None:
-                autojump_clock.jump(0.5)
-                sync()
-
-            patched.setattr(stage.journal, "sync", stall)
-            assert await save(1) == 0, "the replica stands still"
-        saving_takes_s = 0.01
+        sync_takes_s = 0.5
+        assert await save(1) == 0, "the replica stands still"
+        sync_takes_s = 0.01
         assert await save(100) == 100, "and has to prove itself again"
