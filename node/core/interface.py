@@ -15,6 +15,8 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Any, Generic, NamedTuple, Protocol, TypeVar
 
+from msgspec import Struct
+
 from gong.node.core.ballot import Ballot
 from gong.node.types import (
     NO_MEMBERS,
@@ -32,8 +34,7 @@ MessageT = TypeVar("MessageT")
 RecordT = TypeVar("RecordT")
 
 
-@dataclass(frozen=True, slots=True)
-class Received(Generic[MessageT]):
+class Received(Struct, Generic[MessageT], frozen=True):
     """A message arrived: from a peer, or from this replica's own disk (`sender` is itself)."""
 
     sender: ReplicaId
@@ -132,16 +133,14 @@ Input = Tick | Propose | Withdraw | Read | Transfer | Reconfigure | SnapshotSave
 """What a core is stepped with, beside messages."""
 
 
-@dataclass(frozen=True, slots=True)
-class Envelope(Generic[MessageT]):
+class Envelope(Struct, Generic[MessageT], frozen=True):
     """A message and its addressee, who may be the sender itself."""
 
     to: ReplicaId
     message: MessageT
 
 
-@dataclass(frozen=True, slots=True)
-class Chosen:
+class Chosen(Struct, frozen=True):
     """What the cluster decided for one slot; a no-op has no commands."""
 
     slot: int
@@ -192,7 +191,8 @@ class LeaderHint(NamedTuple):
     leader: ReplicaId | None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+# Not frozen: there are several for each slot, and so many frozen fields take five times as long.
+@dataclass(slots=True, kw_only=True)
 class Ready(Generic[MessageT, RecordT]):
     """Work left for the driver. Carry it out in field order."""
 

@@ -30,12 +30,10 @@ from gong.node.settings import Limits
 from gong.node.tls.credentials import Credentials
 from gong.node.types import (
     Address,
-    ClientId,
     Command,
     Query,
     ReplicaId,
     ReplicaInfo,
-    RequestNumber,
 )
 from gong.node.wire.messages import (
     NO_SPACE,
@@ -150,7 +148,8 @@ class ClientPort:
         """Do what the messages that are here ask for; False when that has to wait."""
         if connection.was_refused:
             return False
-        for count, message in enumerate(connection.received(), 1):
+        share_ends = connection.frames + SHARE
+        while (message := connection.next_message()) is not None:
             match message:
                 case Request():
                     refusal = self._propose(message, connection)
@@ -174,7 +173,7 @@ class ClientPort:
                     raise WireError(f"a client does not send {type(message).__name__}")
             if not connection.has_credit or not self._inbox.has_room:
                 return False
-            if count == SHARE:
+            if connection.frames == share_ends:
                 connection.had_share = True
                 return False
         return True
@@ -191,17 +190,18 @@ class ClientPort:
     ) -> Overloaded | TooLarge | None:
         """Hand a request to the core, unless a limit or an earlier attempt is in the way."""
         client, number, body = request.client, request.number, request.body
-        if self._replies.redirect((client, number), connection):
+        name, size = (client, number), len(body)
+        if self._replies.redirect(name, connection):
             return None
-        refusal = self._obstacle(client, number, request.answered, len(body))
+        refusal = self._replies.obstacle(client, number, request.answered, size)
         if refusal is None and not self.has_space() and self._takes_writes():
             refusal = Overloaded(client, number, f"{NO_SPACE}: this replica only answers questions")
             self._let_another_lead()
         if refusal is None:
-            self._replies.expect((client, number), connection, len(body))
+            self._replies.expect(name, connection, size)
             self._counters.proposals += 1
             command = Command(client, number, request.answered, body)
-            self._inbox.post(Propose(command), len(body))
+            self._inbox.post(Propose(command), size)
         return refusal
 
     def _takes_writes(self) -> bool:
@@ -220,7 +220,7 @@ class ClientPort:
         client, number, body = query.client, query.number, query.body
         if self._replies.redirect((client, number), connection):
             return None
-        refusal = self._obstacle(client, number, number, len(body))
+        refusal = self._replies.obstacle(client, number, number, len(body))
         if refusal is None:
             self._replies.expect((client, number), connection, len(body))
             self.read(query)
@@ -229,14 +229,6 @@ class ClientPort:
     def read(self, query: Query) -> None:
         """Hand a query to the core."""
         self._inbox.post(Read(query, clock_ns()), len(query.body))
-
-    def _obstacle(
-        self, client: ClientId, number: RequestNumber, answered: RequestNumber, size: int
-    ) -> Overloaded | TooLarge | None:
-        if size > self._limits.command_bytes_max:
-            return TooLarge(client, number, self._limits.command_bytes_max)
-        why_not = self._replies.obstacle(client, number, answered, size)
-        return None if why_not is None else Overloaded(client, number, why_not)
 
     def _operate(
         self, message: TransferRequest | AddRequest | RemoveRequest

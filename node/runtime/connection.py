@@ -141,11 +141,12 @@ class Connection:
             data = b"".join(self._output)
             sent = send_now(self._stream, data)
             self._has_sent(sent)
-            rest = data[sent:]
-            self._output = [rest] if rest else []
-            self._is_sending = bool(sent and rest)  # then the writer has to finish a frame
-        if self._output:
-            self._posted.set()
+            if sent == len(data):
+                self._output.clear()
+                return
+            self._output = [data[sent:]]
+            self._is_sending = sent > 0  # then the writer has to finish a frame
+        self._posted.set()
 
     def _bound_output(self) -> None:
         if self.unsent_bytes > self._output_bytes_max:
@@ -169,15 +170,26 @@ class Connection:
 
     async def receive(self) -> Any | None:  # noqa: ANN401 - whatever the codec knows
         """The next message; None when the other side has closed."""
-        while (payload := self._decoder.next_frame()) is None:
+        while (message := self.next_message()) is None:
             if not await self.receive_more():
                 return None
-        return self._read(payload)
+        return message
 
     def received(self) -> Iterator[Any]:
         """The messages that are here already; raises WireError at the first that is none."""
-        while (payload := self._decoder.next_frame()) is not None:
-            yield self._read(payload)
+        while (message := self.next_message()) is not None:
+            yield message
+
+    def next_message(self) -> Any | None:  # noqa: ANN401 - whatever the codec knows
+        """The next of them, or None."""
+        payload = self._decoder.next_frame()
+        if payload is None:
+            return None
+        self.frames += 1
+        self.frame_bytes = len(payload)
+        if self._is_input_held:
+            self._bound_input()
+        return self._codec.decode(payload)
 
     async def receive_more(self) -> bool:
         """Wait until more is here, though perhaps no whole message; False at the end."""
@@ -185,7 +197,8 @@ class Connection:
         if not data:
             self._check_end()
             return False
-        self._take(data)
+        if self._decoder.receive_data(data) > FREE_BYTES:
+            self._bound_input()
         return True
 
     async def read(self, readers: Readers, handle: Callable[[], bool]) -> bool:
@@ -195,7 +208,8 @@ class Connection:
         """
 
         def take(data: bytes) -> bool:
-            self._take(data)
+            if self._decoder.receive_data(data) > FREE_BYTES:
+                self._bound_input()
             return handle()
 
         self._is_receiving = True
@@ -204,11 +218,6 @@ class Connection:
         if not is_open:
             self._check_end()
         return is_open
-
-    def _take(self, data: bytes) -> None:
-        self._decoder.receive_data(data)
-        if self._decoder.incomplete_bytes > FREE_BYTES:
-            self._bound_input()
 
     def _check_end(self) -> None:
         if self._decoder.incomplete_bytes:
@@ -231,13 +240,6 @@ class Connection:
         """The hello was right: larger frames may follow."""
         self._decoder.allow(FRAME_BYTES_MAX)
         self.is_greeted = True
-
-    def _read(self, payload: bytes) -> Any:  # noqa: ANN401 - whatever the codec knows
-        self.frames += 1
-        self.frame_bytes = len(payload)
-        if self._is_input_held:
-            self._bound_input()
-        return self._codec.decode(payload)
 
     def _bound_input(self) -> None:
         held = self._decoder.incomplete_bytes

@@ -24,6 +24,8 @@ class Inbox(Generic[EventT]):
     def __init__(self) -> None:
         self._events: list[EventT] = []
         self._bytes = 0
+        self.has_room = True
+        """Whether edges may read on."""
         self._is_held = False
         self._arrived = trio.Event()
         self._taken = trio.Event()
@@ -35,6 +37,8 @@ class Inbox(Generic[EventT]):
         """Add one event, which came in a frame of `size` bytes; never waits."""
         self._events.append(event)
         self._bytes += size
+        if len(self._events) >= ROOMY or self._bytes >= ROOMY_BYTES:
+            self.has_room = False
         if not self._is_held:
             self._arrived.set()
 
@@ -47,11 +51,6 @@ class Inbox(Generic[EventT]):
         self._is_held = False
         if self._events:
             self._arrived.set()
-
-    @property
-    def has_room(self) -> bool:
-        """Whether edges may read on."""
-        return len(self._events) < ROOMY and self._bytes < ROOMY_BYTES
 
     async def wait_room(self) -> None:
         """Wait until the driver has caught up; edges call this before they read on."""
@@ -70,6 +69,8 @@ class Inbox(Generic[EventT]):
     def take_all(self) -> list[EventT]:
         """All events, perhaps none."""
         events, self._events, self._bytes = self._events, [], 0
-        self._taken.set()
-        self._taken = trio.Event()
+        if not self.has_room:
+            self.has_room = True
+            self._taken.set()
+            self._taken = trio.Event()
         return events

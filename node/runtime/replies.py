@@ -24,6 +24,7 @@ from gong.node.wire.messages import (
     NotExecuted,
     Opened,
     Overloaded,
+    TooLarge,
 )
 
 _ASKED_ELSEWHERE = sometimes("a request is asked again on another connection before its answer")
@@ -55,7 +56,8 @@ class ClientConnection(Connection):
         self._requests_max = limits.requests_per_connection_max
         self._credit = min(FIRST_CREDIT, self._requests_max)
         self._bytes_max = limits.request_bytes_max // _SHARES
-        self._answered = trio.Event()
+        self._answered: trio.Event | None = None
+        """While the reader waits for credit."""
         self.was_refused = False
         """It asked for too much, or the wrong replica, and has not been left alone for a while yet."""
         self.had_share = False
@@ -86,7 +88,8 @@ class ClientConnection(Connection):
     def release(self, request: RequestId) -> None:
         """The answer to `request` has come, or will go elsewhere."""
         self._waiting_bytes -= self.waiting.pop(request, 0)
-        self._answered.set()
+        if self._answered is not None:
+            self._answered.set()
 
     @property
     def has_credit(self) -> bool:
@@ -98,6 +101,7 @@ class ClientConnection(Connection):
         while not self.has_credit:
             self._answered = trio.Event()
             await self._answered.wait()
+        self._answered = None
 
 
 class Replies:
@@ -119,18 +123,22 @@ class Replies:
 
     def obstacle(
         self, client: ClientId, number: RequestNumber, answered: RequestNumber, size: int
-    ) -> str | None:
+    ) -> Overloaded | TooLarge | None:
         """Why one more request cannot be taken now; None when it can."""
         limits = self._limits
+        if size > limits.command_bytes_max:
+            return TooLarge(client, number, limits.command_bytes_max)
         if len(self._waiting) >= limits.requests_max:
-            return f"{limits.requests_max} requests are in flight"
-        if self.bytes + size > limits.request_bytes_max:
-            return f"requests of {self.bytes} bytes are in flight"
-        if self._by_session.get(client, 0) >= limits.requests_per_session_max:
-            return f"{limits.requests_per_session_max} requests of this session are in flight"
-        if number - answered > REQUESTS_AHEAD_MAX:
-            return f"request {number} of this session, and only {answered} is answered"
-        return None
+            why = f"{limits.requests_max} requests are in flight"
+        elif self.bytes + size > limits.request_bytes_max:
+            why = f"requests of {self.bytes} bytes are in flight"
+        elif self._by_session.get(client, 0) >= limits.requests_per_session_max:
+            why = f"{limits.requests_per_session_max} requests of this session are in flight"
+        elif number - answered > REQUESTS_AHEAD_MAX:
+            why = f"request {number} of this session, and only {answered} is answered"
+        else:
+            return None
+        return Overloaded(client, number, why)
 
     def expect(self, request: RequestId, connection: ClientConnection, size: int) -> None:
         """From now on the answer to `request`, a command of `size` bytes, goes to `connection`."""

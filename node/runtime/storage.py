@@ -13,10 +13,10 @@ and nothing more should be begun that needs the disk.
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from typing import Any, Final
 
 import trio
+from msgspec import Struct
 
 from gong.node.core.interface import Envelope
 from gong.node.errors import NoSpace
@@ -41,8 +41,7 @@ QUICK_S: Final = 0.002
 """A replica may stand still for so long to save a group, on average: a fraction of a tick."""
 
 
-@dataclass(frozen=True, slots=True)
-class Work:
+class Work(Struct, frozen=True):
     """The durable part of one `Ready`."""
 
     records: tuple[Any, ...]
@@ -176,7 +175,9 @@ class StorageStage:
     def _save(self, group: Sequence[Work]) -> None:
         """Append the group's records; fsync if anything is waiting for them. It blocks."""
         records = write_journal(self._journal, self._codec, group)
-        began = time.perf_counter()  # to switch a journal takes longer, and says nothing of an fsync
+        began = (
+            time.perf_counter()
+        )  # to switch a journal takes longer, and says nothing of an fsync
         if records:
             self._journal.append(records)
         if any(work.messages_after_persist for work in group):

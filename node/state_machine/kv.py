@@ -28,8 +28,8 @@ VALUE_CHARACTERS_MAX: Final = 1024 * 1024
 that tried would stop. At four bytes a character this is half a frame."""
 
 
-UNHASHED_MAX: Final = 10_000
-"""Pairs that come and go before somebody asks for a digest: a few milliseconds of hashing."""
+UNHASHED_MAX: Final = 5_000
+"""Keys that are changed before somebody asks for a digest: a few milliseconds of hashing."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,10 +60,10 @@ class KeyValueStore:
         self._values: dict[str, str] = {}
         self._digest = 0
         """The sum over all keys and their values, but for what follows."""
-        self._unhashed: dict[str, str] = {}
-        """What has to be added: many at once, and a key that is written again and again only once."""
-        self._outdated: list[tuple[str, str]] = []
-        """What is in the sum, and no longer true."""
+        self._unhashed: dict[str, str | None] = {}
+        """Keys that were changed since, with the value that is in the sum, if one is.
+
+        So many are hashed at once, and a key that is written again and again only once."""
 
     def execute(self, body: bytes) -> bytes:
         """Execute one operation; bytes that are none change nothing and say so."""
@@ -95,9 +95,10 @@ class KeyValueStore:
 
     def digest(self) -> int:
         """The sum over all keys and their values."""
-        self._digest += sum_of(self._unhashed.items()) - sum_of(self._outdated)
-        self._unhashed.clear()
-        self._outdated.clear()
+        values, unhashed = self._values, self._unhashed
+        self._digest += sum_of([(key, values[key]) for key in unhashed if key in values])
+        self._digest -= sum_of([pair for pair in unhashed.items() if pair[1] is not None])
+        unhashed.clear()
         return self._digest
 
     def capture(self) -> dict[str, str]:
@@ -131,7 +132,6 @@ class KeyValueStore:
         self._values = {}
         self._digest = 0
         self._unhashed.clear()
-        self._outdated.clear()
         for part in parts:
             self._values.update(part.values)
             self._digest += part.digest
@@ -159,14 +159,11 @@ class KeyValueStore:
                 new = (value or "") + suffix
             case _:
                 assert_never(operation)
-        unhashed = self._unhashed
-        if value is not None and key not in unhashed:
-            self._outdated.append((key, value))
+        self._unhashed.setdefault(key, value)
         if new is None:
             values.pop(key, None)
-            unhashed.pop(key, None)
         else:
-            values[key] = unhashed[key] = new
-        if len(unhashed) + len(self._outdated) > UNHASHED_MAX:
+            values[key] = new
+        if len(self._unhashed) > UNHASHED_MAX:
             self.digest()
         return _NOTHING_TO_SAY

@@ -12,7 +12,7 @@ keeps only results that may still be asked for, and a client may have many reque
 After Ongaro, "Consensus: bridging theory and practice" (2014), section 6.3.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, ClassVar, Final
 
 from gong.node.marks import sometimes
@@ -321,13 +321,12 @@ class SessionedStateMachine:
         if answered <= before:
             return
         session.answered = answered
-        # Usually one step, through many results; but a client may also name any number.
-        if answered - before <= len(results):
-            forgotten: Iterable[int] = range(before + 1, answered + 1)
+        # Usually one step, or some through many results; but a client may also name any number.
+        if answered - before == 1:
+            size = len(results.pop(answered, b""))
         else:
-            forgotten = [number for number in results if number <= answered]
-        size = 0
-        for number in forgotten:
-            size += len(results.pop(RequestNumber(number), b""))
+            is_near = answered - before <= len(results)
+            numbers = range(before + 1, answered + 1) if is_near else list(results)
+            size = sum(len(results.pop(RequestNumber(n), b"")) for n in numbers if n <= answered)
         session.result_bytes -= size
         self._result_bytes -= size

@@ -54,8 +54,8 @@ class FrameDecoder:
         self._buffer = b""
         self._start = 0
 
-    def receive_data(self, data: bytes) -> None:
-        """Keep what arrived; `next_frame()` hands it out."""
+    def receive_data(self, data: bytes) -> int:
+        """Keep what arrived; `next_frame()` hands it out. Returns `incomplete_bytes`."""
         if self._refusal is not None:
             raise FrameTooLarge(self._refusal)
         if self._start == len(self._buffer):
@@ -67,6 +67,7 @@ class FrameDecoder:
                 del self._buffer[: self._start]
             self._buffer += data
         self._start = 0
+        return len(self._buffer)
 
     def next_frame(self) -> bytes | None:
         """The payload of the next complete frame, or None until more data arrives."""

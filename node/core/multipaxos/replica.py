@@ -252,13 +252,14 @@ class MultiPaxos:
     def step(self, event: Received[Message] | Input, /) -> None:
         """Take in one event."""
         match event:
-            case Received(sender, message):
-                self._on_message(sender, message)
+            # The most frequent first, and without patterns for their fields, which are slow.
+            case Propose():
+                self._on_propose(event.command)
+            case Received():
+                self._on_message(event.sender, event.message)
             case Tick(clock):
                 self.clock.note(clock)
                 self._on_tick()
-            case Propose(command):
-                self._on_propose(command)
             case Withdraw(requests):
                 self._withdraw(requests)
             case Read(query, clock):
@@ -340,6 +341,10 @@ class MultiPaxos:
 
     def _on_message(self, sender: ReplicaId, message: Message) -> None:  # noqa: PLR0912 - one each
         match message:
+            case Accept():
+                self._on_accept(sender, message)
+            case Accepted():
+                self._on_accepted(sender, message)
             case Prepare() | Probe() | TransferLeadership() if self.acceptor.is_rejoining:
                 # It does not know what it has promised, nor what it would have to report; so it
                 # must not lead either.
@@ -350,10 +355,6 @@ class MultiPaxos:
                 self._on_promise(sender, message)
             case Declined():
                 self._on_declined(message)
-            case Accept():
-                self._on_accept(sender, message)
-            case Accepted():
-                self._on_accepted(sender, message)
             case Heartbeat():
                 self._on_heartbeat(sender, message)
             case Fetch():
