@@ -41,8 +41,8 @@ PAUSE_S: Final = 0.00005
 """Within which more has to come, when a batch may grow; with what the system adds, a tenth of
 a millisecond. This thread sleeps meanwhile: that is less than an fsync on the same thread."""
 
-BATCH_WAIT_S: Final = 0.002
-"""And after which no more is waited for, though it comes all the time."""
+BATCH_WAIT_S: Final = 0.02
+"""And after which no more is waited for, though it comes all the time: other tasks need a turn."""
 
 After = Callable[[bool], bool]
 """Ends a round. Told whether it may wait for more; whether it does. Called again soon if so."""

@@ -6,6 +6,7 @@ Its task waits for two things only: for events, and for the disk. Peers and clie
 their queues drop or close. Nothing waits within a turn, so no two are ever in the middle of one.
 """
 
+import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
@@ -44,6 +45,10 @@ _log = logger("driver")
 
 LOOK_FOR_STOP_S: Final = 0.2
 """While the disk holds the driver up, and so everything that arrives."""
+
+STRAGGLERS_S: Final = 0.002
+"""A batch that has waited so long waits on only while it grows. To read fifty requests takes a slow or busy machine
+longer than that, and there it can least afford to give them three slots."""
 
 _NO_WAY = sometimes("a message to somebody who is no peer")
 
@@ -94,6 +99,9 @@ class Driver:
         self._hint: LeaderHint | None = None
         self._encoded: tuple[object, bytes] = (None, b"")
         self._is_stopping = False
+        self._proposals = 0
+        """That were counted at the end of the last round of reading."""
+        self._waits_until = math.inf
         self.filling = Filling()
         """Messages that are as good as lost while the disk is full."""
         self.comparison: Comparison | None = None
@@ -170,9 +178,18 @@ class Driver:
         True, if it `may_wait`, when more would be welcome; then another batch has to follow soon, if
         only an empty one that may not wait.
         """
+        if self._proposals != self._counters.proposals:
+            self._proposals = self._counters.proposals
+        elif self._waits_until < math.inf and trio.current_time() >= self._waits_until:
+            may_wait = False
         self.turn(more_comes=may_wait)
         self._inbox.release()
-        return may_wait and self._core.waits_for_batch
+        waits = may_wait and self._core.waits_for_batch
+        if not waits:
+            self._waits_until = math.inf
+        elif self._waits_until == math.inf:
+            self._waits_until = trio.current_time() + STRAGGLERS_S
+        return waits
 
     def deliver(self, envelopes: Sequence[Envelope[Any]]) -> None:
         """Put messages on their way: to peers' outboxes, or back into the own inbox."""

@@ -106,7 +106,7 @@ class StorageStage:
 
     def _save_now(self, work: Work) -> bool:
         """Save it while everybody waits; False when there is no space for it."""
-        failpoint("before-save")
+        self._begin()
         try:
             self._save([work])
         except NoSpace:
@@ -132,7 +132,7 @@ class StorageStage:
             self._is_saving = True
             self._taken.set()
             self._taken = trio.Event()
-            failpoint("before-save")
+            self._begin()
             await self._save_when_there_is_space(group)
             self._is_saving = False
             self._saved(group)
@@ -172,12 +172,14 @@ class StorageStage:
             _log.info("there is space on the disk again")
         self._was_short = is_short
 
+    def _begin(self) -> None:
+        failpoint("before-save")
+
     def _save(self, group: Sequence[Work]) -> None:
         """Append the group's records; fsync if anything is waiting for them. It blocks."""
         records = write_journal(self._journal, self._codec, group)
-        began = (
-            time.perf_counter()
-        )  # to switch a journal takes longer, and says nothing of an fsync
+        # To switch a journal takes longer, and says nothing about an fsync.
+        began = time.perf_counter()
         if records:
             self._journal.append(records)
         if any(work.messages_after_persist for work in group):

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
+import pytest
 import trio
 from trio.testing import MockClock, wait_all_tasks_blocked
 
@@ -24,7 +25,7 @@ from gong.node.core.multipaxos.messages import Accepted, Fetch, Learn, PromiseRe
 from gong.node.failpoints import listen
 from gong.node.protocols.multipaxos import MULTIPAXOS
 from gong.node.runtime.counters import Counters
-from gong.node.runtime.driver import Driver, Stop
+from gong.node.runtime.driver import STRAGGLERS_S, Driver, Stop
 from gong.node.runtime.inbox import Inbox
 from gong.node.runtime.outbox import PeerOutbox
 from gong.node.runtime.replies import Replies
@@ -192,6 +193,7 @@ class Stage:
         self.replies = DiaryReplies(self.diary)
         self.turned_to: list[tuple[ReplicaInfo, ...]] = []
         self.ticks: list[Tick] = []
+        self.counters = Counters()
         self.outboxes = {TWO: DiaryOutbox(self.diary.append), THREE: DiaryOutbox(lambda _: None)}
         self.driver = Driver(
             replica=ONE,
@@ -203,7 +205,7 @@ class Stage:
             turn_to=self.turned_to.append,
             outboxes=self.outboxes,
             replies=self.replies,
-            counters=Counters(),
+            counters=self.counters,
             snapshots=NoSnapshots(),
             due=lambda: self.ticks.pop(0) if self.ticks else None,
         )
@@ -354,6 +356,7 @@ async def test_a_turn_goes_on_until_nothing_has_come_back() -> None:
     assert len(stage.inbox) == 0
 
 
+@pytest.mark.usefixtures("mock_clock")
 async def test_a_batch_that_waits_for_more_is_taken_again_at_last_without_waiting() -> None:
     stage = Stage()
     stage.core.waits_for_batch = True
@@ -366,6 +369,26 @@ async def test_a_batch_that_waits_for_more_is_taken_again_at_last_without_waitin
     stage.core.waits_for_batch = False
     assert not stage.driver.take_batch(True)
     assert stage.core.more_comes == [True]
+
+
+async def test_a_batch_that_has_waited_long_waits_on_only_while_it_grows(
+    mock_clock: MockClock,
+) -> None:
+    stage = Stage()
+    stage.core.on_asked = lambda: setattr(stage.core, "waits_for_batch", stage.core.more_comes[-1])
+
+    def read(event: object) -> bool:
+        stage.counters.proposals += isinstance(event, Propose)
+        stage.inbox.post(event)
+        return stage.driver.take_batch(True)
+
+    for _ in range(2):  # the next batch has all the time again
+        assert read(Propose(command(1)))
+        assert read(Tick())
+        mock_clock.jump(2 * STRAGGLERS_S)
+        assert read(Propose(command(2)))
+        assert not read(Tick())
+        assert stage.core.more_comes[-4:] == [True, True, True, False]
 
 
 async def test_whoever_does_not_wait_has_the_core_asked_though_nothing_has_come() -> None:
