@@ -104,7 +104,9 @@ class _Judgement:
         Each gets a fair share of the time; what those left over is for a second attempt at
         the ones that ran out of theirs.
         """
-        todo = sorted(self._parts, key=lambda name: effort(self._parts[name]))
+        todo = list(self._parts)
+        if len(todo) > 1:
+            todo.sort(key=lambda name: effort(self._parts[name]))
         if executor is not None and len(todo) > 1:
             parts = [(name, self._parts[name]) for name in todo]
             for name, engine, found in judge_parts(
@@ -144,7 +146,9 @@ class _Judgement:
 
     def _judge(self, name: Hashable) -> None:
         self._undecided.pop(name, None)
-        self._note(name, *judge_part(self._parts[name], self._model, self._engine, self._meter))
+        judged = judge_part(self._parts[name], self._model, self._engine, self._meter)
+        self._meter.share(1)  # that its share has just run out is not the end of the others
+        self._note(name, *judged)
 
     def _note(self, name: Hashable, engine: str, found: Accepted | Refuted | OutOfBudget) -> None:
         match found:
