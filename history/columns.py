@@ -15,9 +15,10 @@ Equal words are equal values. Different words are different values, except pairs
 an object stands, whose members may come in any order: nobody compared those.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from functools import cached_property
-from itertools import repeat
+from itertools import compress, repeat
+from operator import not_
 from sys import intern
 from typing import TYPE_CHECKING, Any, Final, cast, overload
 
@@ -78,7 +79,8 @@ class Columns:
         return calls, returns, 2 * len(native)
 
     @cached_property
-    def _text_bytes(self) -> bytes:
+    def text_bytes(self) -> bytes:
+        """All texts, one behind the other."""
         return self.native.text_bytes
 
     def value(self, word: int) -> Value:
@@ -104,10 +106,20 @@ class Columns:
         if isinstance(value, str):
             wanted, begin = msgspec.json.encode(value), 0
             for number, end in enumerate(self.native.text_ends):
-                if end - begin == len(wanted) and self._text_bytes[begin:end] == wanted:
+                if end - begin == len(wanted) and self.text_bytes[begin:end] == wanted:
                     return number << 2 | TEXT
                 begin = end
         return None
+
+    def of(self, names: Container[str], column: Iterable[int]) -> Iterator[int]:
+        """The entries of a column that belong to operations of these names."""
+        is_named = bytes(name in names for name in self.native.names).ljust(256, b"\0")
+        return compress(column, bytes(self.native.f).translate(is_named))
+
+    def answers(self, names: Container[str]) -> set[int]:
+        """The words with which operations of these names have completed."""
+        is_ok = map(not_, self.of(names, self.native.outcome))
+        return set(compress(self.of(names, self.native.output), is_ok))
 
     def operation(self, index: int) -> Operation:
         """One operation, made anew."""
@@ -174,7 +186,7 @@ class Columns:
     def _decoded(self, number: int) -> Value:
         ends = self.native.text_ends
         begin = ends[number - 1] if number else 0
-        found: Any = msgspec.json.decode(self._text_bytes[begin : ends[number]])
+        found: Any = msgspec.json.decode(self.text_bytes[begin : ends[number]])
         return intern(found) if type(found) is str else found
 
 

@@ -1,5 +1,7 @@
 #include "objects.hpp"
 
+#include <structmember.h>
+
 #include <algorithm>
 #include <limits>
 #include <memory>
@@ -50,6 +52,38 @@ bool needs_escape(std::string_view text) {
     return false;
 }
 
+// Where an Operation keeps a field. To ask each one by name takes longer than all the rest.
+class Field {
+public:
+    Field(nb::handle type, const char *name) {
+        const nb::object descriptor = type.attr(name);
+        if (!Py_IS_TYPE(descriptor.ptr(), &PyMemberDescr_Type))
+            throw nb::type_error("the fields of an Operation are expected in slots");
+        member_ = reinterpret_cast<PyMemberDescrObject *>(descriptor.ptr())->d_member;
+    }
+    nb::object operator()(nb::handle operation) const {
+        PyObject *value = PyMember_GetOne(reinterpret_cast<const char *>(operation.ptr()), member_);
+        if (value == nullptr) throw nb::python_error();
+        return nb::steal(value);
+    }
+
+private:
+    PyMemberDef *member_;
+};
+
+struct Fields {
+    nb::object module = nb::module_::import_("gong.history.operation");
+    nb::object type = module.attr("Operation"), outcomes = module.attr("Outcome");
+    nb::object ok = outcomes.attr("OK"), failed = outcomes.attr("FAILED");
+    nb::object unknown = outcomes.attr("UNKNOWN");
+    Field index{type, "index"}, process{type, "process"}, f{type, "f"}, key{type, "key"};
+    Field value{type, "value"}, output{type, "output"}, outcome{type, "outcome"};
+    Field call{type, "call"}, return_{type, "return_"};
+    Field call_time{type, "call_time"}, return_time{type, "return_time"};
+    Field session{type, "session"}, seq{type, "seq"}, node{type, "node"}, error{type, "error"};
+    Field stamp{type, "stamp"}, line{type, "line"};
+};
+
 class Builder {
 public:
     explicit Builder(const nb::callable &encode) : encode_(encode), found_(new Columns) {}
@@ -57,9 +91,10 @@ public:
     bool add(nb::handle operation) {
         Columns &c = *found_;
         const std::size_t i = c.size();
-        const auto index = small_number_of(operation.attr("index"));
-        const auto call = small_number_of(operation.attr("call"));
-        const nb::object process = operation.attr("process"), f = operation.attr("f");
+        if (!operation.type().is(fields_.type)) return false;
+        const auto index = small_number_of(fields_.index(operation));
+        const auto call = small_number_of(fields_.call(operation));
+        const nb::object process = fields_.process(operation), f = fields_.f(operation);
         if (index != static_cast<std::int32_t>(i) || !call || !PyUnicode_CheckExact(f.ptr()))
             return false;
         const int name = c.name_number(utf8_of(f));
@@ -72,6 +107,7 @@ public:
         return values(operation, i) && outcome(operation) && times(operation) && rare(operation, i);
     }
     Columns *take() {
+        if (!has_distinct_ranks()) return nullptr;
         found_->position_count = end_;
         found_->is_ranked = true;
         found_->close();
@@ -79,6 +115,17 @@ public:
     }
 
 private:
+    bool has_distinct_ranks() const {
+        std::vector<bool> is_taken(static_cast<std::size_t>(end_));
+        for (const auto *ranks : {&found_->call_position, &found_->return_position})
+            for (std::size_t i = 0; i < ranks->size(); ++i) {
+                if ((*ranks)[i] == kNowhere) continue;
+                auto taken = is_taken[static_cast<std::size_t>((*ranks)[i])];
+                if (taken) return false;
+                taken = true;
+            }
+        return true;
+    }
     std::optional<Word> word_of(nb::handle object) {
         if (object.is_none()) return kNull;
         PyObject *p = object.ptr();
@@ -112,9 +159,8 @@ private:
         if (depth > kDepthMax) return false;
         for (const nb::handle item : list) {
             PyObject *p = item.ptr();
-            const bool is_scalar = item.is_none() || PyLong_CheckExact(p) || PyBool_Check(p) ||
-                                   PyUnicode_CheckExact(p);
-            if (is_scalar) continue;
+            if (item.is_none() || PyLong_CheckExact(p) || PyBool_Check(p)) continue;
+            if (PyUnicode_CheckExact(p) && utf8_of(item).data() != nullptr) continue;
             if (!PyList_CheckExact(p) || !is_plain(nb::cast<nb::list>(item), depth + 1)) return false;
         }
         return true;
@@ -137,9 +183,9 @@ private:
 
     bool values(nb::handle operation, std::size_t i) {
         Columns &c = *found_;
-        const auto value = word_of(operation.attr("value"));
-        const auto output = word_of(operation.attr("output"));
-        const auto key = word_of(operation.attr("key"));
+        const auto value = word_of(fields_.value(operation));
+        const auto output = word_of(fields_.output(operation));
+        const auto key = word_of(fields_.key(operation));
         if (!value || !output || !key || tag_of(*key) == Tag::pair) return false;
         c.value.push(*value);
         c.output.push(*output);
@@ -148,13 +194,14 @@ private:
     }
     bool outcome(nb::handle operation) {
         Columns &c = *found_;
-        const nb::object return_ = operation.attr("return_");
-        const std::string_view name = utf8_of(operation.attr("outcome").attr("value"));
-        const bool is_unknown = name == "info";
+        const nb::object return_ = fields_.return_(operation);
+        const nb::object said = fields_.outcome(operation);
+        const bool is_ok = said.is(fields_.ok), is_unknown = said.is(fields_.unknown);
+        if (!is_ok && !is_unknown && !said.is(fields_.failed)) return false;
         if (is_unknown != return_.is_none()) return false;
         const auto rank = is_unknown ? std::optional(kNowhere) : small_number_of(return_);
-        if (!rank) return false;
-        const auto known = name == "ok" ? Outcome::ok : Outcome::failed;
+        if (!rank || (!is_unknown && *rank < c.call_position[c.size()])) return false;
+        const auto known = is_ok ? Outcome::ok : Outcome::failed;
         c.outcome.push(static_cast<std::uint8_t>(is_unknown ? Outcome::unknown : known));
         c.return_position.push(*rank);
         end_ = std::max<std::int64_t>(end_, *rank + 1);
@@ -162,7 +209,7 @@ private:
     }
     bool times(nb::handle operation) {
         Columns &c = *found_;
-        const nb::object call = operation.attr("call_time"), back = operation.attr("return_time");
+        const nb::object call = fields_.call_time(operation), back = fields_.return_time(operation);
         if (!PyLong_CheckExact(call.ptr())) return false;
         if (!back.is_none() && !PyLong_CheckExact(back.ptr())) return false;
         const auto called = time_of(call);
@@ -174,10 +221,10 @@ private:
     }
     bool rare(nb::handle operation, std::size_t i) {
         Columns &c = *found_;
-        const nb::object line = operation.attr("line"), seq = operation.attr("seq");
-        const auto session = word_of(operation.attr("session"));
-        const auto node = word_of(operation.attr("node")), error = word_of(operation.attr("error"));
-        const auto stamp = stamp_of(operation.attr("stamp"));
+        const nb::object line = fields_.line(operation), seq = fields_.seq(operation);
+        const auto session = word_of(fields_.session(operation));
+        const auto node = word_of(fields_.node(operation)), error = word_of(fields_.error(operation));
+        const auto stamp = stamp_of(fields_.stamp(operation));
         const auto place = line.is_none() ? std::optional(kNowhere) : small_number_of(line);
         if (!place || !session || !node || !error || !stamp) return false;
         if (!seq.is_none()) {
@@ -193,6 +240,7 @@ private:
         return true;
     }
 
+    const Fields fields_{};
     const nb::callable &encode_;
     std::unique_ptr<Columns> found_;
     std::string scratch_;

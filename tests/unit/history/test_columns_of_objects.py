@@ -115,8 +115,17 @@ def test_every_public_history_has_columns_of_its_own() -> None:
         assert list(history.columns.operations(0, len(history.columns))) == list(history.operations)
 
 
+@pytest.mark.parametrize(
+    "fields", [{"call": 2, "return_": 3}, {"call": 4, "return_": 3}, {"outcome": "ok"}]
+)
+def test_what_check_has_to_rank_anew_or_refuse_has_no_columns(fields: dict[str, Any]) -> None:
+    second = {"index": 1, "call": 3, "return_": 4}
+    assert columns_of([operation(), operation(**second)]) is not None
+    assert columns_of([operation(), operation(**second | fields)]) is None
+
+
 def test_operations_are_made_one_by_one_and_kept_when_all_were_made() -> None:
-    columns = columns_of([operation(index=number, call=2 * number) for number in range(3)])
+    columns = columns_of([operation(index=n, call=2 * n, return_=2 * n + 1) for n in range(3)])
     assert columns is not None
     view = OperationsView(columns)
     begun = iter(view)
