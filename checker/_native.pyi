@@ -3,6 +3,7 @@
 # native/search_bindings.cpp, called by checker/search/lowering.py
 from gong.checker.orders.native import Lowered as LoweredOrders, Step as StepOrders
 from gong.checker.search.lowering import MayBecome, Poll, Step
+from gong.history.columns import Columns
 
 def search(
     live_count: int,
@@ -179,3 +180,23 @@ def search_set(
     poll: Poll,
     /,
 ) -> tuple[str, list[int], int, int]: ...
+
+# sweeps_bindings.cpp, called by checker/columnar/sweeps.py
+class Swept:
+    @property
+    def order(self) -> bytes: ...
+    @property
+    def engines(self) -> dict[str, int]: ...
+    @property
+    def left(self) -> list[int]: ...
+    @property
+    def suspects(self) -> list[int]: ...
+    @property
+    def items(self) -> list[int]: ...
+    @property
+    def objects(self) -> int: ...
+
+def sweep(
+    columns: Columns, model: int, verbs: bytes, narrow_above: int, poll: Poll, /
+) -> Swept | None: ...
+def sweep_flaw(columns: Columns, model: int, verbs: bytes, order: list[int], /) -> str: ...

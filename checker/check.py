@@ -18,14 +18,15 @@ from gong.checker.input.arguments import (
     refuse_strangers,
 )
 from gong.checker.input.scope import judged, nothing_judged, place_of_incomparable
-from gong.checker.input.suspect_answers import refuse_signs
+from gong.checker.input.suspect_answers import refuse_riddles, refuse_signs
 from gong.checker.input.unkeyed import ObjectNames
-from gong.checker.limits import LimitReached, limited, watched
-from gong.checker.model import Model
+from gong.checker.limits import LimitReached, is_over, limited, watched
+from gong.checker.model import Model, is_ours
 from gong.checker.search import NATIVE, REFERENCE
 from gong.checker.values import IncomparableError, Value
 from gong.checker.verdict import NotLinearizable, Statistics, Undecided, Verdict
 from gong.history import History, Operation
+from gong.history.columnar import columns_of
 from gong.history.ranks import with_distinct_ranks
 
 if TYPE_CHECKING:
@@ -125,12 +126,12 @@ def _check(
 ) -> Verdict:
     """As `check`, also once more for another reading of the same history, in what is left of the time."""
     operations: list[Operation] = []
+    on_columns = engine == "auto" and consistency == "linearizable" and partitioned
     try:
         with limited(meter):
             if not isinstance(history, History):
-                history = operations = _listed(history)
-                refuse_strange_items(operations)
-                history = operations = with_distinct_ranks(operations)
+                operations = _listed(history)
+                history = _admitted(operations, wants_columns=on_columns and is_ours(model))
             history = judged(history, model, names or ObjectNames(model))
             again = partial(
                 _check, history, engine=engine, consistency=consistency, shrink=shrink,
@@ -139,10 +140,11 @@ def _check(
             at_once = _without_engines(history, model, proposed, consistency, meter, again)
             if at_once is not None:
                 return at_once
-            if engine == "auto" and consistency == "linearizable" and partitioned:
+            if on_columns:
                 quick = columnar.judge(history, model, meter=meter, shrink=shrink)
                 if quick is not None:
                     return quick
+            refuse_riddles(history, model)
             operations = _listed(history)
             from gong.checker import judgement  # noqa: PLC0415 - see above
 
@@ -165,10 +167,22 @@ def _check(
         raise OperationError(f"{place_of_incomparable(operations)}: {why}") from why
     if not (shrink and isinstance(verdict, NotLinearizable)):
         return verdict
-    from gong.checker.evidence.cut_down import cut_down  # noqa: PLC0415 - see above
+    from gong.checker.evidence.cut_down import cut_down_within  # noqa: PLC0415 - see above
 
-    left = Budget(time_limit_s=meter.rest().left_s(), memory_limit_mb=meter.budget.memory_limit_mb)
-    return cut_down(operations, verdict, model, budget=left)
+    return cut_down_within(meter, operations, verdict, model)
+
+
+def _admitted(operations: list[Operation], *, wants_columns: bool) -> History | list[Operation]:
+    """With distinct ranks. What fits into columns has them, and has nothing strange.
+
+    Raises:
+        OperationError: they are no operations, or contradict themselves.
+    """
+    columns = columns_of(operations, is_over) if wants_columns else None
+    if columns is not None:
+        return History(operations=operations, columns=columns)
+    refuse_strange_items(operations)
+    return with_distinct_ranks(operations)
 
 
 def _without_engines(  # noqa: PLR0917  # what `check` knows
@@ -191,7 +205,7 @@ def _without_engines(  # noqa: PLR0917  # what `check` knows
 
         if sums.are_told(history, model):
             return sums.judge(history, model, meter, again)
-    reading = model.reading(history.operations if isinstance(history, History) else history)
+    reading = _reading(history, model)
     if reading is not model:
         from gong.checker import silent_adds  # noqa: PLC0415 - see above
 
@@ -201,6 +215,17 @@ def _without_engines(  # noqa: PLR0917  # what `check` knows
     from gong.checker.proposed import verified  # noqa: PLC0415 - see above
 
     return verified(_listed(history), model, proposed, consistency)
+
+
+def _reading(history: History | list[Operation], model: Model) -> Model:
+    if not isinstance(history, History):
+        return model.reading(history)
+    if model.name == "set" and is_ours(model) and history.columns is not None:
+        from gong.checker import silent_adds  # noqa: PLC0415 - see above
+
+        if silent_adds.leave_nothing_open(history.columns, model):
+            return model
+    return model.reading(history.operations)
 
 
 def _listed(history: Iterable[Operation] | HasOperations) -> list[Operation]:

@@ -14,6 +14,7 @@ Without a meter in force, or with one that has no limits, nothing is looked at a
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from itertools import chain, islice
 from time import monotonic
 from typing import Final, TypeVar
 
@@ -67,18 +68,18 @@ def is_over() -> bool:
 def watched(items: Iterable[T]) -> Iterable[T]:
     """The items, as long as no limit is reached."""
     meter = _in_force.get()
-    return items if meter is None or not meter.has_limits else _watched(items)
+    return items if meter is None or not meter.has_limits else chain.from_iterable(_strides(items))
 
 
-def _watched(items: Iterable[T]) -> Iterator[T]:
-    left = stride = 1
+def _strides(items: Iterable[T]) -> Iterator[Iterable[T]]:
+    """Between two looks no line of Python runs here, and no item is asked for before it is needed."""
+    rest, stride = iter(items), 1
     looked = monotonic()
     check_limits()
-    for item in items:
-        if left == 0:
-            check_limits()
-            now = monotonic()
-            stride = min(2 * stride, _EVERY) if now - looked < _SLOW_S else 1
-            left, looked = stride, now
-        left -= 1
-        yield item
+    yield islice(rest, 1)
+    for first in rest:
+        check_limits()
+        now = monotonic()
+        stride = min(2 * stride, _EVERY) if now - looked < _SLOW_S else 1
+        looked = now
+        yield chain((first,), islice(rest, stride - 1))

@@ -12,6 +12,7 @@ from gong.checker.budget import Meter
 from gong.checker.model import Model
 from gong.checker.models.set import Changing, Set, Unsaid
 from gong.checker.verdict import NotLinearizable, Verdict
+from gong.history.columns import FALSE, NUMBER, TEXT, TRUE, Columns
 
 
 def judge(open_: Model, meter: Meter, check: Callable[..., Verdict]) -> Verdict:
@@ -20,6 +21,17 @@ def judge(open_: Model, meter: Meter, check: Callable[..., Verdict]) -> Verdict:
     if not isinstance(verdict, NotLinearizable):
         return verdict
     return check(open_, meter.rest())
+
+
+def leave_nothing_open(columns: Columns, model: Model) -> bool:
+    """True for most histories in which the answers do not, without making an object of any operation."""
+    native = columns.native
+    if columns.answers(model.answers) <= {TRUE, FALSE} and FALSE not in native.value:
+        return True
+    if "remove" in native.names or model.initial or b"{" in columns.text_bytes:
+        return False
+    added = list(columns.of({"add"}, native.value))
+    return len(set(added)) == len(added) and all(word & 3 in (NUMBER, TEXT) for word in added)
 
 
 def left_open(model: Model) -> Model:

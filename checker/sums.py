@@ -19,12 +19,17 @@ from gong.checker.values import token
 from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
 from gong.checker.witness import merge
 from gong.history import History, Operation, Outcome
+from gong.history.columns import NUMBER
 
 
 def are_told(history: History | list[Operation], model: Model) -> bool:
     """Whether an add was answered with a number that is not just its argument again."""
     if type(model) is not Counter:
         return False
+    if isinstance(history, History) and (columns := history.columns) is not None:
+        adds = (columns.of({"add"}, each) for each in (columns.native.value, columns.native.output))
+        if all(told & 3 != NUMBER or told == asked for asked, told in set(zip(*adds, strict=True))):
+            return False
     operations = history.operations if isinstance(history, History) else history
     return any(tells_sum(operation, model) for operation in watched(operations))
 

@@ -45,7 +45,7 @@ class Statistics:
     @classmethod
     def of(cls, operations: Collection[Operation]) -> Self:
         """Of operations that nobody has judged yet."""
-        crashed = sum(operation.outcome is Outcome.UNKNOWN for operation in operations)
+        crashed = [operation.outcome for operation in operations].count(Outcome.UNKNOWN)
         return cls(operations=len(operations), crashed=crashed)
 
 

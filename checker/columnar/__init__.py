@@ -1,9 +1,9 @@
-"""Judge registers on columns: a history of millions of operations without one Python object each.
+"""Judge on columns: a history of millions of operations without one Python object each.
 
-For `register`, `cas-register` and `kv`. Where the values written to a key are all different, the
-native zones take the columns and give an order, or a few operations that contradict each other.
-Where they are not, the native search takes them, as long as that is easy. Else `check` goes on as
-if nobody had been asked. `docs/internals/columns.md` has the argument.
+Registers whose written values are all different go to the native zones, which give an order, or a few
+operations that contradict each other. Other registers go to the native search, as long as that is easy.
+What is left, and all other models of ours, is swept. Where a history is not plain, `check` goes on as if
+nobody had been asked. `docs/internals/columns.md` and `sweeps.md` have the argument.
 """
 
 from gong.checker.columnar.judge import flaw, judge

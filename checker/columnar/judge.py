@@ -1,12 +1,13 @@
-"""The zones first, then the search, each as far as the limits allow."""
+"""Zones, search and sweep for registers, a sweep for all else; each as far as the limits allow."""
 
 from array import array
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from gong.checker.budget import Budget, Meter, resident_mb
-from gong.checker.columnar import search, zones
+from gong.checker.columnar import search, sweeps, zones
 from gong.checker.columnar.operations import (
     IS_NATIVE,
     arguments,
@@ -14,9 +15,12 @@ from gong.checker.columnar.operations import (
     initial_word,
     is_known,
 )
+from gong.checker.input.suspect_answers import refuse_riddles
+from gong.checker.limits import limited
 from gong.checker.model import Model
 from gong.checker.values import value_of
 from gong.checker.verdict import NotLinearizable, Verdict
+from gong.history import History, Operation
 from gong.history.columns import Columns
 
 if TYPE_CHECKING or IS_NATIVE:
@@ -25,8 +29,13 @@ if TYPE_CHECKING or IS_NATIVE:
 _BYTES_PER_OPERATION: Final = 110
 """More than the engine needs beside the columns: `benchmarks/registers.py` prints the peak."""
 
+_LONG: Final = 5_000
+"""In more operations the search mostly goes astray somewhere, so the sweep has the first turn."""
 
-def judge(history: object, model: Model, *, meter: Meter, shrink: bool) -> Verdict | None:
+
+def judge(
+    history: History | list[Operation], model: Model, *, meter: Meter, shrink: bool
+) -> Verdict | None:
     """The verdict; None when the general way is needed.
 
     A contradiction without cas has its core even without `shrink`: the few operations that are
@@ -34,23 +43,45 @@ def judge(history: object, model: Model, *, meter: Meter, shrink: bool) -> Verdi
     of every operation.
 
     Raises:
+        OperationError: as `refuse_riddles`.
         RuntimeError: the engine claims an order that is none: a defect of gong.
     """
-    started, budget = monotonic(), meter.budget
     columns = columns_for(history, model)
-    if columns is None:
+    if columns is None or not _has_room(columns, meter.budget):
         return None
-    initial = initial_word(columns, value_of(model.initial))
-    if initial is None or not _has_room(columns, budget):
-        return None
-    verdict = zones.judge(columns, model, initial, meter=meter, started=started)
-    if verdict is None:
-        verdict = search.judge(columns, model, initial, meter=meter)
-    if shrink and isinstance(verdict, NotLinearizable) and not verdict.counterexample.core:
-        from gong.checker.evidence.cut_down import cut_down  # noqa: PLC0415 - of a violation only
+    if not isinstance(history, History):
+        history = History(operations=history, columns=columns)
+    verdict = _of_registers(columns, model, meter) if is_known(model) else None
+    if verdict is None and not _has_only_registers(columns, model):
+        return sweeps.judge(history, model, meter=meter, shrink=shrink)
+    if isinstance(verdict, NotLinearizable):
+        with limited(Meter(Budget())):  # no limit takes back a verdict, or lets a wrong one pass
+            refuse_riddles(history, model)
+        if shrink and not verdict.counterexample.core:
+            from gong.checker.evidence.cut_down import cut_down_within  # noqa: PLC0415 - of a violation only
 
-        everything = columns.operations(0, len(columns))
-        return cut_down(everything, verdict, model, budget=budget, started=started)
+            return cut_down_within(meter, history.operations, verdict, model)
+    return verdict
+
+
+def _has_only_registers(columns: Columns, model: Model) -> bool:
+    return is_known(model) and "append" not in columns.native.names
+
+
+def _of_registers(columns: Columns, model: Model, meter: Meter) -> Verdict | None:
+    initial = initial_word(columns, value_of(model.initial))
+    if initial is None:
+        return None
+    verdict = zones.judge(columns, model, initial, meter=meter, started=monotonic())
+    if not _has_only_registers(columns, model):
+        return verdict
+    ways: list[Callable[[], Verdict | None]] = [
+        partial(search.judge, columns, model, initial, meter=meter),
+        partial(sweeps.of_all, columns, model, meter),
+    ]
+    for way in reversed(ways) if len(columns) > _LONG else ways:
+        if verdict is None:
+            verdict = way()
     return verdict
 
 

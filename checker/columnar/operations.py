@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Sequence
 from importlib.util import find_spec
-from itertools import compress
 from typing import Final, overload
 
 from gong.checker.answers import says_not_done
@@ -39,7 +38,7 @@ UNMENTIONED: Final = 16
 
 def columns_for(history: object, model: Model) -> Columns | None:
     """The columns of a history that the native functions may judge, made where there are none."""
-    if not IS_NATIVE or not is_known(model):
+    if not IS_NATIVE or not is_ours(model):
         return None
     if isinstance(history, History):
         columns = history.columns
@@ -51,20 +50,19 @@ def columns_for(history: object, model: Model) -> Columns | None:
 def _has_riddles(columns: Columns, model: Model) -> bool:
     """Whether a write was answered in words that the model refuses; the native functions read no words."""
     native = columns.native
-    changes = bytes(name in model.answers for name in native.names).ljust(256, b"\0")
-    picked = bytes(native.f).translate(changes)
-    if all(answer & 3 != TEXT for answer in set(compress(native.output, picked))):
+    if not native.text_ends or all(word & 3 != TEXT for word in columns.answers(model.answers)):
         return False  # as in most histories, and found without a look at each operation
-    rows = zip(native.value, native.output, native.outcome, strict=True)
-    return any(
-        outcome == 0 and output & 3 == TEXT and output != value
-        and says_not_done(columns.value(output))
-        for value, output, outcome in compress(rows, picked)
-    )  # fmt: skip
+    asked = (columns.of(model.answers, c) for c in (native.value, native.output, native.outcome))
+    words = {
+        output
+        for value, output, outcome in zip(*asked, strict=True)
+        if outcome == 0 and output & 3 == TEXT and output != value
+    }
+    return any(says_not_done(columns.value(word)) for word in words)
 
 
 def is_known(model: Model) -> bool:
-    """True for the models of that name that come with gong; a user's own may differ."""
+    """True for the registers of that name that come with gong; a user's own may differ."""
     return model.name in _KINDS and is_ours(model)
 
 

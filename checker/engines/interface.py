@@ -65,10 +65,12 @@ def refuted(
 def misfit(part: list[Operation], model: Model) -> Declined | None:
     """Declines what is no operation of the model; the general search says what is wrong with it."""
     known = frozenset(model.operations)
-    for operation in watched(part):
+    # Of locks, counters and few values nearly all are the very same as another one.
+    unlike = {(o.f, id(o.value), id(o.output), id(o.outcome)): o for o in watched(part)}.values()
+    for operation in watched(unlike):
         if operation.f not in known:
             return Declined(f"{operation.f!r} is no operation of {model.name}")
-    for operation in watched(part):
+    for operation in watched(unlike):
         problem = model.problem(model.action(operation))
         if problem is not None:
             return Declined(problem)

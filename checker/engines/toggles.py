@@ -18,7 +18,7 @@ Compared with trying all orders in `tests/property/test_engines_*.py`; the inter
 
 from bisect import bisect_left
 from collections.abc import Hashable
-from enum import Enum
+from enum import IntEnum
 from heapq import heappop, heappush
 from typing import Final
 
@@ -43,8 +43,8 @@ _TRIED_MAX: Final = 100
 """A longer window is shown as it is: leaving out each observer in turn takes its square."""
 
 
-class Kind(Enum):
-    """What an operation does to the thing."""
+class Kind(IntEnum):
+    """What an operation does to the thing. Numbers, since those are hashed without a call."""
 
     UP = 0
     DOWN = 1

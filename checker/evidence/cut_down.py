@@ -2,8 +2,9 @@
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from time import monotonic
 from typing import Final
+
+from msgspec import structs
 
 from gong.checker.budget import Budget, Meter
 from gong.checker.engines.interface import Refuted
@@ -42,21 +43,37 @@ def cut_down(
     (`time.monotonic`) is when the budget began to run, if it was not now.
     """
     budget = budget or Budget()
-    left = SHRINKING_S_MAX
-    if budget.time_limit_s is not None:
-        left = min(left, budget.time_limit_s - (0 if started is None else monotonic() - started))
+    limit = budget.time_limit_s
+    deadline = None if limit is None or started is None else started + limit
+    return cut_down_within(Meter(budget, deadline=deadline), operations, verdict, model)
+
+
+def cut_down_within(
+    judgement: Meter,
+    operations: Iterable[Operation],
+    verdict: NotLinearizable,
+    model: Model,
+    taken: tuple[Step, ...] = (),
+) -> NotLinearizable:
+    """The same in what is left of a judgement's time. `taken`: steps that left these operations of an object."""
+    left = judgement.rest().left_s()
+    left = SHRINKING_S_MAX if left is None else min(left, SHRINKING_S_MAX)
     if left <= 0:
         return verdict
-    meter = Meter(Budget(time_limit_s=left, memory_limit_mb=budget.memory_limit_mb))
+    meter = Meter(Budget(time_limit_s=left, memory_limit_mb=judgement.budget.memory_limit_mb))
     try:
         with limited(meter):
-            return _cut_down(operations, verdict, model, meter)
+            return _cut_down(operations, verdict, model, meter, taken)
     except LimitReached:
         return verdict
 
 
 def _cut_down(
-    operations: Iterable[Operation], verdict: NotLinearizable, model: Model, meter: Meter
+    operations: Iterable[Operation],
+    verdict: NotLinearizable,
+    model: Model,
+    meter: Meter,
+    taken: tuple[Step, ...],
 ) -> NotLinearizable:
     found = verdict.counterexample
     ranked = with_distinct_ranks(list(watched(operations)))
@@ -77,6 +94,9 @@ def _cut_down(
     core = shrink(part, model, found, meter)
     if core is None:
         return verdict
+    if any(step.rule is Rule.ELEMENTS for step in core.steps):  # the same ones, or fewer
+        taken = tuple(step for step in taken if step.rule is not Rule.ELEMENTS)
+    core = structs.replace(core, steps=(*taken, *core.steps))
     return replace(verdict, counterexample=_told(found, core, model, part))
 
 
@@ -123,7 +143,7 @@ def _scope(core: Core, model: Model, part: Sequence[Operation]) -> Scope:
     last = next((o for o in part if begun and o.index == begun[-1]), None)
     return Scope(
         elements=next((step.elements for step in core.steps if step.elements is not None), ()),
-        is_part=len(core.operations) < len(part),
+        is_part=len(core.operations) < len(part) or any(step.keep for step in core.steps),
         since=None if last is None else mention(last, model),
         is_settled=any(step.rule is Rule.SETTLED for step in core.steps),
     )

@@ -157,11 +157,11 @@ class _Shrinker:
         while before != len(self.work.operations):
             before = len(self.work.operations)
             self.is_out_of_budget = False
+            self._delete_idle()
             self._delete(value_groups(self.work, self._facts), Rule.VALUES)
             observers = [o.index for o in self.work.operations if self._facts.is_observer(o)]
             self._delete([[index] for index in observers], Rule.OBSERVERS)
             self._delete(value_groups(self.work, self._facts), Rule.VALUES)
-            self._delete_idle()
             self._delete([[index] for index in self._unseen()], Rule.UNOBSERVED)
             if self._is_trying_hard or self._is_added_up():
                 self._delete(self._added(), Rule.SETTLED)
@@ -347,7 +347,7 @@ class _Shrinker:
 
         def attempt(chosen: list[list[int]]) -> bool:
             gone = [index for group in chosen for index in group]
-            if rule is Rule.UNOBSERVED:
+            if rule in (Rule.UNOBSERVED, Rule.IDLE):
                 return self._try([Step(rule=rule, operations=tuple(gone))])
             return self._try([shorter(rule, gone, self.work)])
 
@@ -357,15 +357,12 @@ class _Shrinker:
             size = min(size // 2, len(groups))
 
     def _delete_idle(self) -> None:
-        """Delete one by one, the latest first."""
+        """Delete those that found nothing, the latest first."""
         if self._facts.name not in HEAPS:
             return
-        candidates = [(-o.call, o.index) for o in self.work.operations if is_optional(o)]
-        for _, index in sorted(candidates):
-            if self._is_out_of_time():
-                return
-            if index in self.work.indices():
-                self._try([Step(rule=Rule.IDLE, operations=(index,))])
+        may = apply(Step(rule=Rule.IDLE, keep=()), self.work, self._facts).indices()
+        idle = sorted((-o.call, o.index) for o in self.work.operations if o.index not in may)
+        self._delete([[index] for _, index in idle], Rule.IDLE)
 
     def _unobserved(self) -> list[Step]:
         """Delete as unobserved all that may be; the latest first, and not in a long history."""

@@ -5,11 +5,14 @@ How somebody records shows there: whether values carry keys, whether numbers bec
 
 from collections.abc import Iterator
 from itertools import islice, repeat
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from gong.checker.values import Value
 from gong.history import History, Operation, Outcome
 from gong.history.columns import NULL, OUTCOMES
+
+LOOKED_AT: Final = 100
+"""Who records transactions, or leaves the key out, does so from the beginning."""
 
 
 class Row(NamedTuple):
@@ -26,8 +29,8 @@ class Row(NamedTuple):
 def beginning(history: History | list[Operation], count: int) -> Iterator[Row]:
     """The first `count` operations."""
     columns = history.columns if isinstance(history, History) else None
-    if columns is None:
-        operations = history.operations if isinstance(history, History) else history
+    operations = history.operations if isinstance(history, History) else history
+    if columns is None or isinstance(operations, list):
         yield from map(row_of, islice(operations, count))
         return
     native, value = (

@@ -20,7 +20,7 @@ Name = tuple[Hashable, Hashable]
 
 _QUOTED: Final = re.compile(r"""b?(["'])(.*)\1""", re.DOTALL)
 
-_EXACT_MAX: Final = 2**53
+EXACT_MAX: Final = 2**53
 """Greater integers are rounded where all numbers are floats."""
 
 
@@ -56,9 +56,9 @@ class Disguises:
             found = row.output if isinstance(row.output, list) else []
         key = token(row.key)
         for value in found:
-            written = self._written.get((key, _form(value)))
             itself = token(value)  # perhaps of a write that failed meanwhile
-            if written is None or itself in (token(written), self._initial) or (key, itself) in put:
+            written = None if (key, itself) in put else self._written.get((key, _form(value)))
+            if written is None or itself in (token(written), self._initial):
                 continue
             raise OperationError(
                 f"{row.place}: {row.f} returned {show(value)}, and what was written is "
@@ -91,7 +91,7 @@ def _form(value: Value) -> str:
         return (quoted[2] if quoted else text).replace(" ", "").casefold()
     if type(value) is int:
         try:
-            return str(value if abs(value) <= _EXACT_MAX else float(value))
+            return str(value if abs(value) <= EXACT_MAX else float(value))
         except OverflowError:
             return ""
     import json  # noqa: PLC0415 - of few values only

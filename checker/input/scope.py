@@ -11,15 +11,16 @@ from functools import cache
 from typing import Final
 
 from gong.checker.errors import OperationError
-from gong.checker.input.beginning import place_of
-from gong.checker.input.suspect_answers import refuse_riddles
-from gong.checker.input.transactions import refuse_transactions
+from gong.checker.input.beginning import LOOKED_AT, place_of
+from gong.checker.input.transactions import TRANSACTION, refuse_transactions
 from gong.checker.input.unclear_locks import refuse_unclear_locks
 from gong.checker.input.unkeyed import ObjectNames, refuse_unkeyed
 from gong.checker.limits import watched
 from gong.checker.model import Model
 from gong.checker.values import IncomparableError, show, token
 from gong.history import Event, History, Invocation, Operation, Outcome
+from gong.history.columns import ABSENT, NULL, TEXT
+from gong.history.operation import READS
 
 NEMESIS: Final = "nemesis"
 """Whose events are remarks, whatever they say."""
@@ -51,10 +52,11 @@ def judged(
         OperationError: it is not clear whether something is a remark or an operation, or operations
             are transactions on several objects.
     """
-    refuse_transactions(history, model)
-    refuse_unkeyed(history, names)
+    names.history = history
+    if _may_name_objects(history):
+        refuse_transactions(history, model)
+        refuse_unkeyed(history, names)
     refuse_unclear_locks(history, model)
-    refuse_riddles(history, model)
     if isinstance(history, History):
         _refuse_doubtful(history.annotations, model)
         columns = history.columns
@@ -63,6 +65,18 @@ def judged(
     operations = history.operations if isinstance(history, History) else history
     clients = without_remarks(operations, model)
     return history if clients is operations else list(clients)
+
+
+def _may_name_objects(history: History | list[Operation]) -> bool:
+    """Where reads have no argument, and no argument is more than a pair, none of them does."""
+    columns = history.columns if isinstance(history, History) else None
+    if columns is None or TRANSACTION in columns.native.names:
+        return True
+    native = columns.native
+    arguments, text_kinds = native.value[:LOOKED_AT], native.text_kinds
+    return not set(columns.of(READS, arguments)) <= {NULL, ABSENT} or any(
+        word & 3 == TEXT and text_kinds[word >> 2] for word in arguments
+    )
 
 
 def without_remarks(operations: Sequence[Operation], model: Model) -> Sequence[Operation]:

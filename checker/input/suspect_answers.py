@@ -8,19 +8,18 @@ to write instead.
 
 import re
 from collections.abc import Callable, Container, Hashable, Sequence
-from itertools import compress
 from typing import Final
 
 from gong.checker.answers import says_not_done
 from gong.checker.errors import OperationError
 from gong.checker.input.beginning import Row, beginning, place_of
-from gong.checker.input.disguises import Disguises
+from gong.checker.input.disguises import EXACT_MAX, Disguises
 from gong.checker.limits import watched
 from gong.checker.model import Model, is_ours
 from gong.checker.names import ELEMENTS, GETS, HEAPS, PUTS, REGISTERS
 from gong.checker.values import Value, show, token, value_of
 from gong.history import History, Operation, Outcome
-from gong.history.columns import TEXT, Columns
+from gong.history.columns import NUMBER, TEXT, Columns
 
 OF_VALUES: Final = REGISTERS | HEAPS
 _PUTS_IN: Final = PUTS | {"add", "append"}
@@ -57,6 +56,9 @@ def refuse_riddles(history: History | list[Operation], model: Model) -> None:
     """
     if not is_ours(model):
         return
+    columns = history.columns if isinstance(history, History) else None
+    if columns is not None and _has_only_numbers(columns, model):
+        return
     if model.name in OF_VALUES | ELEMENTS:
         rows = list(beginning(history, LOOKED_AT))
         put = {
@@ -71,16 +73,32 @@ def refuse_riddles(history: History | list[Operation], model: Model) -> None:
             disguises.refuse(row, put)
     if model.name not in OF_VALUES:
         return
-    if not isinstance(history, History):
-        _look(history, model, is_word)
-    elif history.columns is None or _may_have_riddles(history.columns):
-        _look(history.operations, model, is_word)
+    operations = history.operations if isinstance(history, History) else history
+    if columns is None or _may_have_riddles(columns, are_at_hand=isinstance(operations, list)):
+        _look(operations, model, is_word)
 
 
-def _may_have_riddles(columns: Columns) -> bool:
-    """Without making an object of any operation."""
-    texts = range(min(len(columns.native.text_ends), _TEXTS_MAX))
-    return any(is_riddle(columns.value(number << 2 | TEXT)) for number in texts)
+def _has_only_numbers(columns: Columns, model: Model) -> bool:
+    """Whether nothing has another form in which it could come back, as in many histories."""
+    native = columns.native
+    if b'"' in columns.text_bytes:
+        return False
+    words = set(columns.of(set(native.names) - {"cas"}, native.value[:LOOKED_AT]))
+    words.update(native.pairs[: 4 * LOOKED_AT])
+    if model.name not in ELEMENTS:
+        words.update(columns.of(GETS, native.output[:LOOKED_AT]))
+    return all(word & 3 <= NUMBER and abs(word) <= EXACT_MAX for word in words)
+
+
+def _may_have_riddles(columns: Columns, *, are_at_hand: bool) -> bool:
+    """Without making an object of any operation. Where those `are_at_hand`, no text is passed over."""
+    texts = len(columns.native.text_ends)
+    if "append" in columns.native.names:
+        return False  # what is read was put together
+    if are_at_hand and texts > _TEXTS_MAX:
+        return True
+    first = range(min(texts, _TEXTS_MAX))
+    return any(is_riddle(columns.value(number << 2 | TEXT)) for number in first)
 
 
 def is_sign(value: Value) -> bool:
@@ -108,9 +126,7 @@ def _has_signs(columns: Columns) -> bool:
     if b"[]" in native.text_bytes or b"{}" in native.text_bytes:
         return True
     signs = {word for sign in _SIGNS if (word := columns.word(sign)) is not None}
-    reads = bytes(name in GETS for name in native.names).ljust(256, b"\0")
-    picked = bytes(native.f).translate(reads)
-    return not signs.isdisjoint(compress(native.output, picked))
+    return not signs.isdisjoint(columns.of(GETS, native.output))
 
 
 def is_riddle(value: Value) -> bool:
@@ -205,8 +221,8 @@ def refuse_other_kind(row: Row, put: Container[_Name], model: Model) -> None:
     if model.name in ELEMENTS:
         elements = [row.value] if row.f == "contains" else row.output if row.f == "read" else []
         for element in elements if isinstance(elements, list) else []:
-            twin = _twin(element)
-            if twin is not None and (key, twin) in put and (key, element) not in put:
+            twin = None if (key, token(element)) in put else _twin(element)
+            if twin is not None and (key, twin) in put:
                 raise OperationError(
                     f"{row.place}: {row.f} is about {show(element)}, and what was added is "
                     f"{show(twin)}: a number is no text, so record both alike"

@@ -8,17 +8,14 @@ that asks for several things, `{"x": null, "y": null}`, or for a value and its v
 from typing import Final
 
 from gong.checker.errors import OperationError
-from gong.checker.input.beginning import Row, beginning
+from gong.checker.input.beginning import LOOKED_AT, Row, beginning
 from gong.checker.model import Model, is_ours
 from gong.checker.values import Value, show
 from gong.history import History, Operation
 from gong.history.keyed import is_blank
 from gong.history.operation import READS
 
-LOOKED_AT: Final = 100
-"""Operations that are looked at: in such a history all are transactions."""
-
-_TRANSACTION: Final = "txn"
+TRANSACTION: Final = "txn"
 _MICRO_OPERATIONS: Final = frozenset({"r", "w", "read", "write", "append", "inc", "add"})
 _PARTS: Final = 3
 """Of a micro-operation: what, on which object, and the value."""
@@ -42,7 +39,7 @@ def refuse_transaction(row: Row, model: Model) -> None:
     """
     if not is_ours(model):
         return
-    if _is_transaction(row.value) or (row.f == _TRANSACTION and row.f not in model.operations):
+    if _is_transaction(row.value) or (row.f == TRANSACTION and row.f not in model.operations):
         raise OperationError(
             f"{row.place}: {row.f} {show(row.value)} is a transaction on several objects, and gong "
             f"judges operations on single ones; Elle is a checker of transactions"

@@ -10,6 +10,7 @@ from gong.checker.model import Model
 from gong.checker.models.mutex import Mutex
 from gong.checker.values import show
 from gong.history import History, Operation, Outcome
+from gong.history.columns import FALSE, TEXT
 
 
 def refuse_unclear_locks(history: History | list[Operation], model: Model) -> None:
@@ -18,11 +19,19 @@ def refuse_unclear_locks(history: History | list[Operation], model: Model) -> No
     Raises:
         OperationError: null may mean "it was held", or the argument may be the name of a lock.
     """
-    if isinstance(model, Mutex):
+    if isinstance(model, Mutex) and not _is_clear(history):
         locks = LockWords()
         operations = history.operations if isinstance(history, History) else history
         for operation in watched(operations):
             locks.hear(operation)
+
+
+def _is_clear(history: History | list[Operation]) -> bool:
+    """True for most that are, without making an object of any operation."""
+    columns = history.columns if isinstance(history, History) else None
+    if columns is None or any(word & 3 == TEXT for word in set(columns.native.value)):
+        return False
+    return len(columns.answers({"acquire"}) - {FALSE}) <= 1
 
 
 class LockWords:

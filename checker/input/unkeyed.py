@@ -5,19 +5,16 @@ the `get` returned 1 where only `["a", 1]` was written, and an innocent store is
 say it, `put 1`, `put 2`, `get "a"` and `get "b"`, each read but one seems to return something old.
 """
 
-from typing import Final, NoReturn
+from typing import NoReturn
 
 from gong.checker.errors import OperationError
-from gong.checker.input.beginning import Row, beginning
+from gong.checker.input.beginning import LOOKED_AT, Row, beginning
 from gong.checker.model import Model, is_ours
 from gong.checker.values import Value, show
 from gong.history import History, Operation
 from gong.history.fields import KEY, Fields
 from gong.history.keyed import is_key, is_pair, only_item
 from gong.history.operation import READS, WRITES, Outcome
-
-LOOKED_AT: Final = 100
-"""Operations that are looked at: who leaves the key out does so from the beginning."""
 
 
 def refuse_unkeyed(history: History | list[Operation], names: "ObjectNames") -> None:
@@ -26,7 +23,6 @@ def refuse_unkeyed(history: History | list[Operation], names: "ObjectNames") -> 
     Raises:
         OperationError: it was.
     """
-    names.history = history
     for row in beginning(history, LOOKED_AT):
         names.hear(row)
     names.refuse()

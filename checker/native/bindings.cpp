@@ -6,6 +6,7 @@ void bind_collections(nanobind::module_& m);
 void bind_orders(nanobind::module_& m);
 void bind_registers(nanobind::module_ &m);
 void bind_search(nanobind::module_& m);
+void bind_sweeps(nanobind::module_& m);
 
 NB_MODULE(_native, m) {
   m.doc() = "The native engines of checker.";
@@ -13,4 +14,5 @@ NB_MODULE(_native, m) {
   bind_orders(m);
   bind_registers(m);
   bind_search(m);
+  bind_sweeps(m);
 }

@@ -4,34 +4,19 @@
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
 
-#include <chrono>
-
 #include "collections_timeline.hpp"
+#include "polling.hpp"
 
 namespace nb = nanobind;
 
 namespace {
 
 using namespace gong::collections;
-using Clock = std::chrono::steady_clock;
-
-// How often Python is asked whether to go on: it watches the limits, and hears Ctrl-C.
-constexpr auto POLL_EVERY = std::chrono::milliseconds(10);
 
 // `search` hears whether time is up, and runs without the interpreter's lock.
 template <typename Search>
 nb::tuple released(const nb::callable& poll, Search search) {
-  auto last_poll = Clock::now();
-  std::uint32_t skipped = 0;
-  const Poll is_over = [&]() {
-    if (++skipped < 64) return false;
-    skipped = 0;
-    const auto now = Clock::now();
-    if (now - last_poll < POLL_EVERY) return false;
-    last_poll = now;
-    const nb::gil_scoped_acquire held;
-    return nb::cast<bool>(poll());
-  };
+  const Poll is_over = gong::Polling(poll);
   Result result;
   {
     const nb::gil_scoped_release without_lock;

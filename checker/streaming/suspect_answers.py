@@ -9,11 +9,11 @@ from collections.abc import Hashable
 from typing import Final
 
 from gong.checker.input import suspect_answers as riddles
-from gong.checker.input.beginning import row_of
+from gong.checker.input.beginning import LOOKED_AT, row_of
 from gong.checker.input.disguises import Disguises
 from gong.checker.input.transactions import refuse_transaction
 from gong.checker.input.unclear_locks import LockWords
-from gong.checker.input.unkeyed import LOOKED_AT, ObjectNames
+from gong.checker.input.unkeyed import ObjectNames
 from gong.checker.model import Model, is_ours
 from gong.checker.models.mutex import Mutex
 from gong.checker.names import ELEMENTS, GETS

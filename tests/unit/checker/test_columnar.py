@@ -21,7 +21,7 @@ from gong.checker import (
     find_model,
 )
 from gong.checker.budget import Meter
-from gong.checker.columnar import search
+from gong.checker.columnar import search, sweeps
 from gong.checker.evidence.certificate import certify
 from gong.checker.evidence.verify import verify
 from gong.checker.witness import flaw
@@ -218,6 +218,7 @@ def test_without_shrinking_the_search_tells_what_could_not_be() -> None:
 
 
 def test_what_the_search_would_take_long_for_is_declined(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sweeps, "of_all", lambda *_: None)
     rows = [("write", 1, 0, 1), ("write", 1, 2, 3), ("read", 1, 4, 5)]
     assert judged(history(*rows)) is not None
     monkeypatch.setattr(search, "_CONFIGURATIONS", 0)
@@ -244,8 +245,8 @@ def test_a_delete_writes_null_or_found_it() -> None:
         (REGISTER, [("read", [[{"a": 1}]], 2, 3)]),
         (REGISTER, [("cas", ([1, 2], True), 0, 1)]),
         (CAS, [("cas", (1, True), 0, 1)]),
-        (KV, [("append", "a", 0, 1)]),
-        (find_model("fifo-queue"), [("enqueue", 1, 0, 1)]),
+        (KV, [("append", "a", 0, 1), ("cas", (["a", "b"], True), 2, 3)]),
+        (find_model("fifo-queue"), [("enqueue", [1, 2], 0, 1)]),
     ],
 )
 def test_what_is_not_for_this_engine_is_declined(model: Model, rows: list[Row]) -> None:

@@ -9,12 +9,14 @@ import os
 import time
 from collections.abc import Callable
 from itertools import pairwise
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from gong.checker import Undecided, VerdictKind, check, find_model
 from gong.checker.budget import Budget, Meter
+from gong.checker.engines.interface import Accepted
 from gong.checker.limits import LimitReached, limited, watched
 from gong.history import Operation, Outcome
 from tests.support.strategies import operation
@@ -67,8 +69,15 @@ def history(fields: Callable[[int], Fields]) -> list[Operation]:
     return [one(i) for i in range(COUNT)]
 
 
+@pytest.fixture(params=["linearizable", "linearizable without columns", "sequential", "mdl"])
+def consistency(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
+    name, _, without = str(request.param).partition(" ")
+    if without:
+        monkeypatch.setattr("gong.checker.columnar.operations.IS_NATIVE", False)
+    return name
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("consistency", ["linearizable", "sequential", "mdl"])
 @pytest.mark.parametrize("name", list(HISTORIES))
 def test_no_engine_works_for_long_without_a_look_at_the_limits(
     name: str, consistency: str, monkeypatch: pytest.MonkeyPatch
@@ -92,7 +101,6 @@ def test_no_engine_works_for_long_without_a_look_at_the_limits(
     assert max(after - before for before, after in pairwise(looks)) < GAP_S
 
 
-@pytest.mark.parametrize("consistency", ["linearizable", "sequential", "mdl"])
 @pytest.mark.parametrize("name", list(HISTORIES))
 def test_wherever_the_time_ends_it_is_undecided(
     name: str, consistency: str, monkeypatch: pytest.MonkeyPatch
@@ -123,6 +131,23 @@ def test_wherever_the_time_ends_it_is_undecided(
         assert "that was all" in verdict.reason
         undecided += 1
     assert undecided > 1
+
+
+def test_a_key_that_is_judged_just_as_its_share_ends_leaves_the_others_their_time(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    now = 0.0
+
+    def slowly(part: list[Operation], *_: object) -> tuple[str, Accepted]:
+        nonlocal now
+        now = 60.0
+        return "slow", Accepted([each.index for each in part])
+
+    monkeypatch.setattr("gong.checker.budget.time", SimpleNamespace(monotonic=lambda: now))
+    monkeypatch.setattr("gong.checker.judgement.judge_part", slowly)
+    two = [operation(i, call=2 * i, return_=2 * i + 1, f="write", value=1, key=i) for i in (0, 1)]
+    verdict = check(two, find_model("kv"), engine="reference", budget=Budget(time_limit_s=100))
+    assert verdict.kind is VerdictKind.LINEARIZABLE
 
 
 def test_what_grows_while_it_is_watched_is_watched_to_its_end() -> None:

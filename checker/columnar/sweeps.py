@@ -1,0 +1,96 @@
+"""Native sweeps on columns: an order for each object that has an easy one, of every model.
+
+A sweep proves nothing. Its orders are replayed natively by code that shares nothing with it
+(`native/sweeps_flaw.cpp`), and objects for which it finds none are judged in `unswept`.
+`docs/internals/sweeps.md` has the argument.
+"""
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+from gong.checker.budget import Meter
+from gong.checker.columnar.operations import IS_NATIVE, Order
+from gong.checker.input.suspect_answers import refuse_riddles
+from gong.checker.limits import check_limits
+from gong.checker.model import Model
+from gong.checker.verdict import Linearizable, Statistics, Verdict, Witness
+from gong.history import History, Outcome
+from gong.history.columns import OUTCOMES, Columns
+
+if TYPE_CHECKING or IS_NATIVE:
+    from gong.checker._native import Swept, sweep, sweep_flaw
+
+_TEXT, _REGISTER = 7, 8
+_MODELS: Final = {
+    "fifo-queue": 0, "stack": 1, "priority-queue": 2, "set": 3, "mutex": 4, "counter": 5,
+    "append-list": 6, "register": _REGISTER, "cas-register": _REGISTER, "kv": _REGISTER,
+}  # fmt: skip
+_VERBS: Final = {
+    "enqueue": 0, "push": 0, "insert": 0, "add": 0, "acquire": 0,
+    "dequeue": 1, "pop": 1, "poll": 1, "remove": 1, "release": 1,
+    "peek": 2, "contains": 3, "read": 4, "get": 4, "append": 5, "write": 6, "put": 6,
+    "delete": 7, "cas": 8,
+}  # fmt: skip
+"""As in `native/sweeps_history.hpp`."""
+
+NARROW_ABOVE: Final = 100
+"""Operations of an object. Fewer are judged as a whole at once, and more can be said of the whole."""
+
+
+def judge(history: History, model: Model, *, meter: Meter, shrink: bool) -> Verdict | None:
+    """The verdict on a history with columns; None where it is not plain.
+
+    Raises:
+        RuntimeError: a sweep claims an order that is none: a defect of gong.
+    """
+    assert history.columns is not None
+    swept = sweep_all(history.columns, model, meter)
+    if swept is None:
+        return None
+    ordered, is_all = _ordered(history.columns, swept), not swept.left
+    # In an order all that was read was written. But a set may be asked for "1" where 1 was added.
+    if not is_all or model.name == "set":
+        refuse_riddles(history, model)
+    if is_all:
+        return ordered
+    from gong.checker.columnar import unswept  # noqa: PLC0415 - with engines and evidence
+
+    return unswept.judge(history, model, swept, ordered, meter=meter, shrink=shrink)
+
+
+def of_all(columns: Columns, model: Model, meter: Meter) -> Linearizable | None:
+    """The same where an order is found for every object; else None."""
+    swept = sweep_all(columns, model, meter)
+    return None if swept is None or swept.left else _ordered(columns, swept)
+
+
+def sweep_all(columns: Columns, model: Model, meter: Meter) -> "Swept | None":
+    """What the sweeps find; None where the history, or the initial state, is not plain."""
+    if model.name not in _MODELS or model.initial != type(model).initial:
+        return None
+    if not set(columns.native.names) <= set(model.operations):
+        return None
+    check_limits()
+    return sweep(*_arguments(columns, model), NARROW_ABOVE, lambda: meter.exhausted() is not None)
+
+
+def _ordered(columns: Columns, swept: "Swept") -> Linearizable:
+    """The verdict on the objects that are not left."""
+    statistics = Statistics(
+        operations=len(columns),
+        crashed=bytes(columns.native.outcome).count(OUTCOMES.index(Outcome.UNKNOWN)),
+        partitions=swept.objects,
+        engines=swept.engines,
+    )
+    return Linearizable(Witness(Order(memoryview(swept.order).cast("i"))), statistics)
+
+
+def flaw(columns: Columns, model: Model, order: Sequence[int]) -> str | None:
+    """As `gong.checker.witness.flaw`, of a plain history of one object: what a sweep's orders pass."""
+    return sweep_flaw(*_arguments(columns, model), list(order)) or None
+
+
+def _arguments(columns: Columns, model: Model) -> tuple[Columns, int, bytes]:
+    names = columns.native.names
+    kind = _TEXT if model.name == "kv" and "append" in names else _MODELS[model.name]
+    return columns, kind, bytes(_VERBS[name] for name in names)

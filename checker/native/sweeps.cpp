@@ -1,0 +1,122 @@
+// A history object by object, and the orders of all as one.
+#include "sweeps.hpp"
+
+#include <stdexcept>
+
+namespace gong::sweeps {
+
+namespace {
+
+// Turns of an exact search, for each operation and in any case. A history without any detour takes one or two.
+constexpr std::size_t EASY = 40, EASY_MIN = 2'000;
+
+// Half a gigabyte, which is taken without a look at the limits.
+constexpr std::size_t TIMELINE_MAX = 1 << 27;
+
+// What happened or may have, by key; none where keys cannot be told apart by their words.
+std::optional<std::vector<std::vector<Id>>> objects_of(const History& history) {
+  std::vector<std::vector<Id>> objects;
+  HashMap<Word, std::size_t, HashWord> numbers;
+  for (Id i = 0; i < history.size(); ++i) {
+    if (history.outcome(i) == Outcome::failed) continue;
+    if (!history.is_scalar(history.key(i))) return std::nullopt;
+    const std::size_t number = numbers.at(history.key(i), objects.size());
+    if (number == objects.size()) objects.emplace_back();
+    objects[number].push_back(i);
+  }
+  return objects;
+}
+
+Swept sweep_one(const History& history, const Object& object, const Poll& is_over) {
+  if (is_over()) return {"", Status::stopped};
+  switch (history.model) {
+    case Model::set: return sweep_set(object, is_over);
+    case Model::mutex: return sweep_mutex(object);
+    case Model::counter: return sweep_counter(object, is_over);
+    case Model::list: return sweep_list(object);
+    case Model::text: return sweep_text(history, object, is_over);
+    case Model::register_: return sweep_register(object, is_over);
+    default: return sweep_collection(history.model, object, is_over);
+  }
+}
+
+// Whether what is legal stays so without all that was done with an item.
+bool has_items(Model model) {
+  return model == Model::queue || model == Model::stack || model == Model::heap ||
+         model == Model::set;
+}
+
+}  // namespace
+
+Order by_moment(std::vector<std::pair<Rank, Id>> placed) {
+  const auto is_earlier = [](const auto& one, const auto& other) { return one.first < other.first; };
+  if (!std::is_sorted(placed.begin(), placed.end(), is_earlier))
+    std::stable_sort(placed.begin(), placed.end(), is_earlier);
+  Order order;
+  order.reserve(placed.size());
+  for (const auto& [_, op] : placed) order.push_back(op);
+  return order;
+}
+
+bool fits_timeline(const Object& object) {
+  std::size_t under_way = 0, entries = 0;
+  for (Rank now = 0; now < object.horizon(); ++now) {
+    const Op& op = object.ops[object.events[now]];
+    if (op.end == now) entries += under_way--;
+    if (op.call == now && op.end != NEVER && ++under_way > collections::PLACES) return false;
+  }
+  return entries <= TIMELINE_MAX;
+}
+
+Swept while_easy(const char* engine, const Object& object, const Poll& is_over,
+                 const std::function<collections::Result(const Poll&)>& search) {
+  if (!fits_timeline(object)) return {engine, Status::declined};
+  const std::size_t most = EASY_MIN + EASY * object.size();
+  std::size_t turns = 0;
+  collections::Result result = search([&] { return ++turns > most || is_over(); });
+  // Not `stuck`: to narrow that down would take many more searches.
+  if (result.status != Status::found) return {engine, Status::tired};
+  return {engine, Status::found, std::move(result.order)};
+}
+
+std::optional<Findings> sweep(const History& history, Id narrow_above, const Poll& is_over) {
+  const auto objects = objects_of(history);
+  if (!objects) return std::nullopt;
+  Findings found;
+  found.objects = static_cast<Id>(objects->size());
+  std::vector<std::pair<Rank, Id>> placed;
+  for (const std::vector<Id>& members : *objects) {
+    std::optional<Object> object = lower(history, members, is_over);
+    if (!object) return std::nullopt;
+    Swept swept = sweep_one(history, *object, is_over);
+    if (swept.status == Status::declined && has_items(history.model))
+      swept = history.model == Model::set ? sweep_few_elements(*object, is_over)
+                                          : sweep_equal_items(history.model, *object, is_over);
+    if (swept.status == Status::found) {
+      for (Id& op : swept.order) op = object->indices[op];
+      const std::string wrong = flaw(history, members, swept.order);
+      if (!wrong.empty()) throw std::logic_error("a sweep claims an order that is none: " + wrong);
+      ++found.engines[swept.engine];
+      // The latest call so far is within the time of each, so real time holds across objects.
+      Rank latest = 0;
+      for (const Id i : swept.order)
+        placed.emplace_back(latest = std::max<Rank>(latest, history.calls[i]), i);
+      continue;
+    }
+    found.left.insert(found.left.end(), members.begin(), members.end());
+    if (swept.status == Status::stuck && found.suspects.empty() && has_items(history.model) &&
+        members.size() > narrow_above) {
+      Object few = narrow(std::move(*object), [&](const Object& some) {
+        return sweep_one(history, some, is_over).status == Status::stuck;
+      }, is_over);
+      if (std::count(few.words.begin(), few.words.end(), kStranger)) continue;  // it has no name
+      found.suspects = std::move(few.indices);
+      found.items = std::move(few.words);
+    }
+  }
+  const Order order = by_moment(std::move(placed));
+  found.order.assign(order.begin(), order.end());
+  return found;
+}
+
+}  // namespace gong::sweeps

@@ -1,0 +1,91 @@
+// Sweeps: an order for each object of a history, in about the time that it takes to sort the operations.
+//
+// A sweep proves nothing. Its order is replayed (`sweeps_flaw.cpp`), and where it finds none it only says where
+// to look: the engines in Python judge that. So a sweep may guess, and give up. See `docs/internals/sweeps.md`.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <queue>
+
+#include "collections_timeline.hpp"
+#include "sweeps_history.hpp"
+
+namespace gong::sweeps {
+
+using collections::ANYTHING, collections::NEVER, collections::NONE, collections::NOTHING;
+using collections::Id, collections::Item, collections::Op, collections::Poll, collections::Rank;
+using collections::Role, collections::Status;
+
+using Order = std::vector<Id>;
+
+// The operations of one key that may matter. Their calls and returns are the times 0, 1, 2, …
+struct Object {
+  std::vector<Op> ops;
+  std::vector<Id> indices;               // by operation: in the history
+  std::vector<Id> events;                // by time: who is called, or returns
+  std::vector<Word> words;               // by item
+  std::vector<std::vector<Item>> lists;  // by the item of a read of everything, or of a cas
+
+  [[nodiscard]] Id size() const { return static_cast<Id>(ops.size()); }
+  [[nodiscard]] Rank horizon() const { return static_cast<Rank>(events.size()); }
+};
+
+struct Swept {
+  const char* engine;  // as its namesake in `checker/engines` is called
+  Status status;
+  Order order = {};
+};
+
+// The least first.
+template <typename T>
+using Heap = std::priority_queue<T, std::vector<T>, std::greater<>>;
+
+// Operations with their moments, as an order; those of one moment stay as they are.
+Order by_moment(std::vector<std::pair<Rank, Id>> placed);
+
+// Whether a `Timeline` has places for all that is under way together, and is not too large then.
+bool fits_timeline(const Object& object);
+
+// One of the exact searches, for as long as it finds the object easy.
+Swept while_easy(const char* engine, const Object& object, const Poll& is_over,
+                 const std::function<collections::Result(const Poll&)>& search);
+
+// None where an operation is not plain: Python knows what to make of it, or how to refuse it. Nor when
+// time is over.
+std::optional<Object> lower(const History& history, std::span<const Id> members, const Poll& is_over);
+
+// These take about linear time, and may be `stuck`.
+Swept sweep_collection(Model model, const Object& object, const Poll& is_over);
+Swept sweep_set(const Object& object, const Poll& is_over);
+Swept sweep_toggles(const char* engine, const Object& object);
+Swept sweep_mutex(const Object& object);
+Swept sweep_list(const Object& object);
+// False where the numbers of equal items alone show that there is no order.
+bool all_add_up(Model model, const Object& object);
+
+// These search, until they are `tired`.
+Swept sweep_equal_items(Model model, const Object& object, const Poll& is_over);
+Swept sweep_equal_queue(const Object& object, const Poll& is_over);
+Swept sweep_equal_stack(const Object& object, const Poll& is_over);
+Swept sweep_few_elements(const Object& object, const Poll& is_over);
+Swept sweep_counter(const Object& object, const Poll& is_over);
+Swept sweep_text(const History& history, const Object& object, const Poll& is_over);
+Swept sweep_register(const Object& object, const Poll& is_over);
+
+// Of an object that `is_stuck`, few items and observers with which it still is.
+Object narrow(Object object, const std::function<bool(const Object&)>& is_stuck, const Poll& is_over);
+
+struct Findings {
+  std::vector<std::int32_t> order;     // of all objects that have one; replayed
+  std::map<std::string, Id> engines;   // how many each has ordered
+  std::vector<Id> left;                // the operations of all others
+  std::vector<Id> suspects;            // a few of one of them, which seem to have no order
+  std::vector<Word> items;             // that those are about
+  Id objects = 0;
+};
+
+// None where the history is not plain. Objects of more than `narrow_above` operations have suspects.
+std::optional<Findings> sweep(const History& history, Id narrow_above, const Poll& is_over);
+
+}  // namespace gong::sweeps

@@ -1,0 +1,108 @@
+// What only grows, so that a read tells how far it had: lists, and counters of equal steps.
+//
+// The longest read says which item stands in each place. Places are filled as late as possible, each by the append
+// of its item that returns first: exchanged with an equal one that came before, both stay within their times.
+#include "sweeps.hpp"
+
+namespace gong::sweeps {
+
+namespace {
+
+// Sums of smaller amounts fit a word.
+constexpr collections::Amount AMOUNT_MAX = 1 << 29;
+
+// `length_of` a read is how much of `longest` it showed.
+template <typename Length>
+Swept grow(const char* engine, const Object& object, const std::vector<Item>& longest,
+           Length length_of) {
+  const auto is_read = [](const Op& op) { return op.role == Role::read || op.role == Role::look; };
+  std::vector<Heap<std::pair<Rank, Id>>> appends(object.words.size());
+  Heap<std::pair<std::size_t, Id>> reads;
+  std::vector<bool> is_done(object.size());
+  std::size_t length = 0;
+  Order order;
+  const auto place = [&](Id op) {
+    is_done[op] = true;
+    order.push_back(op);
+  };
+  const auto let_read = [&] {
+    for (; !reads.empty() && reads.top().first == length; reads.pop()) place(reads.top().second);
+  };
+  for (Rank now = 0; now < object.horizon(); ++now) {
+    const Id number = object.events[now];
+    const Op& op = object.ops[number];
+    if (now == op.call && is_read(op)) {
+      if (length_of(op) < length) return {engine, Status::stuck};
+      reads.emplace(length_of(op), number);
+      let_read();
+    } else if (now == op.call) {
+      appends[op.item].emplace(op.end, number);
+    }
+    while (now == op.end && !is_done[number]) {
+      auto& equals = appends[length < longest.size() ? longest[length] : op.item];
+      if (equals.empty()) return {engine, Status::stuck};
+      place(equals.top().second);
+      equals.pop();
+      ++length;
+      let_read();
+    }
+  }
+  return {engine, Status::found, std::move(order)};
+}
+
+// Whether each read saw no less than had surely been added, and no more than may have been.
+bool is_within_bounds(const Object& object, const std::vector<collections::Amount>& numbers) {
+  collections::Amount least = 0, most = 0;
+  for (Rank now = 0; now < object.horizon(); ++now) {
+    const Op& op = object.ops[object.events[now]];
+    if (op.role == Role::insert)
+      (now == op.call ? most : least) += numbers[op.item];
+    else if (now == op.call ? numbers[op.item] < least : numbers[op.item] > most)
+      return false;
+  }
+  return true;
+}
+
+}  // namespace
+
+Swept sweep_list(const Object& object) {
+  std::vector<Item> longest;
+  for (const std::vector<Item>& list : object.lists) {
+    const auto [own, other] = std::mismatch(list.begin(), list.end(), longest.begin(), longest.end());
+    if (own != list.end() && other != longest.end()) return {"zones", Status::stuck};
+    longest.insert(longest.end(), own, list.end());
+  }
+  return grow("zones", object, longest, [&](const Op& op) { return object.lists[op.item].size(); });
+}
+
+Swept sweep_counter(const Object& object, const Poll& is_over) {
+  const auto add = std::find_if(object.ops.begin(), object.ops.end(),
+                                [](const Op& op) { return op.role == Role::insert; });
+  const Item step = add == object.ops.end() ? NOTHING : add->item;
+  const int sign = step != NOTHING && payload_of(object.words[step]) < 0 ? -1 : 1;
+  std::vector<collections::Amount> numbers, amounts;
+  for (const Word word : object.words) numbers.push_back(sign * payload_of(word));
+  std::vector<Item> amount_of(numbers.size(), NOTHING);
+  std::vector<Op> ops = object.ops;  // as the search wants them: amounts are numbered by themselves
+  for (Op& op : ops) {
+    if (op.role != Role::insert) continue;
+    if (numbers[op.item] <= 0 || numbers[op.item] > AMOUNT_MAX) return {"counter", Status::declined};
+    if (amount_of[op.item] == NOTHING) {
+      amount_of[op.item] = static_cast<Item>(amounts.size());
+      amounts.push_back(numbers[op.item]);
+    }
+    op.item = amount_of[op.item];
+  }
+  if (!is_within_bounds(object, numbers)) return {"counter", Status::stuck};
+  if (amounts.size() > 1)
+    return while_easy("counter", object, is_over, [&](const Poll& is_tired) {
+      return collections::search_sum(ops, amounts, numbers, 0, SIZE_MAX, is_tired);
+    });
+  if (amounts.empty()) amounts.push_back(1);  // all have read zero
+  for (const collections::Amount number : numbers)
+    if (number % amounts[0] != 0) return {"counter", Status::stuck};
+  return grow("counter", object, std::vector(object.size(), step),
+              [&](const Op& op) { return static_cast<std::size_t>(numbers[op.item] / amounts[0]); });
+}
+
+}  // namespace gong::sweeps

@@ -1,0 +1,65 @@
+// Queues, stacks and priority queues with equal items: they are counted, and then searched.
+#include "sweeps.hpp"
+
+namespace gong::sweeps {
+
+namespace {
+
+// Items for which it is worth going through the history once each.
+constexpr std::size_t COUNTED_MAX = 32;
+
+// Whether an item was never taken more often than it was inserted; and whoever needs it gone has a moment at
+// which it may have been taken as often.
+bool adds_up(Model model, const Object& object, Item item) {
+  Rank least = 0, most = 0;  // inside
+  Rank gone_at = -1, there_at = -1;  // when that was possible last
+  for (Rank now = 0; now < object.horizon(); ++now) {
+    const Op& op = object.ops[object.events[now]];
+    const bool is_call = now == op.call;
+    if (op.item == ANYTHING) {
+      --least;
+    } else if (op.item != item) {
+      const bool is_less = model == Model::heap && op.role != Role::insert && op.item != NOTHING &&
+                           object.words[op.item] < object.words[item];
+      if (!is_call && (op.item == NOTHING || is_less) && gone_at < op.call) return false;
+    } else if (op.role == Role::insert) {
+      ++(is_call ? most : least);
+    } else if (op.role == Role::take) {
+      --(is_call ? least : most);
+    } else if (!is_call && there_at < op.call) {
+      return false;
+    }
+    if (most < 0) return false;
+    if (least <= 0) gone_at = now;
+    if (most > 0) there_at = now;
+  }
+  return true;
+}
+
+Swept sweep_equal_heap(const Object& object, const Poll& is_over) {
+  std::vector<Word> ascending = object.words;
+  std::ranges::sort(ascending);
+  std::vector<Item> priorities;
+  for (const Word word : object.words)
+    priorities.push_back(static_cast<Item>(std::ranges::lower_bound(ascending, word) - ascending.begin()));
+  return while_easy("equal-items", object, is_over, [&](const Poll& is_tired) {
+    return collections::search_heap(object.ops, priorities, {}, is_tired);
+  });
+}
+
+}  // namespace
+
+bool all_add_up(Model model, const Object& object) {
+  if (object.words.size() > COUNTED_MAX) return true;
+  for (std::size_t item = 0; item < object.words.size(); ++item)
+    if (!adds_up(model, object, static_cast<Item>(item))) return false;
+  return true;
+}
+
+Swept sweep_equal_items(Model model, const Object& object, const Poll& is_over) {
+  if (model == Model::queue) return sweep_equal_queue(object, is_over);
+  if (model == Model::stack) return sweep_equal_stack(object, is_over);
+  return sweep_equal_heap(object, is_over);
+}
+
+}  // namespace gong::sweeps

@@ -1,0 +1,145 @@
+// From the columns of one key to roles, items and times. What answers mean is said in `checker/answers.py`.
+#include "sweeps.hpp"
+
+namespace gong::sweeps {
+
+namespace {
+
+class Lowering {
+ public:
+  explicit Lowering(const History& history) : history_(history) {}
+
+  // False where the operation is not plain.
+  bool take(Id index) {
+    index_ = index;
+    verb_ = history_.verb(index);
+    value_ = history_.value(index);
+    is_lost_ = history_.outcome(index) == Outcome::unknown;
+    output_ = is_lost_ ? kNull : history_.output(index);
+    const bool only_looks = verb_ == Verb::read || verb_ == Verb::peek || verb_ == Verb::contains;
+    if (is_lost_ && only_looks) return true;
+    switch (history_.model) {
+      case Model::set: return of_set();
+      case Model::mutex: return of_toggle(history_.session(index));
+      case Model::counter: return of_counter();
+      case Model::list: return of_list();
+      case Model::text: return of_text();
+      case Model::register_: return of_register();
+      default: return of_collection();
+    }
+  }
+
+  Object finish() {
+    std::vector<std::pair<Rank, Id>> events;
+    for (Id op = 0; op < object_.size(); ++op) {
+      events.emplace_back(object_.ops[op].call, op);
+      if (object_.ops[op].end != NEVER) events.emplace_back(object_.ops[op].end, op);
+      object_.ops[op].call = NEVER;
+    }
+    object_.events = by_moment(std::move(events));
+    for (Rank now = 0; now < object_.horizon(); ++now) {
+      Op& op = object_.ops[object_.events[now]];
+      (op.call == NEVER ? op.call : op.end) = now;
+    }
+    return std::move(object_);
+  }
+
+ private:
+  bool of_collection() {
+    const Word word = verb_ == Verb::insert ? value_ : output_;
+    if (history_.model == Model::heap && word != kNull && tag_of(word) != Tag::number) return false;
+    if (verb_ == Verb::insert) return word != kNull && is_done() && add_word(Role::insert, word);
+    const Role role = verb_ == Verb::take ? Role::take : Role::look;
+    return word == kNull ? add(role, is_lost_ ? ANYTHING : NOTHING) : add_word(role, word);
+  }
+
+  bool of_set() {
+    if (verb_ == Verb::read) return output_ != kNull && add_list(Role::read, output_);
+    if (verb_ != Verb::contains) return of_toggle(value_);
+    if (output_ != kTrue && output_ != kFalse) return false;
+    return add_word(output_ == kTrue ? Role::look : Role::miss, value_);
+  }
+
+  bool of_toggle(Word thing) {
+    if (output_ == tagged(0, Tag::number) && output_ != value_) return false;
+    if (verb_ == Verb::insert) return add_word(is_done() ? Role::insert : Role::look, thing);
+    return add_word(is_done() ? Role::take : Role::miss, thing);
+  }
+
+  bool of_counter() {
+    if (verb_ == Verb::read) return tag_of(output_) == Tag::number && add_word(Role::look, output_);
+    const bool tells_sum = tag_of(output_) == Tag::number && output_ != value_;
+    return tag_of(value_) == Tag::number && is_done() && !tells_sum && add_word(Role::insert, value_);
+  }
+
+  bool of_list() {
+    if (verb_ == Verb::read) return add_list(Role::read, output_);
+    return is_done() && add_word(Role::append, value_);
+  }
+
+  bool of_text() {
+    if (verb_ == Verb::erase) return add(is_done() ? Role::overwrite : Role::look, NOTHING);
+    if (verb_ == Verb::read && output_ == kNull) return add(Role::look, NOTHING);
+    if (verb_ == Verb::read) return history_.is_string(output_) && add_word(Role::look, output_);
+    if (verb_ == Verb::cas || !history_.is_string(value_) || !is_done()) return false;
+    return add_word(verb_ == Verb::append ? Role::append : Role::overwrite, value_);
+  }
+
+  // A cas takes a value away.
+  bool of_register() {
+    if (verb_ == Verb::read) return add_word(Role::look, output_);
+    if (verb_ == Verb::erase) return add_word(is_done() ? Role::overwrite : Role::look, kNull);
+    if (verb_ == Verb::write) return is_done() && add_word(Role::overwrite, value_);
+    if (tag_of(value_) != Tag::pair || tag_of(output_) != Tag::constant) return false;
+    if (!is_done()) return add_word(Role::miss, history_.first(value_));
+    if (history_.first(value_) != history_.second(value_)) return add_list(Role::take, value_);
+    return is_lost_ || add_word(Role::look, history_.first(value_));
+  }
+
+  [[nodiscard]] bool is_done() const { return output_ != kFalse; }
+
+  Item item_of(Word word) {
+    const auto fresh = static_cast<Item>(object_.words.size());
+    const Item item = items_.at(word, fresh);
+    if (item == fresh) object_.words.push_back(word);
+    return item;
+  }
+
+  bool add(Role role, Item item) {
+    const Rank end = is_lost_ ? NEVER : history_.returns[index_];
+    object_.ops.push_back({role, item, history_.calls[index_], end});
+    object_.indices.push_back(index_);
+    return true;
+  }
+
+  bool add_word(Role role, Word word) { return history_.is_scalar(word) && add(role, item_of(word)); }
+
+  bool add_list(Role role, Word list) {
+    scratch_.clear();
+    const auto note = [&](Word word) { scratch_.push_back(item_of(word)); };
+    if (list != kNull && !history_.each(list, note)) return false;
+    object_.lists.push_back(scratch_);
+    return add(role, static_cast<Item>(object_.lists.size() - 1));
+  }
+
+  const History& history_;
+  Object object_;
+  HashMap<Word, Item, HashWord> items_;
+  std::vector<Item> scratch_;
+  // The operation at hand.
+  Id index_ = 0;
+  Verb verb_ = Verb::read;
+  Word value_ = kNull, output_ = kNull;
+  bool is_lost_ = false;
+};
+
+}  // namespace
+
+std::optional<Object> lower(const History& history, std::span<const Id> members, const Poll& is_over) {
+  Lowering lowering(history);
+  for (const Id index : members)
+    if (is_over() || !lowering.take(index)) return std::nullopt;
+  return lowering.finish();
+}
+
+}  // namespace gong::sweeps

@@ -1,0 +1,97 @@
+// Things that are there or not: elements of a set, and locks. The reasons are in `checker/engines/toggles.py`
+// and `mutex.py`.
+#include "sweeps.hpp"
+
+namespace gong::sweeps {
+
+namespace {
+
+struct Toggle {
+  bool is_up = false;
+  Heap<std::pair<Rank, Id>> changes[2];  // by return: those that take it away, and those that put it there
+  std::vector<Id> waiting;               // who saw the other state
+};
+
+// An acquire and its release, which nothing interrupts.
+struct Block {
+  Id acquire, release = NONE;
+};
+
+// A block must precede another one when its acquire returned before the other's release was called. Unless the
+// reverse holds, too, it then has the smaller sum of these two times.
+Swept in_blocks(const Object& object, const std::vector<Block>& blocks) {
+  std::vector<std::pair<Rank, Id>> placed;
+  std::size_t unreleased = 0;
+  for (const auto [acquire, release] : blocks) {
+    const Rank until = release == NONE ? 2 * object.horizon() : object.ops[release].call;
+    const Rank sum = object.ops[acquire].end + until;
+    placed.emplace_back(sum, acquire);
+    if (release != NONE) placed.emplace_back(sum, release);
+    unreleased += release == NONE;
+  }
+  Order order = by_moment(std::move(placed));
+  Rank latest = 0;
+  for (const Id op : order) {
+    latest = std::max(latest, object.ops[op].call);
+    if (object.ops[op].end < latest) return {"zones", Status::stuck};
+  }
+  return {"zones", unreleased > 1 ? Status::stuck : Status::found, std::move(order)};
+}
+
+}  // namespace
+
+Swept sweep_toggles(const char* engine, const Object& object) {
+  std::vector<Toggle> toggles(object.words.size());
+  std::vector<bool> is_done(object.size());
+  Order order;
+  const auto place = [&](Id op) {
+    is_done[op] = true;
+    order.push_back(op);
+  };
+  for (Rank now = 0; now < object.horizon(); ++now) {
+    const Id number = object.events[now];
+    const Op& op = object.ops[number];
+    Toggle& toggle = toggles[op.item];
+    if (now == op.call) {
+      if (op.role == Role::insert || op.role == Role::take)
+        toggle.changes[op.role == Role::insert].emplace(op.end, number);
+      else if (toggle.is_up == (op.role == Role::look))
+        place(number);
+      else
+        toggle.waiting.push_back(number);
+      continue;
+    }
+    while (!is_done[number]) {
+      toggle.is_up = !toggle.is_up;
+      auto& changes = toggle.changes[toggle.is_up];
+      if (changes.empty()) return {engine, Status::stuck};
+      place(changes.top().second);
+      changes.pop();
+      for (const Id observer : toggle.waiting) place(observer);
+      toggle.waiting.clear();
+    }
+  }
+  return {engine, Status::found, std::move(order)};
+}
+
+Swept sweep_mutex(const Object& object) {
+  if (object.words == std::vector{kNull}) return sweep_toggles("mutex", object);
+  std::vector<Block> blocks;
+  std::vector<Id> held(object.words.size(), NONE);  // by session: its block
+  for (Rank now = 0; now < object.horizon(); ++now) {
+    const Id number = object.events[now];
+    const Op& op = object.ops[number];
+    if (now != op.call) continue;
+    Id& block = held[op.item];
+    if (op.role == Role::take && block != NONE) {
+      blocks[std::exchange(block, NONE)].release = number;
+    } else if (op.end != NEVER) {
+      if (op.role != Role::insert || block != NONE) return {"zones", Status::declined};
+      block = static_cast<Id>(blocks.size());
+      blocks.push_back({number});
+    }
+  }
+  return in_blocks(object, blocks);
+}
+
+}  // namespace gong::sweeps

@@ -1,0 +1,130 @@
+"""The sweeps against trying every order, their replay against the models, their suspects against the verifier.
+
+`GONG_BUDGET=200 pytest tests/property/test_columns_sweeps.py` takes 20,000 histories of each kind.
+"""
+
+import os
+import random
+from collections import Counter
+from collections.abc import Iterator
+from itertools import count, islice
+
+import pytest
+
+from benchmarks.grid_histories import OBJECTS, Cell, history_of
+from gong.checker import Model, NotLinearizable, check, find_model
+from gong.checker.budget import Budget, Meter
+from gong.checker.columnar import IS_NATIVE, sweeps
+from gong.checker.evidence.certificate import certify
+from gong.checker.evidence.verify import verify
+from gong.checker.witness import flaw
+from gong.history import Operation, Outcome
+from gong.history.columnar import columns_of
+from gong.history.columns import Columns
+from tests.support.brute_force import exhaustive
+from tests.support.collections_tangled import NAMES, tangled
+from tests.support.equal_items import equal_items
+from tests.support.few_elements import few_elements
+from tests.support.generators import KINDS, SPECIAL, histories
+
+pytestmark = pytest.mark.skipif(not IS_NATIVE, reason="no native engine in this build")
+
+COUNT = 100 * int(os.environ.get("GONG_BUDGET", "1"))
+
+OF_ITEMS = [f"{how} {name}" for how in ("tangled", "equal") for name in NAMES]
+OF_ELEMENTS = ["few elements", "set", "set-added-to", "set-read"]
+ALL = sorted({*KINDS, *SPECIAL, *OF_ITEMS, *OF_ELEMENTS} - {"priority-ties"})
+"""Items with ties are pairs, which are not plain."""
+
+
+def drawn(kind: str) -> Iterator[tuple[list[Operation], Model]]:
+    how, _, name = kind.partition(" ")
+    if not name:
+        yield from ((part, (KINDS | SPECIAL)[kind].model) for part in histories(kind, 10 * COUNT))
+        return
+    for rng in map(random.Random, count()):
+        if how == "few":
+            yield few_elements(rng)
+        else:
+            yield (tangled if how == "tangled" else equal_items)(rng, name)
+
+
+def plain(kind: str) -> list[tuple[list[Operation], Model, Columns]]:
+    """Those that a sweep takes."""
+    found = (
+        (part, model, columns)
+        for part, model in drawn(kind)
+        if any(operation.outcome is Outcome.OK for operation in part)
+        if (columns := columns_of(part)) is not None
+        if sweeps.sweep_all(columns, model, Meter(Budget())) is not None
+    )
+    cases = list(islice(found, COUNT))
+    assert len(cases) == COUNT
+    return cases
+
+
+@pytest.mark.parametrize("kind", ALL)
+def test_a_sweep_finds_an_order_only_where_there_is_one_and_mostly_there(kind: str) -> None:
+    answers: Counter[tuple[bool, bool]] = Counter()
+    for part, model, columns in plain(kind):
+        found = sweeps.of_all(columns, model, Meter(Budget()))
+        answers[exhaustive(part, model), found is not None] += 1
+        assert found is None or flaw(part, model, found.witness.order) is None, part
+    assert not answers[False, True]
+    assert answers[False, False]
+    assert answers[True, False] * 20 < answers[True, True]
+    if kind.startswith("tangled") or kind in ("set", "mutex", "counter", "append-list"):
+        assert not answers[True, False], "these do not guess"
+
+
+@pytest.mark.parametrize("kind", ALL)
+def test_the_replay_on_columns_believes_what_the_model_believes(kind: str) -> None:
+    rng, believed = random.Random(kind), Counter[bool]()
+    for part, model, columns in plain(kind):
+        for slack in (0, 0, 0, 3):
+            moments = [
+                (rng.uniform(o.call - slack, o.return_ or 2 * len(part)), o.index)
+                for o in part
+                for _ in range(rng.choices((0, 1, 2), (1 if o.return_ else 30, 60, 1))[0])
+            ]
+            order = [index for _, index in sorted(moments)]
+            is_right = flaw(part, model, order) is None
+            assert (sweeps.flaw(columns, model, order) is None) is is_right, (part, order)
+            believed[is_right] += 1
+    assert min(believed[True], believed[False]) > COUNT // 10
+
+
+@pytest.mark.parametrize("kind", [*OF_ITEMS, *OF_ELEMENTS, *NAMES])
+def test_a_verdict_by_suspects_is_right_and_has_a_certificate(
+    kind: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(sweeps, "NARROW_ABOVE", 0)
+    narrowed = 0
+    for part, model, columns in plain(kind):
+        swept = sweeps.sweep_all(columns, model, Meter(Budget()))
+        narrowed += swept is not None and 0 < len(swept.suspects) < len(part)
+        verdict = check(part, model)
+        assert bool(verdict) is exhaustive(part, model.reading(part)), part
+        assert verify(part, certify(part, verdict, model=model.name), model) is None, part
+    assert narrowed > COUNT // 50
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", [name for name in OBJECTS if name != "kv append"])
+def test_longer_histories_on_several_keys_have_certificates(name: str) -> None:
+    """Texts have no suspects, and cores that take seconds to find and to verify."""
+    rng, model = random.Random(name), find_model(name.split(maxsplit=1)[0])
+    for _ in range(COUNT // 10):
+        cell = Cell(
+            name,
+            rng.choice((2, 3, 5)),
+            rng.randrange(150, 400),
+            rng.choice(("distinct", "few")),
+            rng.choice((0.0, 0.02)),
+            rng.choice(("valid", "anomaly")),
+        )
+        history = history_of(cell, keys=rng.choice((1, 2)))
+        verdict = check(history, model)
+        assert cell.flaw != "valid" or not isinstance(verdict, NotLinearizable), cell
+        wrong = verify(history, certify(history, verdict, model=model.name), model)
+        assert wrong is None or (wrong.is_undecided and cell.values == "few"), cell

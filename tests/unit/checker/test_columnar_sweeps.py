@@ -1,0 +1,141 @@
+"""Sweeps: what they order by themselves, what they leave to others, and that nothing rests on their hints."""
+
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from msgspec import structs
+
+from benchmarks.grid_histories import Cell, history_of
+from gong.checker import Linearizable, NotLinearizable, check, find_model
+from gong.checker.budget import Budget, Meter
+from gong.checker.columnar import IS_NATIVE, sweeps
+from gong.checker.errors import OperationError
+from gong.checker.witness import flaw
+from gong.history import History, Operation, Outcome
+from gong.history.columnar import columns_of
+from gong.history.columns import Columns, OperationsView
+from tests.support.strategies import operation
+
+pytestmark = pytest.mark.skipif(not IS_NATIVE, reason="no native engine in this build")
+
+QUEUE = find_model("fifo-queue")
+
+
+def in_turn(*rows: tuple[str, Any, Any]) -> list[Operation]:
+    return [
+        operation(i, call=2 * i, return_=2 * i + 1, f=f, value=value, output=output)
+        for i, (f, value, output) in enumerate(rows)
+    ]
+
+
+def columns(operations: list[Operation]) -> Columns:
+    found = columns_of(operations)
+    assert found is not None
+    return found
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "cell",
+    [
+        Cell("cas-register", 20, 10_000, "few", 0.0, "valid"),
+        Cell("cas-register", 20, 10_000, "few", 0.02, "valid"),
+        Cell("fifo-queue", 100, 10_000, "few", 0.02, "valid"),
+        Cell("stack", 20, 10_000, "few", 0.1, "valid"),
+        Cell("stack", 5, 10_000, "distinct", 0.02, "valid"),
+        Cell("priority-queue", 20, 10_000, "distinct", 0.02, "valid"),
+        *(Cell("set all", 100, size, "distinct", 0.1, "valid") for size in range(1_500, 1_505)),
+    ],
+    ids=str,
+)
+def test_what_leads_a_search_astray_is_ordered_by_a_sweep(cell: Cell) -> None:
+    history, model = history_of(cell), find_model(cell.model.split()[0])
+    verdict = sweeps.of_all(columns(history), model, Meter(Budget()))
+    assert verdict is not None
+    assert flaw(history, model, verdict.witness.order) is None
+
+
+@pytest.mark.parametrize("name", ["fifo-queue", "stack", "priority-queue", "set add-read"])
+@pytest.mark.parametrize("how", ["valid", "anomaly"])
+def test_only_suspects_become_objects(name: str, how: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    found = columns(history_of(Cell(name, 5, 500, "distinct", 0.0, how)))
+    made: list[Operation] = []
+
+    def make(**fields: Any) -> Operation:  # noqa: ANN401 - as `Operation`
+        made.append(Operation(**fields))
+        return made[-1]
+
+    monkeypatch.setattr("gong.history.columns.Operation", make)
+    history = History(operations=OperationsView(found), columns=found)
+    verdict = check(history, find_model(name.split(maxsplit=1)[0]), shrink=False)
+    assert bool(verdict) is (how == "valid")
+    assert len(made) < 10
+    assert not isinstance(verdict, NotLinearizable) or verdict.counterexample.core
+
+
+@pytest.mark.parametrize(("suspects", "items"), [([3], [2]), ([0, 4], [1]), ([3], [])])
+def test_suspects_that_only_look_guilty_without_the_others_accuse_nobody(
+    suspects: list[int], items: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    history = in_turn(
+        ("enqueue", 1, None), ("enqueue", 2, None), ("dequeue", None, None),
+        ("dequeue", None, 2), ("dequeue", None, None),
+    )  # fmt: skip
+    history[2] = structs.replace(history[2], outcome=Outcome.UNKNOWN, return_=None)
+    words = list(map(columns(history).word, items))
+    wrong = SimpleNamespace(
+        order=b"", engines={}, objects=1, left=list(range(5)), suspects=suspects, items=words
+    )
+    monkeypatch.setattr(sweeps, "sweep", lambda *_: wrong)
+    assert check(history, QUEUE)
+
+
+def test_keys_that_are_swept_and_keys_that_are_left_have_one_order() -> None:
+    """Adds up and down are not for a sweep."""
+    rows = in_turn(
+        ("add", 1, None), ("add", 2, None), ("add", 1, None), ("add", -1, None),
+        ("read", None, 2), ("read", None, 1),
+    )  # fmt: skip
+    history = [structs.replace(each, key=each.index % 2) for each in rows]
+    verdict = check(history, find_model("counter"))
+    assert isinstance(verdict, Linearizable)
+    assert list(verdict.witness.order) == list(range(6))
+    assert verdict.statistics.engines == {"counter": 1, "native": 1}
+
+
+@pytest.mark.parametrize(("name", "f"), [("set", "add"), ("append-list", "append")])
+def test_strings_in_lists_are_read_with_their_quotes_and_commas(name: str, f: str) -> None:
+    elements = ['a","b', "\\", "", "ü\n", -7, "-7"]
+    adds = [(f, element, True) for element in elements]
+
+    def is_ordered(seen: list[Any]) -> bool:
+        history = columns(in_turn(*adds, ("read", None, seen)))
+        return sweeps.of_all(history, find_model(name), Meter(Budget())) is not None
+
+    assert is_ordered(elements)
+    for other in (-7, "7", 2**62 - 7, ["-7"], None):
+        assert not is_ordered([*elements[:-1], other])
+    assert not is_ordered([*elements[:-2], 2**62 - 7, "-7"])
+
+
+@pytest.mark.parametrize(
+    ("name", "row"),
+    [
+        ("fifo-queue", ("enqueue", None, None)),
+        ("fifo-queue", ("enqueue", 1, False)),
+        ("fifo-queue", ("enqueue", 1, "timeout")),
+        ("fifo-queue", ("push", 1, None)),
+        ("priority-queue", ("insert", "high", None)),
+        ("set", ("add", 1, 0)),
+        ("set", ("contains", 1, None)),
+        ("set", ("read", None, None)),
+        ("mutex", ("acquire", None, 0)),
+        ("counter", ("add", "1", None)),
+        ("append-list", ("append", 1, False)),
+        ("kv", ("append", 1, None)),
+    ],
+)
+def test_what_a_model_refuses_is_not_swept(name: str, row: tuple[str, Any, Any]) -> None:
+    with pytest.raises(OperationError):
+        check(in_turn(row), find_model(name))
