@@ -1,10 +1,12 @@
 """Where gong is sure to answer: every model, over many processes, values, losses and flaws.
 
-    python -m benchmarks.grid [--only REGEX] [--size 1000 ...] [--limit SECONDS] [--json FILE] [--porcupine DIR]
+    python -m benchmarks.grid [--only REGEX] [--size 1000 ...] [--limit SECONDS] [--jobs N] [--shrink]
+                              [--json FILE] [--porcupine DIR]
 
 Each cell is a history of its own (`benchmarks.grid_histories`), judged by `gong.check` in a process of its
 own, as `gong check` does it: without the collector of cycles, and with 1 GB of memory. Seconds are the
-processor's, without making the history. `--only` takes cells whose line matches, such as
+processor's, from a list of operations to the verdict and its explanation, without making the history and
+without imports; with `--shrink` to the core of a violation. `--only` takes cells whose line matches, such as
 "^kv, 5 .*altered". `--json` keeps the results in a file, where those of other cells stay; `--show` prints
 them without running any.
 
@@ -15,16 +17,22 @@ import argparse
 import gc
 import json
 import multiprocessing
+import pkgutil
 import re
 import sys
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from importlib import import_module
 from itertools import product
-from multiprocessing.connection import Connection
+from multiprocessing.connection import Connection, wait
+from multiprocessing.process import BaseProcess
 from pathlib import Path
 from typing import Any, Final
 
+import gong.checker
 from benchmarks import grid_porcupine
 from benchmarks.grid_histories import OBJECTS, WITHOUT_VALUES, Cell, history_of
 from gong.checker import Budget, Verdict, check, find_model, peak_resident_mb
@@ -39,6 +47,9 @@ FLAWS: Final = ("valid", "altered", "anomaly")
 MEMORY_LIMIT_MB: Final = 1_000.0
 SLOW_S: Final = 1.0
 """What takes longer is named in the summary."""
+
+WARM_UP: Final = 60
+"""Operations of another history, which is judged first."""
 
 WORST: Final = 20
 """Cells that the summary names."""
@@ -60,16 +71,16 @@ def cells(sizes: Sequence[int] = SIZES) -> Iterator[Cell]:
         )
 
 
-def judge(cell: Cell, limit_s: float, porcupine: Path | None) -> Result:
+def judge(cell: Cell, limit_s: float, porcupine: Path | None, *, shrink: bool) -> Result:
     """Make the history, and judge it."""
+    gc.disable()
     history = history_of(cell)
     peer = {}
-    if porcupine is not None and cell.model != "mutex owned":
-        verdict_there, seconds_there = grid_porcupine.judge(
-            porcupine, history, cell.model.partition(" ")[0], limit_s
-        )
-        peer["porcupine"] = f"{verdict_there} {seconds_there:.3f} s"
+    if porcupine is not None:
+        peer["porcupine"] = grid_porcupine.judge(porcupine, history, cell.model, limit_s)
     model = find_model(cell.model.partition(" ")[0])
+    # A process that was just forked copies each page of the interpreter that it touches.
+    check(history_of(cell._replace(operations=WARM_UP, processes=2, flaw="anomaly")), model)
     # Limits are by the clock. Here it is the processor's: what others do on the machine must not
     # change a verdict.
     clock, time.monotonic = time.monotonic, time.process_time
@@ -77,15 +88,14 @@ def judge(cell: Cell, limit_s: float, porcupine: Path | None) -> Result:
         if getattr(module, "monotonic", None) is clock:
             module.monotonic = time.process_time  # type: ignore[attr-defined]
     budget = Budget(time_limit_s=limit_s, memory_limit_mb=MEMORY_LIMIT_MB)
-    gc.disable()
     started = time.process_time()
-    verdict = check(history, model, budget=budget)
+    verdict = check(history, model, budget=budget, shrink=shrink)
     seconds = time.process_time() - started
     return {
         **cell._asdict(),
         "verdict": verdict.kind.value,
         "engine": ", ".join(verdict.statistics.engines),
-        "seconds": round(seconds, 4),
+        "seconds": round(seconds, 5),
         "megabytes": round(peak_resident_mb()),
         "reason": _reason(verdict),
         **peer,
@@ -100,33 +110,48 @@ def _reason(verdict: Verdict) -> str:
     return verdict.counterexample.explanation
 
 
-def judge_apart(cell: Cell, limit_s: float, porcupine: Path | None = None) -> Result:
-    """The same in a process of its own; one that does not come to an end is ended."""
+def judge_apart(
+    wanted: Sequence[Cell], how: Callable[[Cell], Result], jobs: int = 1
+) -> Iterator[Result]:
+    """Each in a process of its own, so many at a time; one that does not come to an end is ended."""
+    for module in pkgutil.walk_packages(gong.checker.__path__, "gong.checker."):
+        import_module(module.name)
     fork = multiprocessing.get_context("fork")
-    receiver, sender = fork.Pipe(duplex=False)
-    process = fork.Process(target=_send, args=(sender, cell, limit_s, porcupine))
-    process.start()
-    sender.close()
-    result = {**cell._asdict(), "verdict": "none", "engine": "", "seconds": limit_s, "megabytes": 0}
+    todo = deque(wanted)
+    running: dict[Any, tuple[Cell, BaseProcess]] = {}
+    while todo or running:
+        while todo and len(running) < jobs:
+            receiver, sender = fork.Pipe(duplex=False)
+            process = fork.Process(target=_send, args=(sender, how, todo[0]), daemon=True)
+            process.start()
+            sender.close()
+            running[receiver] = todo.popleft(), process
+        for ready in wait(running, HANGS_S) or list(running):
+            yield _result(ready, *running.pop(ready))
+
+
+def _send(sender: Connection, how: Callable[[Cell], Result], cell: Cell) -> None:
+    sender.send(how(cell))
+
+
+def _result(receiver: Connection, cell: Cell, process: BaseProcess) -> Result:
+    result = {**cell._asdict(), "verdict": "none", "engine": "", "seconds": HANGS_S, "megabytes": 0}
     try:
-        if receiver.poll(HANGS_S):
+        if receiver.poll():
             result = receiver.recv()
         else:
             result["reason"] = "it took no notice of its limits"
     except EOFError:
         result["reason"] = "the process failed"
+    receiver.close()
     process.kill()
     process.join()
     return result
 
 
-def _send(sender: Connection, cell: Cell, limit_s: float, porcupine: Path | None) -> None:
-    sender.send(judge(cell, limit_s, porcupine))
-
-
 def line_of(result: Result) -> str:
     """One cell in words."""
-    peer = f" porcupine {result['porcupine']}" if "porcupine" in result else ""
+    peer = " porcupine {} {:.3f} s".format(*result["porcupine"]) if "porcupine" in result else ""
     return (
         f"{cell_of(result)!s:<88} {result['verdict']:<16} {result['seconds']:8.3f} s "
         f"{result['megabytes']:5} MB  {result['engine']}{peer}"
@@ -159,7 +184,25 @@ def summary(results: Sequence[Result]) -> str:
     bad.sort(key=lambda r: (is_decided(r), r["operations"], -r["seconds"]))
     lines += ["", f"the worst {min(WORST, len(bad))} of {len(bad)}:"]
     lines += [line_of(result) for result in bad[:WORST]]
-    return "\n".join(lines)
+    return "\n".join([*lines, *_beside_porcupine([r for r in results if "porcupine" in r])])
+
+
+def _beside_porcupine(results: Sequence[Result]) -> list[str]:
+    """Where Porcupine has no verdict, the time that it had counts as what it takes."""
+    if not results:
+        return []
+    theirs = [r for r in results if r["porcupine"][0] != "undecided"]
+    differ = [r for r in theirs if is_decided(r) and r["porcupine"][0] != r["verdict"]]
+    slower = [r for r in theirs if not is_decided(r) or r["seconds"] > r["porcupine"][1]]
+    slower.sort(key=lambda r: r["porcupine"][1] - r["seconds"])
+    tenfold = sum(is_decided(r) and 10 * r["seconds"] <= r["porcupine"][1] for r in results)
+    return [
+        "",
+        f"Porcupine decides {len(theirs)} of {len(results)} cells, {len(differ)} of them otherwise",
+        *map(line_of, differ),
+        f"gong is ten times as fast or more in {tenfold}, and slower in {len(slower)}",
+        *map(line_of, slower[:WORST]),
+    ]
 
 
 def load(path: Path | None) -> dict[Cell, Result]:
@@ -186,6 +229,8 @@ def main() -> None:
     )
     parser.add_argument("--size", type=int, nargs="+", default=SIZES, help="numbers of operations")
     parser.add_argument("--limit", type=float, default=10.0, help="the processor's seconds, a cell")
+    parser.add_argument("--jobs", type=int, default=1, help="cells at a time")
+    parser.add_argument("--shrink", action="store_true", help="cut violations down to a core")
     parser.add_argument("--json", type=Path, help="a file with the results")
     parser.add_argument("--show", action="store_true", help="print the file, run nothing")
     parser.add_argument("--porcupine", type=Path, metavar="DIR", help="its source")
@@ -198,9 +243,12 @@ def main() -> None:
         with tempfile.TemporaryDirectory(prefix="grid-") as below:
             source = arguments.porcupine
             porcupine = None if source is None else grid_porcupine.build(source, Path(below))
-            for cell in wanted:
-                results[cell] = judge_apart(cell, arguments.limit, porcupine)
-                print(line_of(results[cell]), flush=True)
+            how = partial(
+                judge, limit_s=arguments.limit, porcupine=porcupine, shrink=arguments.shrink
+            )
+            for result in judge_apart(wanted, how, arguments.jobs):
+                results[cell_of(result)] = result
+                print(line_of(result), flush=True)
                 save(arguments.json, results)
     print(summary([results[cell] for cell in wanted]))
 

@@ -37,7 +37,7 @@ def judge(program: Path, history: list[Operation], model: str, limit_s: float) -
         json.dumps(
             {
                 "f": operation.f,
-                "value": operation.value,
+                "value": operation.value if operation.session is None else operation.session,
                 "output": operation.output,
                 "key": operation.key or 0,
                 "call": operation.call,
@@ -48,7 +48,11 @@ def judge(program: Path, history: list[Operation], model: str, limit_s: float) -
         )
         for operation in history
     )
-    command = [str(program), model, str(limit_s)]
+    command = [
+        str(program),
+        model if model == "mutex owned" else model.split(maxsplit=1)[0],
+        str(limit_s),
+    ]
     done = subprocess.run(  # noqa: S603  # just built
         command, input=lines, capture_output=True, text=True, check=True
     )

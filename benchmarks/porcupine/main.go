@@ -122,6 +122,18 @@ func set(state string, op *operation) (bool, string) {
 	return op.Unknown || string(op.Output) == strconv.FormatBool(changes), strings.Join(items, ",")
 }
 
+// The state is the session that holds it, which is the value of each operation.
+func ownedMutex(state string, op *operation) (bool, string) {
+	before, after := "", string(op.Value)
+	if op.F == "release" {
+		before, after = after, before
+	}
+	if state == before {
+		return true, after
+	}
+	return op.Unknown, state
+}
+
 func mutex(state string, op *operation) (bool, string) {
 	changes := (state == "held") == (op.F == "release")
 	if changes {
@@ -151,7 +163,7 @@ func main() {
 	rules := map[string]rule{
 		"register": register, "cas-register": register, "kv": register, "append-list": list,
 		"fifo-queue": collection(first), "stack": collection(last), "priority-queue": collection(greatest),
-		"set": set, "mutex": mutex, "counter": counter,
+		"set": set, "mutex": mutex, "mutex owned": ownedMutex, "counter": counter,
 	}
 	initial := map[string]string{
 		"register": "null", "cas-register": "null", "kv": "null", "mutex": "free", "counter": "0",

@@ -1,8 +1,10 @@
 """The histories of the grid are what they claim to be."""
 
+from functools import partial
+
 import pytest
 
-from benchmarks.grid import cells, judge_apart, summary
+from benchmarks.grid import cells, judge, judge_apart, summary
 from benchmarks.grid_figure import figure
 from benchmarks.grid_histories import OBJECTS, Cell, history_of
 from gong.checker import VerdictKind, check, find_model
@@ -20,7 +22,13 @@ def test_a_valid_cell_is_linearizable_and_the_same_every_time(name: str, values:
 def test_a_stale_read_is_found_and_shown() -> None:
     cell = Cell("register", 5, 1_000, "distinct", 0.0, "anomaly")
     assert cell in set(cells())
-    result = judge_apart(cell, 5.0)
+    (result,) = judge_apart([cell], partial(judge, limit_s=5.0, porcupine=None, shrink=True))
     assert result["verdict"] == "not-linearizable", result
     assert "1, 1 of 1" in summary([result])
     assert ">register</text>" in figure([result])
+    beside = [
+        result | {"seconds": 0.01, "porcupine": there}
+        for there in (("undecided", 1.0), ("not-linearizable", 0.005), ("linearizable", 0.02))
+    ]
+    assert "Porcupine decides 2 of 3 cells, 1 of them otherwise" in summary(beside)
+    assert "ten times as fast or more in 1, and slower in 1" in summary(beside)
