@@ -126,7 +126,8 @@ def judge_apart(
             process.start()
             sender.close()
             running[receiver] = todo.popleft(), process
-        for ready in wait(running, HANGS_S) or list(running):
+        over: list[Any] = wait(running, HANGS_S) or list(running)
+        for ready in over:
             yield _result(ready, *running.pop(ready))
 
 

@@ -10,6 +10,7 @@ from bisect import insort
 from collections import deque
 from collections.abc import Callable, Iterator
 from heapq import heapify, heapreplace
+from itertools import repeat
 from typing import Any, ClassVar, Final, NamedTuple
 
 from gong.checker.values import Value
@@ -437,17 +438,22 @@ def _alter(rng: random.Random, cell: Cell, done: list[_Done]) -> None:
         for place in range(int(len(done) * 0.8), len(done))
         if done[place].end is not None and done[place].f in reads
     ]
-    for place in late:
+    early = done[: len(done) * 4 // 5]
+    for place, among in [
+        *zip(late, repeat(100)),
+        *zip(late, repeat(len(early))),
+    ]:  # reads may be rare
         one = done[place]
         others = [
             other.output
-            for other in rng.sample(done[: len(done) * 4 // 5], min(len(done) // 2, 100))
+            for other in rng.sample(early, min(len(done) // 2, among))
             if other.f == one.f and other.end is not None and other.key == one.key
         ]
         different = [output for output in others if output not in (None, one.output)]
         if different:
             done[place] = one._replace(output=different[0])
             return
+    assert not reads, f"{cell}: no late read can be altered"
     for place in range(int(len(done) * 0.8), len(done)):  # a lock: somebody did the opposite
         if done[place].end is not None:
             f = "release" if done[place].f == "acquire" else "acquire"

@@ -7,8 +7,8 @@ namespace gong::sweeps {
 
 namespace {
 
-// Turns of an exact search, for each operation and in any case. A history without any detour takes one or two.
-constexpr std::size_t EASY = 40, EASY_MIN = 2'000;
+// Turns of an exact search in any case.
+constexpr std::size_t EASY_MIN = 200;
 
 // Half a gigabyte, which is taken without a look at the limits.
 constexpr std::size_t TIMELINE_MAX = 1 << 27;
@@ -69,9 +69,9 @@ bool fits_timeline(const Object& object) {
 }
 
 Swept while_easy(const char* engine, const Object& object, const Poll& is_over,
-                 const std::function<collections::Result(const Poll&)>& search) {
+                 const std::function<collections::Result(const Poll&)>& search, std::size_t easy) {
   if (!fits_timeline(object)) return {engine, Status::declined};
-  const std::size_t most = EASY_MIN + EASY * object.size();
+  const std::size_t most = EASY_MIN + easy * object.size();
   std::size_t turns = 0;
   collections::Result result = search([&] { return ++turns > most || is_over(); });
   // Not `stuck`: to narrow that down would take many more searches.

@@ -47,9 +47,9 @@ Order by_moment(std::vector<std::pair<Rank, Id>> placed);
 // Whether a `Timeline` has places for all that is under way together, and is not too large then.
 bool fits_timeline(const Object& object);
 
-// One of the exact searches, for as long as it finds the object easy.
+// One of the exact searches, for `easy` turns an operation. Without any detour it takes one or two.
 Swept while_easy(const char* engine, const Object& object, const Poll& is_over,
-                 const std::function<collections::Result(const Poll&)>& search);
+                 const std::function<collections::Result(const Poll&)>& search, std::size_t easy = 40);
 
 // None where an operation is not plain: Python knows what to make of it, or how to refuse it. Nor when
 // time is over.

@@ -88,10 +88,12 @@ Swept sweep_text(const History& history, const Object& object, const Poll& is_ov
     ops.push_back(op);
     numbers.push_back(number);
   }
-  const char* const engine = pieces.are_distinct ? "zones" : "equal-pieces";
-  Swept swept = while_easy(engine, object, is_over, [&](const Poll& is_tired) {
+  const auto search = [&](const Poll& is_tired) {
     return collections::search_text(ops, pieces.texts, {}, is_tired);
-  });
+  };
+  // Distinct pieces have an engine that never goes astray, so they are worth no detour.
+  Swept swept = pieces.are_distinct ? while_easy("zones", object, is_over, search, 2)
+                                    : while_easy("equal-pieces", object, is_over, search, 10);
   for (Id& op : swept.order) op = numbers[op];
   return swept;
 }
