@@ -168,7 +168,7 @@ class Driver:
 
     def _wanted(self, envelopes: Sequence[Envelope[Any]]) -> Sequence[Envelope[Any]]:
         """Without questions whose answers would fill a full disk; the core repeats them."""
-        if not envelopes or self.storage.has_space:
+        if self.storage.has_space:
             return envelopes
         return [each for each in envelopes if not isinstance(each.message, self.filling.asking)]
 
@@ -220,7 +220,8 @@ class Driver:
         if ready.acquainted is not None:
             self._turn_to(ready.acquainted)
         # These first, so that the disks of others work at the same time as this one.
-        self.deliver(self._wanted(ready.messages))
+        if ready.messages:
+            self.deliver(self._wanted(ready.messages))
         if ready.records or ready.messages_after_persist or ready.journal is not None:
             self.storage.submit(Work(ready.records, ready.messages_after_persist, ready.journal))
         if ready.received is not None:

@@ -23,7 +23,7 @@ import enum
 import types
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, fields, is_dataclass
-from operator import attrgetter
+from operator import attrgetter, call
 from typing import Annotated, Any, Final, Union, get_args, get_origin, get_type_hints
 
 import msgspec
@@ -160,6 +160,8 @@ def _class(cls: type, parts: Mapping[str, Shape], tag: int | None) -> Shape:
         # attrgetter of one name gives no tuple, and of none does not exist.
         getter = lambda value: tuple([getattr(value, name) for name in names])  # noqa: E731
     read = _class_reader(cls, {name: part.read for name, part in parts.items()}, tag)
+    if tag is None and issubclass(cls, tuple) and all(p.write is _as_it_is for p in parts.values()):
+        return Shape(read=read, write=_as_it_is)  # msgspec makes the same array of it
     return Shape(
         read=read,
         write=_array_writer(list(parts.values()), getter, tag),
@@ -196,13 +198,19 @@ def _constructor_reader(cls: type, readers: Mapping[str, Reader], start: int) ->
     arity = start + len(readers)
     steps = list(readers.items())
 
+    def read_tuple(raw: Value) -> Value:
+        """A ballot, say, which is in every message; the constructor of a NamedTuple does no more."""
+        if type(raw) is not list or len(raw) != arity:
+            raise _mismatch(cls.__name__, f"an array of {arity}", raw)
+        return tuple.__new__(cls, map(call, readers.values(), raw[start:]))
+
     def read(raw: Value) -> Value:
         if type(raw) is not list or len(raw) != arity:
             raise _mismatch(cls.__name__, f"an array of {arity}", raw)
         pairs = zip(steps, raw[start:], strict=True)
         return cls(**{name: reader(value) for (name, reader), value in pairs})
 
-    return read
+    return read_tuple if cls.__bases__ == (tuple,) else read
 
 
 def _fixed_tuple(parts: Sequence[Shape], where: str) -> Shape:

@@ -132,9 +132,10 @@ class Leadership:
         if not self.is_steady:
             self._recover_on()
             self._reconfigure_on()
-        if not (more_comes and self.waits_for_batch):
+        if self.proposals.pending and not (more_comes and self.waits_for_batch):
             self._propose_pending()
-        self._read_on()
+        if self.reads:
+            self._read_on()
 
     def turn_to_members(self) -> None:
         """Others are members now. All that counts them begins with what is known of those who stay."""
@@ -327,7 +328,7 @@ class Leadership:
             self.send_heartbeats()
         if self.has_recovered:
             self._outbox.reads += self.reads.take()
-        elif self.reads:
+        else:
             _WAITS_FOR_RECOVERY.hit()
 
     @property
