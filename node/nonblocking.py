@@ -11,14 +11,9 @@ simulator have; one that has none is sent to in the ordinary way alone.
 
 import os
 import select
-from typing import Protocol, runtime_checkable
+from collections.abc import Callable
 
 import trio
-
-
-@runtime_checkable
-class _SendsNow(Protocol):
-    def send_now(self, data: bytes) -> int: ...
 
 
 def send_now(stream: trio.abc.Stream, data: bytes) -> int:
@@ -32,7 +27,9 @@ def send_now(stream: trio.abc.Stream, data: bytes) -> int:
             return os.write(stream.socket.fileno(), data)
         except OSError:
             return 0
-    return stream.send_now(data) if isinstance(stream, _SendsNow) else 0
+    # Not by a runtime Protocol: to ask one takes longer than to send.
+    send: Callable[[bytes], int] | None = getattr(stream, "send_now", None)
+    return 0 if send is None else send(data)
 
 
 def carrier_of(stream: trio.abc.Stream) -> trio.abc.Stream:
