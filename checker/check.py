@@ -141,7 +141,9 @@ def _check(
             if at_once is not None:
                 return at_once
             if on_columns:
-                quick = columnar.judge(history, model, meter=meter, shrink=shrink)
+                quick = columnar.judge(
+                    history, model, meter=meter, shrink=shrink, executor=executor
+                )
                 if quick is not None:
                     return quick
             refuse_riddles(history, model)

@@ -23,6 +23,9 @@ from gong.checker.verdict import NotLinearizable, Verdict
 from gong.history import History, Operation
 from gong.history.columns import Columns
 
+if TYPE_CHECKING:
+    from concurrent.futures import Executor
+
 if TYPE_CHECKING or IS_NATIVE:
     from gong.checker._native import registers_flaw
 
@@ -34,7 +37,12 @@ _LONG: Final = 5_000
 
 
 def judge(
-    history: History | list[Operation], model: Model, *, meter: Meter, shrink: bool
+    history: History | list[Operation],
+    model: Model,
+    *,
+    meter: Meter,
+    shrink: bool,
+    executor: "Executor | None" = None,
 ) -> Verdict | None:
     """The verdict; None when the general way is needed.
 
@@ -53,7 +61,7 @@ def judge(
         history = History(operations=history, columns=columns)
     verdict = _of_registers(columns, model, meter) if is_known(model) else None
     if verdict is None and not _has_only_registers(columns, model):
-        return sweeps.judge(history, model, meter=meter, shrink=shrink)
+        return sweeps.judge(history, model, meter=meter, shrink=shrink, executor=executor)
     if isinstance(verdict, NotLinearizable):
         with limited(Meter(Budget())):  # no limit takes back a verdict, or lets a wrong one pass
             refuse_riddles(history, model)

@@ -17,6 +17,9 @@ from gong.checker.verdict import Linearizable, Statistics, Verdict, Witness
 from gong.history import History, Outcome
 from gong.history.columns import OUTCOMES, Columns
 
+if TYPE_CHECKING:
+    from concurrent.futures import Executor
+
 if TYPE_CHECKING or IS_NATIVE:
     from gong.checker._native import Swept, sweep, sweep_flaw
 
@@ -37,7 +40,9 @@ NARROW_ABOVE: Final = 100
 """Operations of an object. Fewer are judged as a whole at once, and more can be said of the whole."""
 
 
-def judge(history: History, model: Model, *, meter: Meter, shrink: bool) -> Verdict | None:
+def judge(
+    history: History, model: Model, *, meter: Meter, shrink: bool, executor: "Executor | None"
+) -> Verdict | None:
     """The verdict on a history with columns; None where it is not plain.
 
     Raises:
@@ -55,7 +60,9 @@ def judge(history: History, model: Model, *, meter: Meter, shrink: bool) -> Verd
         return ordered
     from gong.checker.columnar import unswept  # noqa: PLC0415 - with engines and evidence
 
-    return unswept.judge(history, model, swept, ordered, meter=meter, shrink=shrink)
+    return unswept.judge(
+        history, model, swept, ordered, meter=meter, shrink=shrink, executor=executor
+    )
 
 
 def of_all(columns: Columns, model: Model, meter: Meter) -> Linearizable | None:

@@ -6,6 +6,7 @@ was done with these items is picked from the columns here, and has to be found g
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from concurrent.futures import Executor
 from dataclasses import replace
 from itertools import accumulate, compress, count
 from operator import itemgetter
@@ -54,13 +55,14 @@ def judge(
     *,
     meter: Meter,
     shrink: bool,
+    executor: Executor | None,
 ) -> Verdict:
     """The verdict on all objects; `ordered` is that on those which are not left."""
     assert history.columns is not None
     verdict: Verdict | None = _of_suspects(history, model, swept, meter, shrink=shrink)
     if verdict is None:
         left = _operations(history, sorted(swept.left))
-        verdict = by_objects(left, model, meter, engine="auto", partitioned=True, executor=None)
+        verdict = by_objects(left, model, meter, engine="auto", partitioned=True, executor=executor)
         if shrink and isinstance(verdict, NotLinearizable):
             verdict = cut_down_within(meter, left, verdict, model)
     engines = Counter(swept.engines) + Counter(verdict.statistics.engines)
