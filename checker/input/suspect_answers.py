@@ -69,6 +69,8 @@ def refuse_riddles(history: History | list[Operation], model: Model) -> None:
             if row.outcome is not Outcome.FAILED and (name := name_put(row)) is not None:
                 disguises.put(row.key, value_of(name[1]))
         for row in rows:
+            if row.f in GETS and row.outcome is not Outcome.OK:
+                continue  # whatever stands there is no answer
             refuse_other_kind(row, put, model)
             disguises.refuse(row, put)
     if model.name not in OF_VALUES:
