@@ -19,6 +19,9 @@ from gong.checker.verdict import Counterexample
 _REFERENCE_MAX: Final = 30
 """So few operations are judged by the reference search: to prepare the native one takes longer."""
 
+_APPENDS_MAX: Final = 6
+"""Among them. To the reference search each order of appends is a state of its own."""
+
 
 class Guilty(Struct, frozen=True):
     """It is illegal."""
@@ -36,7 +39,8 @@ def look(work: Work, facts: Facts, meter: Meter) -> Guilty | general.OutOfBudget
     of those that contradict each other, which need not be the one that completes the contradiction.
     """
     model = remembering(facts, work.initial)
-    is_small = len(work.operations) <= _REFERENCE_MAX
+    appends = (operation.f == "append" for operation in work.operations)
+    is_small = len(work.operations) <= _REFERENCE_MAX and sum(appends) <= _APPENDS_MAX
     if not is_small and (guilty := _ask_engines(work, model, meter)) is not None:
         return guilty
     _, found = general.judge(work.operations, model, meter, REFERENCE if is_small else "auto")

@@ -17,9 +17,9 @@ from msgspec import Struct
 
 from gong.checker.evidence.certificate import Certificate, Core, Order, checksum_of, digest_of
 from gong.checker.evidence.conditions import Rest
-from gong.checker.evidence.items import Item
+from gong.checker.evidence.trying import has_order
 from gong.checker.input.scope import without_remarks
-from gong.checker.model import ILLEGAL, Model, Running
+from gong.checker.model import Model, Running
 from gong.checker.steps import Rule
 from gong.checker.verdict import VerdictKind
 from gong.history import Operation, Outcome
@@ -132,33 +132,13 @@ def _flaw_of_core(
 
 
 def _flaw_of_trying(rest: Rest, configurations_max: int) -> Flaw | None:
-    """Try every order (Wing & Gong 1993), each set of operations in each state once."""
-    items: list[Item] = sorted(rest.items.values(), key=lambda item: item.call)
-    required = sum(1 << place for place, item in enumerate(items) if item.is_required)
-    todo = [(0, rest.initial)]
-    seen = set(todo)
-    while todo:
-        done, state = todo.pop()
-        if done & required == required:
-            return Flaw("an order of the core's operations explains all of their results")
-        if len(seen) > configurations_max:
-            return Flaw(
-                f"the core has {len(items)} operations; to try all of their orders takes more "
-                f"than {configurations_max} configurations",
-                is_undecided=True,
-            )
-        left = [place for place in range(len(items)) if not done >> place & 1]
-        # Nothing may stand before an operation that had returned when it was called.
-        first_end = min(items[place].end for place in left)
-        for place in left:
-            item = items[place]
-            if item.call > first_end:
-                break
-            after = rest.after(state, item.action)
-            if after is ILLEGAL or (after == state and not item.is_required):
-                continue  # impossible here, or of no use
-            further = (done | 1 << place, after)
-            if further not in seen:
-                seen.add(further)
-                todo.append(further)
-    return None
+    found = has_order(rest, configurations_max)
+    if found is None:
+        return Flaw(
+            f"the core has {len(rest.items)} operations; to try all of their orders takes more "
+            f"than {configurations_max} configurations",
+            is_undecided=True,
+        )
+    return (
+        Flaw("an order of the core's operations explains all of their results") if found else None
+    )

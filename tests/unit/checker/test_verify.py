@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from gong.checker import Action, Model, State, VerdictKind, check, find_model
-from gong.checker.evidence import additions, conditions, items, verify as verify_module
+from gong.checker.evidence import additions, conditions, items, trying, verify as verify_module
 from gong.checker.evidence.certificate import Certificate, Core, Order, certify, digest_of, sealed
 from gong.checker.evidence.verify import verify
 from gong.checker.steps import Rule, Step
@@ -239,6 +239,7 @@ def test_the_verifier_shares_nothing_with_what_it_verifies() -> None:
         "gong.checker.evidence.certificate",
         "gong.checker.evidence.conditions",
         "gong.checker.evidence.items",
+        "gong.checker.evidence.trying",
         "gong.checker.steps",
         "gong.checker.model",
         "gong.checker.input.scope",
@@ -247,7 +248,7 @@ def test_the_verifier_shares_nothing_with_what_it_verifies() -> None:
         "gong.history",
         "gong.history.ranks",
     }
-    for module in (verify_module, conditions, additions, items):
+    for module in (verify_module, conditions, additions, items, trying):
         assert module.__file__ is not None
         tree = ast.parse(Path(module.__file__).read_text())
         imported = {node.module for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)}
