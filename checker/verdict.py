@@ -85,6 +85,8 @@ class Counterexample:
     is_brief: bool = False
     """True when nobody has looked yet where the result could have come from: `checker.cut_down`
     does."""
+    window: tuple[Step, ...] = ()
+    """Steps to a part of the history that has no order, where `checker.cut_down` may begin."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,7 +3,6 @@
 from array import array
 from collections.abc import Callable, Sequence
 from functools import partial
-from time import monotonic
 from typing import TYPE_CHECKING, Final
 
 from gong.checker.budget import Budget, Meter, resident_mb
@@ -59,7 +58,7 @@ def judge(
         return None
     if not isinstance(history, History):
         history = History(operations=history, columns=columns)
-    verdict = _of_registers(columns, model, meter) if is_known(model) else None
+    verdict = _of_registers(history, model, meter) if is_known(model) else None
     if verdict is None and not _has_only_registers(columns, model):
         return sweeps.judge(history, model, meter=meter, shrink=shrink, executor=executor)
     if isinstance(verdict, NotLinearizable):
@@ -76,16 +75,18 @@ def _has_only_registers(columns: Columns, model: Model) -> bool:
     return is_known(model) and "append" not in columns.native.names
 
 
-def _of_registers(columns: Columns, model: Model, meter: Meter) -> Verdict | None:
+def _of_registers(history: History, model: Model, meter: Meter) -> Verdict | None:
+    columns = history.columns
+    assert columns is not None
     initial = initial_word(columns, value_of(model.initial))
     if initial is None:
         return None
-    verdict = zones.judge(columns, model, initial, meter=meter, started=monotonic())
+    verdict = zones.judge(columns, model, initial, meter=meter)
     if not _has_only_registers(columns, model):
         return verdict
     ways: list[Callable[[], Verdict | None]] = [
         partial(search.judge, columns, model, initial, meter=meter),
-        partial(sweeps.of_all, columns, model, meter),
+        partial(sweeps.at_a_glance, history, model, meter),
     ]
     for way in reversed(ways) if len(columns) > _LONG else ways:
         if verdict is None:

@@ -5,10 +5,10 @@ from importlib.util import find_spec
 from typing import Final, overload
 
 from gong.checker.answers import says_not_done
-from gong.checker.limits import is_over
+from gong.checker.limits import is_over, watched
 from gong.checker.model import Model, is_ours
 from gong.checker.values import Value
-from gong.history import History
+from gong.history import History, Operation
 from gong.history.columnar import columns_of
 from gong.history.columns import TEXT, Columns
 
@@ -31,6 +31,9 @@ _KINDS: Final = {
         "append": _FOREIGN,
     },
 }
+
+_ONE_BY_ONE: Final = 8
+"""An operation that is made alone costs as much as so many that are made in a row."""
 
 UNMENTIONED: Final = 16
 """The word of an initial value that no operation of the history mentions."""
@@ -59,6 +62,14 @@ def _has_riddles(columns: Columns, model: Model) -> bool:
         if outcome == 0 and output & 3 == TEXT and output != value
     }
     return any(says_not_done(columns.value(word)) for word in words)
+
+
+def picked(history: History, indices: Sequence[int]) -> list[Operation]:
+    """These operations as objects."""
+    operations = history.operations
+    if not isinstance(operations, list) and len(indices) * _ONE_BY_ONE > len(operations):
+        operations = list(watched(operations))
+    return [operations[index] for index in watched(indices)]
 
 
 def is_known(model: Model) -> bool:

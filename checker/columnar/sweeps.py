@@ -6,6 +6,7 @@ A sweep proves nothing. Its orders are replayed natively by code that shares not
 """
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from gong.checker.budget import Meter
@@ -36,7 +37,7 @@ _VERBS: Final = {
 }  # fmt: skip
 """As in `native/sweeps_history.hpp`."""
 
-NARROW_ABOVE: Final = 100
+NARROW_ABOVE: Final = 64
 """Operations of an object. Fewer are judged as a whole at once, and more can be said of the whole."""
 
 
@@ -65,10 +66,21 @@ def judge(
     )
 
 
-def of_all(columns: Columns, model: Model, meter: Meter) -> Linearizable | None:
-    """The same where an order is found for every object; else None."""
-    swept = sweep_all(columns, model, meter)
-    return None if swept is None or swept.left else _ordered(columns, swept)
+def at_a_glance(history: History, model: Model, meter: Meter) -> Verdict | None:
+    """The same where every object has an order, or a window has none; else None."""
+    assert history.columns is not None
+    swept = sweep_all(history.columns, model, meter)
+    if swept is None:
+        return None
+    ordered = _ordered(history.columns, swept)
+    if swept.culprit is None:
+        return None if swept.left else ordered
+    from gong.checker.columnar import windows  # noqa: PLC0415 - with engines and evidence
+
+    found = windows.judge(history, model, swept, meter)
+    if found is None:
+        return None
+    return replace(found, statistics=replace(ordered.statistics, engines=found.statistics.engines))
 
 
 def sweep_all(columns: Columns, model: Model, meter: Meter) -> "Swept | None":

@@ -7,10 +7,10 @@ tested apart, has to find them guilty and says why.
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from gong.checker.budget import Budget
+from gong.checker.budget import Meter
 from gong.checker.engines.interface import Refuted
 from gong.checker.engines.register import RegisterZones
-from gong.checker.evidence.cut_down import cut_down
+from gong.checker.evidence.cut_down import cut_down_within
 from gong.checker.findings import Incompatible, mention
 from gong.checker.model import Model
 from gong.checker.steps import Rule, Step
@@ -28,15 +28,15 @@ def told(
     finding: "RegistersFinding",
     model: Model,
     statistics: Statistics,
-    *,
-    budget: Budget,
-    started: float,
+    meter: Meter,
 ) -> NotLinearizable:
     """The violation, cut down to its core where that is among the few operations."""
     verdict, few = _refuted(columns, finding, model, statistics)
     if finding.has_origins:
-        shorter = cut_down(few, verdict, model, budget=budget, started=started)
-        return _with_first_steps(shorter, few)
+        # These are writes and some reads of a few values: so all other reads go, and then all other values.
+        kept = tuple(operation.index for operation in few)
+        first = (Step(rule=Rule.OBSERVERS, keep=kept), Step(rule=Rule.VALUES, keep=kept))
+        return cut_down_within(meter, few, verdict, model, first)
     # The values of a chain go together or not at all, and this one is long: not here. What made the
     # value that a cas found may not be among the few, so they cannot say where it came from.
     found = verdict.counterexample
@@ -54,19 +54,3 @@ def _refuted(
     again = RegisterZones().judge(few, model)
     assert isinstance(again, Refuted), f"{finding.rule} of operations {wanted} is none: {again}"
     return NotLinearizable(replace(again.counterexample, rule=again.rule), statistics), few
-
-
-def _with_first_steps(verdict: NotLinearizable, few: list[Operation]) -> NotLinearizable:
-    """The steps from the whole to its core, where those from the `few` on are known.
-
-    What the engine kept are writes and some reads of a few values: so all other reads go, and then
-    all other values.
-    """
-    found = verdict.counterexample
-    if not found.core:
-        return verdict
-    key, *steps = found.steps
-    assert key.rule is Rule.KEY, key
-    kept = tuple(operation.index for operation in few)
-    first = (Step(rule=Rule.OBSERVERS, keep=kept), Step(rule=Rule.VALUES, keep=kept))
-    return replace(verdict, counterexample=replace(found, steps=(key, *first, *steps)))

@@ -25,9 +25,7 @@ ENGINE: Final = "zones"
 """As `gong.checker.engines.register.RegisterZones`, which judges the same in Python."""
 
 
-def judge(
-    columns: Columns, model: Model, initial: int, *, meter: Meter, started: float
-) -> Verdict | None:
+def judge(columns: Columns, model: Model, initial: int, *, meter: Meter) -> Verdict | None:
     """The verdict; None when some value that was read was written twice, or the like."""
     left_s, budget = meter.left_s(), meter.budget
     seconds = -1.0 if left_s is None else left_s
@@ -45,7 +43,7 @@ def judge(
         case "refuted":
             from gong.checker.columnar.violations import told  # noqa: PLC0415 - with engine and evidence
 
-            return told(columns, finding, model, statistics, budget=budget, started=started)
+            return told(columns, finding, model, statistics, meter)
         case "stopped":
             reason = f"the time limit of {budget.time_limit_s:g} s was reached"
             return Undecided(reason, statistics)

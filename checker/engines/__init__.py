@@ -15,6 +15,7 @@ from gong.checker.engines.few_elements import FewElements
 from gong.checker.engines.fifo_queue import DistinctQueue
 from gong.checker.engines.interface import Engine
 from gong.checker.engines.mutex import OwnedMutex, UnownedMutex
+from gong.checker.engines.prefixes import Prefixes
 from gong.checker.engines.priority_queue import DistinctPriorityQueue
 from gong.checker.engines.register import RegisterZones
 from gong.checker.engines.repeated_items import RepeatedItems
@@ -37,7 +38,7 @@ ENGINES: Final[dict[str, tuple[Engine, ...]]] = {
     "set": (SetElements(), ReadSets(), FewElements()),
     "mutex": (UnownedMutex(), OwnedMutex()),
     "counter": (EqualSteps(), DifferentSteps()),
-    "append-list": (AppendedList(),),
+    "append-list": (AppendedList(), Prefixes()),
 }
 """By name of the model, in the order in which they are asked."""
 

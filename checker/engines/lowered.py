@@ -33,6 +33,9 @@ _EASY_MIN: Final = 10_000
 _PART_MIN: Final = 25
 """Returns in the first part."""
 
+_SHOWN_MAX: Final = 200
+"""In the last one, where the verdict is known and a part is only less to show."""
+
 
 class Lowered(ABC):
     """What was added, and what the search says of it."""
@@ -74,7 +77,7 @@ class Lowered(ABC):
         since = _ALWAYS
         status, order, culprit = self.search(most=_EASY_MIN + _EASY * len(self._names))
         if status in ("tired", "stuck") and has_parts:
-            found = self._stuck_since(culprit)
+            found = self._stuck_since(culprit, _ALL if status == "tired" else _SHOWN_MAX)
             if found is not None:
                 status, (since, culprit) = "stuck", found
         if status == "tired":
@@ -89,7 +92,7 @@ class Lowered(ABC):
         shown = [o for o in self._part if o.call < until and end(o) + self._offset > since]
         return contradiction("search", shown, model)
 
-    def _stuck_since(self, place: int | None) -> tuple[int, int | None] | None:
+    def _stuck_since(self, place: int | None, longest: int) -> tuple[int, int | None] | None:
         """Whether a part of the history has no order, whatever was before it: since when, and a guess at the culprit.
 
         Operations that were under way as it begins may have had their effect before, or never. That leaves few
@@ -101,7 +104,7 @@ class Lowered(ABC):
         )
         at = bisect_left(ends, last)
         length = _PART_MIN
-        while length < at:
+        while length < at and length <= longest:
             since = ends[at - length]
             status, _, culprit = self.search(since=since, most=_EASY_MIN + _EASY * length)
             if status == "stuck":

@@ -26,6 +26,10 @@ from gong.history.ranks import with_distinct_ranks
 SHRINKING_S_MAX: Final = 10.0
 """Shrinking ends then even when the judgement may take longer: a smaller core is a convenience."""
 
+_JUDGED_AGAIN_MAX: Final = 5_000
+_JUDGED_AGAIN_SHARE: Final = 10
+"""What was found in a window can often be told better of the whole. That is worth little time."""
+
 _BEGINNINGS: Final = frozenset({Rule.AFTER, Rule.COUNTED})
 
 
@@ -86,8 +90,10 @@ def _cut_down(
         if operation.outcome is not Outcome.FAILED and model.partition(operation) == name
     ]
     part = list(without_remarks(part, model))
-    if found.is_brief:
+    if found.is_brief and not (found.window and len(part) > _JUDGED_AGAIN_MAX):
+        meter.share(_JUDGED_AGAIN_SHARE if found.window else 1)
         _, told = judge_part(part, model, "auto", meter)
+        meter.share(1)
         if isinstance(told, Refuted):
             found = replace(told.counterexample, rule=told.rule)
             verdict = replace(verdict, counterexample=found)
@@ -114,6 +120,8 @@ def _told(
         core=core.operations,
         steps=(key, *core.steps),
         is_minimal=core.is_minimal,
+        is_brief=False,
+        window=(),
     )
 
 

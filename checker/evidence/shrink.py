@@ -82,7 +82,7 @@ def shrink(
     where to begin, and is a hint only.
     """
     shrinker, first = _Shrinker(part, model, meter), []
-    for chosen in suspects(part, model, found):
+    for chosen in () if found.window else suspects(part, model, found):
         narrow = _Shrinker(*only_elements(part, model, chosen), meter)
         if narrow.begin(found):
             shrinker, first = narrow, [Step(rule=Rule.ELEMENTS, elements=tuple(chosen))]
@@ -120,14 +120,17 @@ class _Shrinker:
 
     def begin(self, found: Counterexample) -> bool:
         """Make the first strides; False when nothing could be shown to be illegal."""
+        if found.window:
+            self._try(found.window)
         culprit = (found.operation,)
         hinted = tuple(index for index in found.operations if index in self._facts.originals)
         # Where the search got stuck it had seen enough; of what an engine names all may be needed.
         needed = culprit if found.rule in _FIRST_STUCK else (*culprit, *hinted)
+        named = set(needed)
         ends = [
-            (o.return_, index)
-            for index in needed
-            if (o := self._facts.originals.get(index)) is not None and not is_optional(o)
+            (o.return_, o.index)
+            for o in self.work.operations
+            if o.index in named and not is_optional(o)
         ]
         until = [Step(rule=Rule.UNTIL, operation=max(ends)[1])] if ends else []
         if len(self.work.operations) > READABLE_MAX:
@@ -149,7 +152,7 @@ class _Shrinker:
                 or self._try([*until, *only(Rule.OBSERVERS, culprit)])
             ):
                 return True
-        return self._try(until) or self._try([])
+        return self._try(until) or self._try([]) or self.guilty is not None
 
     def reduce(self) -> None:
         """Delete groups and single operations until no single deletion keeps it illegal."""

@@ -18,6 +18,7 @@ namespace gong::collections {
 // - `is_seen(op, state)`: whether an operation that changes nothing saw this;
 // - `after(op, state)`: the state after a change;
 // - `steps(moment, state)`: changes that may come next, the most promising last;
+// - `may_lead_on(move, moment, state)`: false where it sees that nothing does, after such a change;
 // - `count(move, more)`: hears of changes of unknown outcome that took effect, or after all did not.
 template <typename Object>
 class Dive {
@@ -39,7 +40,9 @@ class Dive {
       if (!here.next.empty()) {
         const Move move = here.next.back();
         here.next.pop_back();
-        enter(timeline_.after(here.moment, move), object_.after(timeline_.op(move.op), here.state), move);
+        const Moment moment = timeline_.after(here.moment, move);
+        const auto state = object_.after(timeline_.op(move.op), here.state);
+        if (object_.may_lead_on(move, moment, state)) enter(moment, state, move);
         continue;
       }
       leave();
@@ -68,15 +71,14 @@ class Dive {
   // Goes on to a moment, unless it is known.
   void enter(const Moment& moment, typename Object::State state, Move move) {
     Frame frame{moment, state, move, {}, {}};
-    const auto is_seen = [&](const Op& op) { return object_.is_seen(op, state); };
-    for (Id seen = 0; seen != NONE;) {
-      seen = NONE;
-      timeline_.moves(frame.moment, NEVER, NEVER, is_seen, [&](Move found) {
-        if (seen == NONE) seen = found.op;
+    for (Id event = NONE; event != frame.moment.event && !timeline_.is_over(frame.moment);) {
+      const Moment before = frame.moment;
+      event = before.event;
+      timeline_.pending(before, [&](Id op) {
+        if (!object_.is_seen(timeline_.op(op), state)) return;
+        frame.seen.push_back(op);
+        frame.moment = timeline_.after(frame.moment, {op, NONE});
       });
-      if (seen == NONE) break;
-      frame.seen.push_back(seen);
-      frame.moment = timeline_.after(frame.moment, {seen, NONE});
     }
     if (!known_.insert(frame.moment).second) return;
     if (move.group != NONE) object_.count(move, 1);

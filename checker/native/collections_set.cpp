@@ -19,6 +19,9 @@ namespace {
 
 Content bit(Item element) { return Content{1} << element; }
 
+// With so many changes to spare an element is not looked at: each one that is used would take a look to the end.
+constexpr Id PLENTY = 16;
+
 // How an operation looks to somebody who knows one element only.
 enum class Sight : std::uint8_t { comes, goes, is_there, is_absent, nothing };
 
@@ -172,19 +175,22 @@ class Elements {
         },
         [&](Move move) { moves.push_back(move); });
     std::vector<std::pair<int, Move>> ranked;
-    for (const Move& move : moves) {
-      const Item element = timeline_.op(move.op).item;
-      if (move.group != NONE) count(move, 1);
-      if (can_go_on(timeline_.after(moment, move), element, there ^ bit(element)))
-        ranked.emplace_back(promise(moment, there, element), move);
-      if (move.group != NONE) count(move, -1);
-    }
+    for (const Move& move : moves)
+      ranked.emplace_back(promise(moment, there, timeline_.op(move.op).item), move);
     std::stable_sort(ranked.begin(), ranked.end(),
                      [](const auto& one, const auto& other) { return one.first < other.first; });
     moves.clear();
     for (const auto& [_, move] : ranked) moves.push_back(move);
     return moves;
   }
+
+  bool may_lead_on(Move move, const Moment& after, Content there) {
+    if (move.group != NONE) count(move, 1);
+    const bool may = can_go_on(after, timeline_.op(move.op).item, there);
+    if (move.group != NONE) count(move, -1);
+    return may;
+  }
+
  private:
   struct Call {
     Rank call;
@@ -239,6 +245,7 @@ class Elements {
       const auto called = std::lower_bound(calls.begin(), calls.end(), now) - calls.begin();
       return static_cast<Id>(called) - uses.used[side];
     };
+    if (std::min(lost(0), lost(1)) >= PLENTY) return true;
     Alone alone((there & bit(element)) != 0, {lost(0), lost(1)});
     const auto begin = static_cast<Id>(
         std::lower_bound(uses.returns.begin(), uses.returns.end(), moment.event) -

@@ -22,8 +22,9 @@
 // In a part of a history nobody knows what lay on the stack before. Below all that was pushed since there is then any
 // item, as often as somebody takes one, until somebody finds the stack empty.
 #include <algorithm>
-#include <unordered_map>
+#include <utility>
 
+#include "../../history/native/hash_map.hpp"
 #include "collections_clearings.hpp"
 #include "collections_frontier.hpp"
 #include "collections_timeline.hpp"
@@ -63,7 +64,12 @@ struct Configuration {
   Id inner = NONE, last = NONE;
 };
 
-std::uint64_t pair_of(Id one, Id other) { return std::uint64_t{one} << 32 | other; }
+struct Reached {
+  Id used, next;
+};
+
+using ByPair = HashMap<std::int64_t, Id, HashWord>;
+std::int64_t pair_of(Id one, Id other) { return std::int64_t{one} << 32 | other; }
 
 class StackSearch {
  public:
@@ -93,35 +99,39 @@ class StackSearch {
 
  private:
   Id number_of(const Moment& moment) {
-    const auto [at, is_new] = moment_ids_.try_emplace(moment, static_cast<Id>(moments_.size()));
-    if (is_new) {
+    const Id number = moment_ids_.at(moment, static_cast<Id>(moments_.size()));
+    if (number == moments_.size()) {
       moments_.push_back(moment);
       is_hopeless_.push_back(clearings_.is_hopeless(moment));
     }
-    return at->second;
+    return number;
   }
 
   Id without_lost(Id moment) {
     Moment rest = moments_[moment];
-    rest.used = 0;
-    return number_of(rest);
+    return std::exchange(rest.used, 0) == 0 ? moment : number_of(rest);
   }
 
   // Whether no moment of those reached has used as few of the operations that never returned. Where one has, what
   // comes after this one can come after that one, too.
-  bool is_first(std::vector<Id>& reached, Id moment) {
+  bool is_first(ByPair& reached, Id level, Id moment) {
     const Id used = moments_[moment].used;
-    if (std::any_of(reached.begin(), reached.end(),
-                    [&](Id other) { return timeline_.is_within(other, used); }))
-      return false;
-    std::erase_if(reached, [&](Id other) { return timeline_.is_within(used, other); });
-    reached.push_back(used);
+    Id& head = reached.at(pair_of(level, without_lost(moment)), NONE);
+    for (Id* link = &head; *link != NONE;) {
+      Reached& other = reached_[*link];
+      if (timeline_.is_within(other.used, used)) return false;
+      if (timeline_.is_within(used, other.used))
+        *link = other.next;
+      else
+        link = &other.next;
+    }
+    reached_.push_back({used, std::exchange(head, static_cast<Id>(reached_.size()))});
     return true;
   }
 
   void reach(const Configuration& found) {
     if (is_hopeless_[found.moment]) return;
-    if (!is_first(seen_[pair_of(found.level, without_lost(found.moment))], found.moment)) return;
+    if (!is_first(seen_, found.level, found.moment)) return;
     const auto number = static_cast<Id>(configurations_.size());
     configurations_.push_back(found);
     const Moment& moment = moments_[found.moment];
@@ -211,13 +221,12 @@ class StackSearch {
     const Item item = timeline_.op(op).item;
     const Id event = moments_[after].event;
     const Id early = moments_[configurations_[here].moment].event == event ? event : NONE;
-    const auto [at, is_new] = level_ids_.try_emplace(
-        pair_of(2 * static_cast<Id>(item) + (early == NONE ? 0 : 1), after),
-        static_cast<Id>(levels_.size()));
-    const Id level = at->second;
+    const Id level = level_ids_.at(pair_of(2 * static_cast<Id>(item) + (early == NONE ? 0 : 1), after),
+                                   static_cast<Id>(levels_.size()));
+    const bool is_new = level == levels_.size();
     if (is_new) levels_.push_back({item, early, {}, {}});
     const Id below = configurations_[here].level;
-    if (!pushed_.try_emplace(pair_of(level, below), 0).second) return;
+    if (pushed_.at(pair_of(level, below), 0)++ > 0) return;
     levels_[level].below.push_back({here, op});
     if (is_new) {
       reach({level, after});
@@ -228,7 +237,7 @@ class StackSearch {
 
   void pop(Id here, Id op, Id after) {
     const Id level = configurations_[here].level;
-    if (!is_first(popped_[pair_of(level, without_lost(after))], after)) return;
+    if (!is_first(popped_, level, after)) return;
     const Left left{after, here, op};
     levels_[level].left.push_back(left);
     for (const Pushed below : levels_[level].below) leave(below, left);
@@ -280,12 +289,12 @@ class StackSearch {
   const Poll& is_over_;
   std::vector<Moment> moments_;
   std::vector<bool> is_hopeless_;  // by moment
-  std::unordered_map<Moment, Id, MomentHash> moment_ids_;
+  HashMap<Moment, Id, MomentHash> moment_ids_;
   std::vector<Level> levels_;
   std::vector<Configuration> configurations_;
-  std::unordered_map<std::uint64_t, Id> level_ids_;
-  std::unordered_map<std::uint64_t, char> pushed_;
-  std::unordered_map<std::uint64_t, std::vector<Id>> seen_, popped_;  // what was used, by level and the rest
+  ByPair level_ids_, pushed_;
+  ByPair seen_, popped_;  // by level and the rest of a moment: the first of `reached_`
+  std::vector<Reached> reached_;
   std::vector<Move> moves_;
   std::vector<Item> looks_;  // what those who look have not seen yet
   bool is_wanted_ = false;   // whether somebody has not seen or taken what he must

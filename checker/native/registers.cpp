@@ -262,17 +262,11 @@ Zones::Step Zones::form_blocks() {
         const Value &value = values_[v];
         if (objects_[static_cast<std::size_t>(value.object)].is_declined) continue;
         if (value.is_recurring) continue;
-        const bool is_head = value.is_initial || (value.is_kept && value.source == kNone);
+        // What hangs on a value that recurs is a block too, whichever of its makers it follows.
+        const bool is_first =
+            value.source == kNone || values_[static_cast<std::size_t>(value.source)].is_recurring;
+        const bool is_head = value.is_initial || (value.is_kept && is_first);
         if (is_head && close_chain(static_cast<std::int32_t>(v)) == Step::end) return Step::end;
-        if (!value.is_kept || value.source == kNone) continue;
-        if (!values_[static_cast<std::size_t>(value.source)].is_recurring) continue;
-        // What hangs on a value that recurs proves nothing without all that makes it: it is left out.
-        for (auto u = static_cast<std::int32_t>(v); u != kNone;) {
-            Value &behind = values_[static_cast<std::size_t>(u)];
-            if (behind.is_chained) break;
-            behind.is_chained = true;
-            u = behind.next;
-        }
     }
     for (std::size_t v = 0; has_cas_ && v < values_.size(); ++v) {
         const Value &value = values_[v];

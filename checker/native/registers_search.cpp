@@ -116,21 +116,20 @@ private:
     void judge_one(const std::int32_t *members, std::size_t count) {
         Numbering numbering(in_);
         if (!numbering.take(members, count)) return;
-        const search::Problem problem(numbering.input(), numbering.live_count());
         // What is easy is searched as it is, and not once more for the words.
+        if (2 * count > easy_) return judge_hard(numbering, members, count);
+        const search::Problem problem(numbering.input(), numbering.live_count());
         const search::Result result = searched(problem, numbering, false, easy_);
         if (result.status == search::Status::found)
             accept(result, numbering);
         else if (result.status == search::Status::stuck)
             refute(result, numbering, members, count);
         else
-            judge_hard(problem, numbering, members, count);
+            judge_hard(numbering, members, count);
     }
 
-    void judge_hard(const search::Problem &problem, const Numbering &numbering,
-                    const std::int32_t *members, std::size_t count) {
-        Numbering fewer(in_);
-        fewer.take(members, count);
+    void judge_hard(const Numbering &numbering, const std::int32_t *members, std::size_t count) {
+        Numbering fewer = numbering;
         fewer.leave_less_open();
         const search::Problem lesser(fewer.input(), fewer.live_count());
         search::Result result = searched(lesser, fewer, true);
@@ -138,6 +137,7 @@ private:
         if (result.status != search::Status::stuck) return;
         // Looking ahead gives up before the return that has no place, and values that make no
         // difference have no names. Whoever is told wants the return, and all values.
+        const search::Problem problem(numbering.input(), numbering.live_count());
         const search::Result told = searched(problem, numbering, false, left_ / 2);
         if (told.status == search::Status::found)
             throw std::logic_error("the search found an order where it had said that there is none");

@@ -10,6 +10,9 @@ namespace {
 // Turns of an exact search in any case.
 constexpr std::size_t EASY_MIN = 200;
 
+// Places that an operation is moved on average.
+constexpr std::size_t NEAR = 24;
+
 // Half a gigabyte, which is taken without a look at the limits.
 constexpr std::size_t TIMELINE_MAX = 1 << 27;
 
@@ -40,18 +43,50 @@ Swept sweep_one(const History& history, const Object& object, const Poll& is_ove
   }
 }
 
-// Whether what is legal stays so without all that was done with an item.
-bool has_items(Model model) {
-  return model == Model::queue || model == Model::stack || model == Model::heap ||
-         model == Model::set;
+// By a search, where equal items make the quick way decline.
+Swept sweep_or_search(const History& history, const Object& object, const Poll& is_over) {
+  Swept swept = sweep_one(history, object, is_over);
+  if (swept.status != Status::declined) return swept;
+  switch (history.model) {
+    case Model::set: return sweep_few_elements(object, is_over);
+    case Model::queue: return sweep_equal_queue(object, is_over);
+    case Model::stack: return sweep_equal_stack(object, is_over);
+    case Model::heap: return sweep_equal_heap(object, is_over);
+    default: return swept;
+  }
+}
+
+// Whether what is legal stays so without all that was done with an item. Those of a lock are its sessions.
+bool has_items(Model model, const Object& object) {
+  if (model == Model::mutex) return std::ranges::count(object.words, kNull) == 0;
+  return model != Model::counter && model != Model::text && model != Model::register_;
+}
+
+void name_suspects(const History& history, Object object, const Poll& is_over, Findings& found) {
+  const auto is_stuck = [&](const Object& some) {
+    return sweep_one(history, some, is_over).status == Status::stuck;
+  };
+  Object few = narrow(std::move(object), is_stuck, is_over);
+  if (std::ranges::count(few.words, kStranger)) return;  // it has no name
+  found.suspects = std::move(few.indices);
+  found.items = std::move(few.words);
 }
 
 }  // namespace
 
 Order by_moment(std::vector<std::pair<Rank, Id>> placed) {
   const auto is_earlier = [](const auto& one, const auto& other) { return one.first < other.first; };
-  if (!std::is_sorted(placed.begin(), placed.end(), is_earlier))
+  // Mostly each is near its place. Where they are not, insertion is given up.
+  std::size_t moves = 0;
+  for (auto next = placed.begin(); next != placed.end(); ++next) {
+    const auto own = *next;
+    auto at = next;
+    for (; at != placed.begin() && is_earlier(own, at[-1]); --at) *at = at[-1];
+    *at = own;
+    if ((moves += next - at) <= NEAR * static_cast<std::size_t>(next - placed.begin())) continue;
     std::stable_sort(placed.begin(), placed.end(), is_earlier);
+    break;
+  }
   Order order;
   order.reserve(placed.size());
   for (const auto& [_, op] : placed) order.push_back(op);
@@ -88,10 +123,7 @@ std::optional<Findings> sweep(const History& history, Id narrow_above, const Pol
   for (const std::vector<Id>& members : *objects) {
     std::optional<Object> object = lower(history, members, is_over);
     if (!object) return std::nullopt;
-    Swept swept = sweep_one(history, *object, is_over);
-    if (swept.status == Status::declined && has_items(history.model))
-      swept = history.model == Model::set ? sweep_few_elements(*object, is_over)
-                                          : sweep_equal_items(history.model, *object, is_over);
+    Swept swept = sweep_or_search(history, *object, is_over);
     if (swept.status == Status::found) {
       for (Id& op : swept.order) op = object->indices[op];
       const std::string wrong = flaw(history, members, swept.order);
@@ -104,15 +136,13 @@ std::optional<Findings> sweep(const History& history, Id narrow_above, const Pol
       continue;
     }
     found.left.insert(found.left.end(), members.begin(), members.end());
-    if (swept.status == Status::stuck && found.suspects.empty() && has_items(history.model) &&
-        members.size() > narrow_above) {
-      Object few = narrow(std::move(*object), [&](const Object& some) {
-        return sweep_one(history, some, is_over).status == Status::stuck;
-      }, is_over);
-      if (std::count(few.words.begin(), few.words.end(), kStranger)) continue;  // it has no name
-      found.suspects = std::move(few.indices);
-      found.items = std::move(few.words);
+    if (members.size() <= narrow_above) continue;
+    if (swept.culprit != NONE && !found.culprit) {
+      found.stuck = members;
+      found.culprit = object->indices[swept.culprit];
     }
+    if (swept.status == Status::stuck && found.suspects.empty() && has_items(history.model, *object))
+      name_suspects(history, std::move(*object), is_over, found);
   }
   const Order order = by_moment(std::move(placed));
   found.order.assign(order.begin(), order.end());

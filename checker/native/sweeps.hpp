@@ -35,7 +35,10 @@ struct Swept {
   const char* engine;  // as its namesake in `checker/engines` is called
   Status status;
   Order order = {};
+  Id culprit = NONE;  // without an order, perhaps: the operation that it did not get past
 };
+
+inline Swept stuck_at(Id culprit) { return {"", Status::stuck, {}, culprit}; }
 
 // The least first.
 template <typename T>
@@ -59,17 +62,21 @@ std::optional<Object> lower(const History& history, std::span<const Id> members,
 Swept sweep_collection(Model model, const Object& object, const Poll& is_over);
 Swept sweep_set(const Object& object, const Poll& is_over);
 Swept sweep_toggles(const char* engine, const Object& object);
+Swept sweep_each_element(const Object& object);  // `declined` where each alone has an order
 Swept sweep_mutex(const Object& object);
 Swept sweep_list(const Object& object);
-// False where the numbers of equal items alone show that there is no order.
-bool all_add_up(Model model, const Object& object);
+// `stuck` where the numbers of equal items alone show that there is no order; else `declined`.
+Swept count_items(Model model, const Object& object);
 
 // These search, until they are `tired`.
-Swept sweep_equal_items(Model model, const Object& object, const Poll& is_over);
+Swept sweep_equal_heap(const Object& object, const Poll& is_over);
 Swept sweep_equal_queue(const Object& object, const Poll& is_over);
 Swept sweep_equal_stack(const Object& object, const Poll& is_over);
 Swept sweep_few_elements(const Object& object, const Poll& is_over);
 Swept sweep_counter(const Object& object, const Poll& is_over);
+// Items of adds stand for `amounts` here, and those of reads for `sums`, none of which is below zero.
+Swept sweep_sums(const Object& object, const std::vector<collections::Amount>& amounts,
+                 const std::vector<collections::Amount>& sums, const Poll& is_over);
 Swept sweep_text(const History& history, const Object& object, const Poll& is_over);
 Swept sweep_register(const Object& object, const Poll& is_over);
 
@@ -80,7 +87,9 @@ struct Findings {
   std::vector<std::int32_t> order;     // of all objects that have one; replayed
   std::map<std::string, Id> engines;   // how many each has ordered
   std::vector<Id> left;                // the operations of all others
-  std::vector<Id> suspects;            // a few of one of them, which seem to have no order
+  std::vector<Id> stuck;               // those of one of them, which seems to have no order
+  std::optional<Id> culprit;           // since this one returned
+  std::vector<Id> suspects;            // a few that seem to have none by themselves
   std::vector<Word> items;             // that those are about
   Id objects = 0;
 };

@@ -32,7 +32,7 @@ Swept grow(const char* engine, const Object& object, const std::vector<Item>& lo
     const Id number = object.events[now];
     const Op& op = object.ops[number];
     if (now == op.call && is_read(op)) {
-      if (length_of(op) < length) return {engine, Status::stuck};
+      if (length_of(op) < length) return stuck_at(number);
       reads.emplace(length_of(op), number);
       let_read();
     } else if (now == op.call) {
@@ -40,7 +40,7 @@ Swept grow(const char* engine, const Object& object, const std::vector<Item>& lo
     }
     while (now == op.end && !is_done[number]) {
       auto& equals = appends[length < longest.size() ? longest[length] : op.item];
-      if (equals.empty()) return {engine, Status::stuck};
+      if (equals.empty()) return stuck_at(number);
       place(equals.top().second);
       equals.pop();
       ++length;
@@ -50,17 +50,19 @@ Swept grow(const char* engine, const Object& object, const std::vector<Item>& lo
   return {engine, Status::found, std::move(order)};
 }
 
-// Whether each read saw no less than had surely been added, and no more than may have been.
-bool is_within_bounds(const Object& object, const std::vector<collections::Amount>& numbers) {
-  collections::Amount least = 0, most = 0;
+// A read that saw less than had surely been added or seen, or more than may have been; else NONE.
+Id beyond_bounds(const Object& object, const std::vector<collections::Amount>& numbers) {
+  collections::Amount least = 0, most = 0, seen = 0;
   for (Rank now = 0; now < object.horizon(); ++now) {
     const Op& op = object.ops[object.events[now]];
     if (op.role == Role::insert)
       (now == op.call ? most : least) += numbers[op.item];
-    else if (now == op.call ? numbers[op.item] < least : numbers[op.item] > most)
-      return false;
+    else if (now == op.call ? numbers[op.item] < std::max(least, seen) : numbers[op.item] > most)
+      return object.events[now];
+    else if (now == op.end)
+      seen = std::max(seen, numbers[op.item]);
   }
-  return true;
+  return NONE;
 }
 
 }  // namespace
@@ -93,11 +95,8 @@ Swept sweep_counter(const Object& object, const Poll& is_over) {
     }
     op.item = amount_of[op.item];
   }
-  if (!is_within_bounds(object, numbers)) return {"counter", Status::stuck};
-  if (amounts.size() > 1)
-    return while_easy("counter", object, is_over, [&](const Poll& is_tired) {
-      return collections::search_sum(ops, amounts, numbers, 0, SIZE_MAX, is_tired);
-    });
+  if (const Id read = beyond_bounds(object, numbers); read != NONE) return stuck_at(read);
+  if (amounts.size() > 1) return sweep_sums({ops, {}, object.events, {}, {}}, amounts, numbers, is_over);
   if (amounts.empty()) amounts.push_back(1);  // all have read zero
   for (const collections::Amount number : numbers)
     if (number % amounts[0] != 0) return {"counter", Status::stuck};

@@ -7,6 +7,7 @@
 
 #include <array>
 #include <bit>
+#include <unordered_set>
 
 #include "sweeps.hpp"
 
@@ -30,6 +31,9 @@ inline std::size_t mix(std::size_t hash, Bits bits) {
 // Objects with more values are not for a beam.
 constexpr std::size_t VALUES_MAX = 31;
 
+// Of collections: the group of lost takes; that of a lost insert is its item. And in a step, one of a group.
+constexpr Id TAKERS = VALUES_MAX, UNKNOWN = NONE - 1;
+
 // Operations of unknown outcome, in groups of equal ones that are used in the order of their calls.
 class Lost {
  public:
@@ -46,8 +50,15 @@ class Lost {
     }
   }
 
+  // How many that were called `before` are not used; counted up to `most`.
+  [[nodiscard]] Id left(Id group, const Used& used, Rank before, Id most) const {
+    const Placed& all = groups_[group];
+    Id at = used[group];
+    while (at < all.size() && at < used[group] + most && all[at].first < before) ++at;
+    return at - used[group];
+  }
   [[nodiscard]] bool has(Id group, const Used& used, Rank before) const {
-    return used[group] < groups_[group].size() && groups_[group][used[group]].first < before;
+    return left(group, used, before, 1) > 0;
   }
   // Its call, and the operation.
   std::pair<Rank, Id> use(Id group, Used& used) const { return groups_[group][used[group]++]; }
@@ -68,15 +79,26 @@ struct Ranked {
 struct Step {
   Item item = NOTHING;
   Id first = NONE, second = NONE;
+  Id depth = 0;
 };
 
+// Items of steps that are no part of the way. `first` names a fork: a rival who will do as this configuration does
+// falls asleep there; and later the one or the other goes on.
+constexpr Item SLEEP = -3, STAY = -4, WAKE = -5;
+
 // `Rules` have a `State`, which is `Ranked`, and say
-// - `size()`: how many returns there are; `turn_to(event)`: the one that all else is about;
+// - `size()`: how many returns there are; `name(event)`: whose one is;
+// - `turn_to(event)`: the one that all else is about;
 // - `pass(state, placed)`: let it return, if nothing has to happen first, and rank the state;
 // - `steps(state, into)`: what may happen first;
 // - `take(state, step, placed)`: let that happen, and rank the state;
 // - `finish(state, placed)`: place what is left in the end.
-// Their `WIDTH` is that of the first beam; who costs `MARGIN` more than those that have passed goes no further.
+// Where states have a past, they also say
+// - `covers(state, rival)`: whether it can do all that a rival of the same key can;
+// - `join(state, rival)`: the fork at which the rival sleeps from now on, or NONE;
+// - `cause(state, depth)`: the return at which that was settled which is in the way now, or lies behind it.
+// Their `width` is that of the first beam, and `DEPTH` the most steps before one return.
+// Who costs `MARGIN` more than those that have passed goes no further.
 // `placed` is null until the way is known.
 template <typename Rules>
 class Beam {
@@ -84,22 +106,27 @@ class Beam {
   Beam(Rules& rules, const Poll& is_over) : rules_(rules), is_over_(is_over) {}
 
   Swept run(const char* engine) {
-    Id furthest = 0;
-    std::size_t tired_at = 0;
     const std::size_t most = STEPS_MIN + STEPS * rules_.size();
-    for (Id event = 0; event < rules_.size();) {
+    std::size_t tired_at = most;
+    levels_.assign(rules_.size() / STRETCH + 1, 0);
+    for (Id event = 0, furthest = 0; event < rules_.size();) {
       if (event % STRETCH == 0) saved_.push_back({beam_, trail_.size()});
-      if (event > furthest + STRETCH) tries_ = 0;
-      if (tries_ == 0) tired_at = std::min(most, steps_ + STEPS_MIN + most / 20);
-      if (steps_ > tired_at || is_over_()) return {engine, Status::tired};
+      level_ = levels_[event / STRETCH];
+      if (level_ == 0) tired_at = std::min(most, steps_ + STEPS_MIN + most / 20);
+      if (steps_ > tired_at || is_over_()) return {engine, Status::tired, {}, rules_.name(furthest)};
+      const State best = beam_[0].state;
       if (advance(event)) {
         ++event;
         continue;
       }
-      if (event > furthest && tries_ > 0) --tries_;  // another place, and no harder so far
+      if (level_ == 0 || event <= furthest) ++level_;  // else another place, and no harder so far
       furthest = std::max(furthest, event);
-      if (++tries_ > TRIES_MAX) return {engine, Status::tired};
-      event = go_back(std::min<std::size_t>(saved_.size(), std::size_t{1} << tries_));
+      if (level_ > LEVEL_MAX) return {engine, Status::tired, {}, rules_.name(furthest)};
+      Id stretch = widen(event, 1U << level_, 1);
+      if constexpr (requires { &Rules::cause; })
+        for (Id depth = 1; depth < level_; ++depth)
+          stretch = std::min(stretch, widen(rules_.cause(best, depth), level_, level_));
+      event = go_back(stretch);
     }
     return {engine, Status::found, order()};
   }
@@ -122,28 +149,43 @@ class Beam {
   };
 
   static constexpr Id STRETCH = 16;  // returns between two beams that are kept
-  static constexpr Id TRIES_MAX = 9;
-  static constexpr Id DEPTH_MAX = 250;  // steps before one return
+  static constexpr Id LEVEL_MAX = 9;
   static constexpr std::size_t STEPS = 400, STEPS_MIN = 1'000'000;
 
-  [[nodiscard]] std::size_t width() const { return std::size_t{Rules::WIDTH} << tries_; }
+  [[nodiscard]] std::size_t width() const { return std::size_t{rules_.width} << level_; }
 
   bool advance(Id event) {
     rules_.turn_to(event);
     open_.swap(beam_);
     beam_.clear();
     int limit = std::numeric_limits<int>::max();
-    for (Id depth = 0; depth < DEPTH_MAX && !open_.empty(); ++depth) {
+    for (Id depth = 0; depth < Rules::DEPTH && !open_.empty(); ++depth) {
       for (const Node& node : open_) {
         beam_.push_back(node);
         if (!rules_.pass(beam_.back().state, nullptr)) beam_.pop_back();
       }
       keep_best(beam_);
-      if (!beam_.empty()) limit = beam_[0].state.cost + (Rules::MARGIN << tries_);
+      if (!beam_.empty()) limit = beam_[0].state.cost + (Rules::MARGIN << level_);
       if (beam_.size() == width()) limit = std::min(limit, beam_.back().state.cost + Rules::MARGIN);
       expand(event, limit);
     }
+    if constexpr (requires { &Rules::join; }) let_sleep(event);
     return !beam_.empty();
+  }
+
+  void let_sleep(Id event) {
+    for (std::size_t rival = beam_.size(); rival-- > 1;)
+      for (Node& node : std::span(beam_).first(rival)) {
+        const Id fork = rules_.join(node.state, beam_[rival].state);
+        if (fork == NONE) continue;
+        leave_footprint(node, event, {SLEEP, fork, beam_[rival].trail});
+        beam_.erase(beam_.begin() + rival);
+        break;
+      }
+  }
+
+  void leave_footprint(Node& node, Id event, const Step& step) {
+    trail_.push_back({std::exchange(node.trail, static_cast<Id>(trail_.size())), event, step});
   }
 
   void expand(Id event, int limit) {
@@ -159,8 +201,7 @@ class Beam {
       }
     }
     keep_best(next_);
-    for (Node& node : next_)
-      trail_.push_back({std::exchange(node.trail, static_cast<Id>(trail_.size())), event, node.step});
+    for (Node& node : next_) leave_footprint(node, event, node.step);
     open_.swap(next_);
   }
 
@@ -175,9 +216,12 @@ class Beam {
     for (const auto& [_, at] : ranking_) {
       const State& state = nodes[at].state;
       bool is_worse = false;
-      for (std::size_t other = 0; other < keys_.size() && !is_worse; ++other)
-        is_worse = keys_[other] == state.key &&
-                   std::ranges::equal(best_[other].state.used, state.used, std::less_equal());
+      for (std::size_t other = 0; other < keys_.size() && !is_worse; ++other) {
+        if (keys_[other] != state.key) continue;
+        const State& known = best_[other].state;
+        is_worse = covers(known, state);
+        if (!is_worse && known.cost == state.cost && (is_worse = covers(state, known))) best_[other] = nodes[at];
+      }
       if (is_worse) continue;
       best_.push_back(nodes[at]);
       keys_.push_back(state.key);
@@ -186,17 +230,37 @@ class Beam {
     nodes.swap(best_);
   }
 
-  Id go_back(std::size_t stretches) {
-    const std::size_t kept = saved_.size() - stretches;
+  // Which lost operations were used matters only where they are scarce.
+  [[nodiscard]] bool covers(const State& state, const State& rival) const {
+    if (level_ > 0 && !std::ranges::equal(state.used, rival.used, std::less_equal())) return false;
+    if constexpr (requires { &Rules::covers; }) return rules_.covers(state, rival);
+    return true;
+  }
+
+  // So many stretches around a return; the first of them.
+  Id widen(Id event, Id before, Id after) {
+    const Id own = event / STRETCH, first = own - std::min(own, before - 1);
+    for (Id stretch = first; stretch <= own + after && stretch < levels_.size(); ++stretch)
+      levels_[stretch] = std::max(levels_[stretch], level_);
+    return first;
+  }
+
+  Id go_back(Id kept) {
     beam_ = std::move(saved_[kept].beam);
     trail_.resize(saved_[kept].trail);
     saved_.resize(kept);
-    return static_cast<Id>(kept * STRETCH);
+    return kept * STRETCH;
   }
 
   Order order() {
     std::vector<Footprint> way;
-    for (Id at = beam_[0].trail; at != NONE; at = trail_[at].before) way.push_back(trail_[at]);
+    std::unordered_set<Id> woken;
+    for (Id at = beam_[0].trail; at != NONE;) {
+      const Step& step = trail_[at].step;
+      if (step.item == WAKE) woken.insert(step.first);
+      if (step.item > SLEEP) way.push_back(trail_[at]);
+      at = step.item == SLEEP && woken.contains(step.first) ? step.second : trail_[at].before;
+    }
     State state{};
     Placed placed;
     for (Id event = 0; event < rules_.size(); ++event) {
@@ -218,7 +282,8 @@ class Beam {
   std::vector<Footprint> trail_;
   std::vector<Saved> saved_;
   std::size_t steps_ = 0;
-  Id tries_ = 0;
+  std::vector<Id> levels_;  // by stretch: how often the beam is doubled there
+  Id level_ = 0;
 };
 
 // The operations that returned, and for which `fits`.

@@ -54,6 +54,8 @@ void bind_sweeps(nb::module_& m) {
                    })
       .def_ro("engines", &Findings::engines)
       .def_ro("left", &Findings::left)
+      .def_ro("stuck", &Findings::stuck)
+      .def_ro("culprit", &Findings::culprit)
       .def_ro("suspects", &Findings::suspects)
       .def_ro("items", &Findings::items)
       .def_ro("objects", &Findings::objects);

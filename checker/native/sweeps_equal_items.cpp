@@ -8,9 +8,9 @@ namespace {
 // Items for which it is worth going through the history once each.
 constexpr std::size_t COUNTED_MAX = 32;
 
-// Whether an item was never taken more often than it was inserted; and whoever needs it gone has a moment at
-// which it may have been taken as often.
-bool adds_up(Model model, const Object& object, Item item) {
+// The first moment at which an item was taken more often than it was inserted; or at which somebody returns who
+// needs it gone, or there, and never found it so.
+Rank adds_up_until(Model model, const Object& object, Item item) {
   Rank least = 0, most = 0;  // inside
   Rank gone_at = -1, there_at = -1;  // when that was possible last
   for (Rank now = 0; now < object.horizon(); ++now) {
@@ -21,20 +21,22 @@ bool adds_up(Model model, const Object& object, Item item) {
     } else if (op.item != item) {
       const bool is_less = model == Model::heap && op.role != Role::insert && op.item != NOTHING &&
                            object.words[op.item] < object.words[item];
-      if (!is_call && (op.item == NOTHING || is_less) && gone_at < op.call) return false;
+      if (!is_call && (op.item == NOTHING || is_less) && gone_at < op.call) return now;
     } else if (op.role == Role::insert) {
       ++(is_call ? most : least);
     } else if (op.role == Role::take) {
       --(is_call ? least : most);
     } else if (!is_call && there_at < op.call) {
-      return false;
+      return now;
     }
-    if (most < 0) return false;
+    if (most < 0) return now;
     if (least <= 0) gone_at = now;
     if (most > 0) there_at = now;
   }
-  return true;
+  return NEVER;
 }
+
+}  // namespace
 
 Swept sweep_equal_heap(const Object& object, const Poll& is_over) {
   std::vector<Word> ascending = object.words;
@@ -47,19 +49,12 @@ Swept sweep_equal_heap(const Object& object, const Poll& is_over) {
   });
 }
 
-}  // namespace
-
-bool all_add_up(Model model, const Object& object) {
-  if (object.words.size() > COUNTED_MAX) return true;
-  for (std::size_t item = 0; item < object.words.size(); ++item)
-    if (!adds_up(model, object, static_cast<Item>(item))) return false;
-  return true;
-}
-
-Swept sweep_equal_items(Model model, const Object& object, const Poll& is_over) {
-  if (model == Model::queue) return sweep_equal_queue(object, is_over);
-  if (model == Model::stack) return sweep_equal_stack(object, is_over);
-  return sweep_equal_heap(object, is_over);
+Swept count_items(Model model, const Object& object) {
+  Rank until = NEVER;
+  if (object.words.size() <= COUNTED_MAX)
+    for (std::size_t item = 0; item < object.words.size(); ++item)
+      until = std::min(until, adds_up_until(model, object, static_cast<Item>(item)));
+  return until == NEVER ? Swept{"", Status::declined} : stuck_at(object.events[until]);
 }
 
 }  // namespace gong::sweeps

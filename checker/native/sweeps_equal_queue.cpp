@@ -9,12 +9,10 @@ namespace gong::sweeps {
 
 namespace {
 
-constexpr Id TAKERS = VALUES_MAX;  // their group; that of an insert is its item
-constexpr Id UNKNOWN = NONE - 1;   // in a step: one of those
-
 class Queue {
  public:
-  static constexpr int WIDTH = 2, MARGIN = 2;
+  static constexpr Id width = 2, DEPTH = 4'000;
+  static constexpr int MARGIN = 2;
 
   struct State : Ranked {
     Bits inserted = 0, done = 0;  // of the inserts that are under way at `insert`, and of all others
@@ -30,6 +28,7 @@ class Queue {
         values_(static_cast<Item>(object.words.size())) {}
 
   [[nodiscard]] Id size() const { return takes_.size(); }
+  [[nodiscard]] Id name(Id event) const { return takes_.name(event); }
 
   void turn_to(Id event) {
     event_ = event;

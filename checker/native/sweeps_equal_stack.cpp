@@ -3,21 +3,26 @@
 // In which order overlapping pushes took effect is left open until somebody pops. An item lies on the stack with the
 // latest moment at which it can have been pushed. It can be on top unless another one was called after that; and when
 // it was on top, all others that are there were pushed before it. A configuration is the better the more it has popped.
+//
+// Which of two equal items a pop took may show only when all that was pushed since is gone again. Until then two
+// configurations that differ in what is buried do the same. So they become one, with a *fork* in its stack, and are two
+// again when that comes to light.
+#include <ranges>
+
 #include "sweeps_beam.hpp"
 
 namespace gong::sweeps {
 
 namespace {
 
-constexpr Id TAKERS = VALUES_MAX;  // their group; that of a push is its item
-constexpr Id UNKNOWN = NONE - 1;   // in a step: one of those
-
-// Moments: before each time there is room for a thousand steps, and before each of these for pushes that give way.
-constexpr Rank TIME = Rank{1} << 32, STEP = Rank{1} << 22;
+// Moments: before each time there is room for all steps, and before each of these for pushes that give way.
+constexpr Rank TIME = Rank{1} << 34, STEP = Rank{1} << 20;
 
 class Stack {
  public:
-  static constexpr int WIDTH = 2, MARGIN = 2;
+  static constexpr Id DEPTH = 4'000;
+  static constexpr int MARGIN = 8;
+  Id width = 8;
 
   struct State : Ranked {
     Bits done = 0;
@@ -28,25 +33,35 @@ class Stack {
   explicit Stack(const Object& object)
       : timeline_(timeline_of(object, [](const Op&) { return true; })),
         lost_(object, [](const Op& op) { return op.item == ANYTHING ? TAKERS : Id(op.item); }),
-        values_(static_cast<Item>(object.words.size())) {}
+        values_(static_cast<Item>(object.words.size())) {
+    // Among many clients somebody mends nearly every guess.
+    if (size() > 0 && timeline_.pending(size() / 2).size() > MANY * object.words.size()) width = 2;
+  }
 
   [[nodiscard]] Id size() const { return timeline_.size(); }
+  [[nodiscard]] Id name(Id event) const { return timeline_.name(event); }
 
   void turn_to(Id event) {
     event_ = event;
     own_ = bit_of(timeline_, event);
-    observers_.clear();
+    for (auto* ops : {&observers_, &poppers_, &pushers_}) ops->clear();
     pushes_ = pops_ = 0;
     for (const Id number : timeline_.pending(event)) {
       const Op& op = timeline_.op(number);
-      if (op.role == Role::look || op.item == NOTHING)
+      if (op.role == Role::look || op.item == NOTHING) {
         observers_.push_back(number);
-      else
-        (op.role == Role::insert ? pushes_ : pops_) |= bit_of(timeline_, number);
+      } else if (op.role == Role::take) {
+        pops_ |= bit_of(timeline_, number);
+        poppers_.push_back(number);
+      } else {
+        pushes_ |= bit_of(timeline_, number);
+        pushers_.push_back(number);
+      }
     }
   }
 
   bool pass(State& state, Placed* placed) {
+    if (fork_in_sight(state) != NONE) return false;
     observe_empty(state, placed);
     if (pushes_ & own_ & ~state.done) push(state, timeline_.op(event_).item, event_);
     if (!(state.done & own_)) return false;
@@ -56,45 +71,57 @@ class Stack {
   }
 
   void steps(const State& state, std::vector<Step>& into) const {
+    if (const Id fork = fork_in_sight(state); fork != NONE) {
+      into.insert(into.end(), {{STAY, fork}, {WAKE, fork}});
+      return;
+    }
     const Op& returning = timeline_.op(event_);
     if ((state.done & own_) || (returning.item == NOTHING && state.top == NONE)) return;
     if (cells_.size() > CELLS_MAX) return;
-    std::array<Id, VALUES_MAX> pushes, pops;
-    pushes.fill(NONE);
+    std::array<Id, VALUES_MAX> pops;
     pops.fill(NONE);
-    for (const Id op : timeline_.pending(event_)) {
-      const Bits bit = bit_of(timeline_, op) & ~state.done;
-      if (!(bit & (pushes_ | pops_))) continue;
-      Id& first = (bit & pushes_ ? pushes : pops)[timeline_.op(op).item];
-      first = std::min(first, op);
+    for (const Id op : poppers_ | std::views::reverse)
+      if (!is_done(state, op)) pops[timeline_.op(op).item] = op;
+    const auto offer = [&](Item item, Id push, Id depth) {
+      if (pops[item] != NONE) into.push_back({item, push, pops[item], depth});
+      if (is_looked_for(state, item)) into.push_back({item, push, NONE, depth});
+    };
+    // Of equal items the first will do, unless another was called later: what stays can then lie deeper.
+    std::array<Rank, VALUES_MAX> called;
+    std::fill_n(called.begin(), values_, -1);
+    const bool is_easy =
+        returning.role == Role::take && state.top != NONE && cells_[state.top].item == returning.item;
+    const bool has_taker = !is_easy && returning.role != Role::insert && lost_.has(TAKERS, state.used, returning.end);
+    each_in_sight(state, [&](const Cell& cell, Id depth) {
+      if (cell.call < called[cell.item] || (is_easy && cell.item != returning.item)) return;
+      called[cell.item] = cell.call;
+      offer(cell.item, NONE, depth);
+      if (has_taker && pops[cell.item] == NONE) into.push_back({cell.item, NONE, UNKNOWN, depth});
+    });
+    if (returning.item == NOTHING) return;
+    const bool is_there = called[returning.item] >= 0;
+    std::fill_n(called.begin(), values_, -1);
+    for (const Id number : pushers_) {
+      const Op& op = timeline_.op(number);
+      if (is_done(state, number) || op.call < called[op.item]) continue;
+      called[op.item] = op.call;
+      if (op.item == returning.item)
+        offer(op.item, number, 0);
+      else if (returning.role != Role::take && is_looked_for(state, op.item))
+        into.push_back({op.item, number, NONE});
     }
-    const std::uint32_t on_top = may_be_on_top(state);
-    const bool has_taker = lost_.has(TAKERS, state.used, returning.end);
-    for (Item item = 0; item < values_; ++item) {
-      const bool is_own = returning.item == item, is_seen = is_looked_for(state, item);
-      const auto offer = [&](Id push) {
-        if (pops[item] != NONE) into.push_back({item, push, pops[item]});
-        if (is_seen) into.push_back({item, push, NONE});
-      };
-      if (on_top >> item & 1) {
-        offer(NONE);
-        if (has_taker && pops[item] == NONE) into.push_back({item, NONE, UNKNOWN});
-      }
-      if (!is_own) continue;
-      if (pushes[item] != NONE)
-        offer(pushes[item]);
-      else if (!(on_top >> item & 1) && lost_.has(item, state.used, returning.end))
-        offer(UNKNOWN);
-    }
+    if (!is_there && called[returning.item] < 0 && lost_.has(returning.item, state.used, returning.end))
+      offer(returning.item, UNKNOWN, 0);
   }
 
   void take(State& state, const Step& step, Placed* placed) {
+    if (step.item < 0) return choose(state, forks_[step.first][step.item == WAKE]);
     observe_empty(state, placed);
     if (step.first != NONE) push(state, step.item, step.first);
-    Cell cell = lift(state, step.item);
+    Cell cell = lift(state, step.depth);
     observe(state, step.item, placed);
     if (step.second == NONE) {
-      cell.call = cell.end;
+      cell.call = NEVER;  // all others that are there stay below
       put(state, cell);
     } else {
       const Id op = use(state, step.second, TAKERS).second;
@@ -102,6 +129,54 @@ class Stack {
       observe_empty(state, placed);
     }
     rank(state, (state.done | pushes_) & own_);
+  }
+
+  // Whether each item, and each push that is under way, can sink as deep as the rival's.
+  [[nodiscard]] bool covers(const State& state, const State& rival) const {
+    Id own = state.top, other = rival.top;
+    for (const Id op : pushers_) {
+      const Rank call = timeline_.op(op).call * TIME;
+      if (!is_done(state, op) && depth_of(call, own) < depth_of(call, other)) return false;
+    }
+    while (own != other && own != NONE && other != NONE) {
+      const Cell &one = cells_[own], &two = cells_[other];
+      if (depth_of(one.call, own = one.below) < depth_of(two.call, other = two.below)) return false;
+    }
+    return true;
+  }
+
+  [[nodiscard]] Id cause(const State& state, Id depth) const {
+    Rank end = NEVER;
+    for (Id at = state.top; at != NONE && depth > 0; at = cells_[at].below, --depth)
+      end = cells_[at].end;
+    const auto events = std::views::iota(Id{0}, event_ + 1);
+    return *std::ranges::partition_point(
+        events, [&](Id event) { return event < event_ && timeline_.op(event).end * TIME < end; });
+  }
+
+  Id join(State& state, const State& rival) {
+    if (state.done != rival.done) return NONE;
+    above_.clear();
+    Id own = state.top, other = rival.top;
+    Rank called = -1;
+    for (; are_alike(own, other); own = cells_[own].below, other = cells_[other].below) {
+      above_.push_back(cells_[own]);
+      called = std::max(called, cells_[own].call);
+    }
+    const Rank end = std::max(end_of(own), end_of(other));
+    if (end > called) return NONE;
+    // Meanwhile only such lost operations are used as both have left.
+    Fork& fork = forks_.emplace_back(Fork{{{own, 0}, {other, rival.spent - state.spent}}});
+    for (Id group = 0; group < Lost::GROUPS; ++group) {
+      const auto most = std::max(state.used[group], rival.used[group]);
+      fork[0].unused[group] = most - std::exchange(state.used[group], most);
+      fork[1].unused[group] = most - rival.used[group];
+    }
+    const auto number = static_cast<Id>(forks_.size() - 1);
+    state.top = static_cast<Id>(cells_.size());
+    cells_.push_back({NEVER, end, number, SLEEP, NONE, key_of(own) + key_of(other)});
+    put_back(state);
+    return number;
   }
 
   void finish(const State& state, Placed& placed) const {
@@ -119,8 +194,16 @@ class Stack {
     std::uint32_t key = 0;
   };
 
+  struct Branch {
+    Id top;
+    int spent;  // more than the one that stayed awake
+    Lost::Used unused{};
+  };
+  using Fork = std::array<Branch, 2>;
+
+  static constexpr std::size_t MANY = 8;  // under way, for each value
   static constexpr std::size_t CELLS_MAX = 8'000'000;  // 256 MB
-  static constexpr int LOST = 24, PUSH = 4, POP = 2, SEEN = 2, LATE = 1;  // costs, found by trial
+  static constexpr int LOST = 24, PUSH = 2, POP = 1, SEEN = 1, LATE = 1;  // costs, found by trial
 
   Rank tick(State& state) const {
     return state.moment = std::max(state.moment, (timeline_.op(event_).end - 1) * TIME) + STEP;
@@ -148,32 +231,67 @@ class Stack {
     put(state, {call * TIME, tick(state), op, item});
   }
 
-  [[nodiscard]] std::uint32_t may_be_on_top(const State& state) const {
-    std::uint32_t items = 0;
-    Rank called = -1;
-    for (Id at = state.top; at != NONE && cells_[at].end > called; at = cells_[at].below) {
-      items |= 1U << cells_[at].item;
-      called = std::max(called, cells_[at].call);
-    }
-    return items;
+  Cell pop(State& state) const { return cells_[std::exchange(state.top, cells_[state.top].below)]; }
+
+  void put_back(State& state) {
+    for (; !above_.empty(); above_.pop_back()) put(state, above_.back());
   }
 
-  // Takes the uppermost such item out; the others give way.
-  Cell lift(State& state, Item item) {
-    above_.clear();
-    const auto pop = [&] { return cells_[std::exchange(state.top, cells_[state.top].below)]; };
-    while (cells_[state.top].item != item) above_.push_back(pop());
-    const Cell cell = pop();
-    while (state.top != NONE && cells_[state.top].end == cell.end) above_.push_back(pop());
-    for (; !above_.empty(); above_.pop_back()) {
-      above_.back().end = cell.end - 1;
-      put(state, above_.back());
+  // What can be on top.
+  template <typename Use>
+  void each_in_sight(const State& state, Use use) const {
+    Rank called = -1;
+    for (Id at = state.top, depth = 0; at != NONE && cells_[at].end > called; at = cells_[at].below) {
+      use(cells_[at], depth++);
+      called = std::max(called, cells_[at].call);
     }
+  }
+
+  [[nodiscard]] Id fork_in_sight(const State& state) const {
+    Id fork = NONE;
+    each_in_sight(state, [&](const Cell& cell, Id) { fork = cell.item == SLEEP ? cell.op : NONE; });
+    return fork;
+  }
+
+  [[nodiscard]] Rank end_of(Id cell) const { return cell == NONE ? 0 : cells_[cell].end; }
+
+  [[nodiscard]] Id depth_of(Rank call, Id top) const {
+    Id depth = 0;
+    for (; top != NONE && cells_[top].end > call; top = cells_[top].below) ++depth;
+    return depth;
+  }
+
+  [[nodiscard]] bool are_alike(Id one, Id other) const {
+    if (one == NONE || other == NONE || one == other) return false;
+    const auto look = [](const Cell& cell) { return std::tuple(cell.item, cell.call, cell.end / TIME); };
+    return cells_[one].item != SLEEP && look(cells_[one]) == look(cells_[other]);
+  }
+
+  void choose(State& state, const Branch& branch) {
+    above_.clear();
+    while (cells_[state.top].item != SLEEP) above_.push_back(pop(state));
+    state.top = branch.top;
+    put_back(state);
+    state.spent += branch.spent;
+    for (Id group = 0; group < Lost::GROUPS; ++group) state.used[group] -= branch.unused[group];
+    observe_empty(state, nullptr);
+    rank(state, (state.done | pushes_) & own_);
+  }
+
+  // Takes an item out; the others give way.
+  Cell lift(State& state, Id depth) {
+    above_.clear();
+    while (above_.size() < depth) above_.push_back(pop(state));
+    const Cell cell = pop(state);
+    while (end_of(state.top) == cell.end && cells_[state.top].item != SLEEP) above_.push_back(pop(state));
+    for (Cell& other : above_) other.end = cell.end - 1;
+    put_back(state);
     return cell;
   }
 
+  [[nodiscard]] bool is_done(const State& state, Id op) const { return state.done & bit_of(timeline_, op); }
   [[nodiscard]] bool waits_for(const State& state, Id observer, Item item) const {
-    return timeline_.op(observer).item == item && !(state.done & bit_of(timeline_, observer));
+    return timeline_.op(observer).item == item && !is_done(state, observer);
   }
   [[nodiscard]] bool is_looked_for(const State& state, Item item) const {
     return std::ranges::any_of(observers_, [&](Id op) { return waits_for(state, op, item); });
@@ -202,10 +320,11 @@ class Stack {
   const Lost lost_;
   const Item values_;
   std::vector<Cell> cells_, above_;
+  std::vector<Fork> forks_;
   // The return at hand, and who is under way then.
   Id event_ = 0;
   Bits own_ = 0, pushes_ = 0, pops_ = 0;
-  std::vector<Id> observers_;
+  std::vector<Id> observers_, poppers_, pushers_;
 };
 
 }  // namespace

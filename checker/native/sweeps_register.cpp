@@ -13,7 +13,8 @@ constexpr Item AT_FIRST = VALUES_MAX;  // null, where no operation mentions it
 
 class Register {
  public:
-  static constexpr int WIDTH = 4, MARGIN = 2;
+  static constexpr Id width = 4, DEPTH = 250;
+  static constexpr int MARGIN = 2;
 
   struct State : Ranked {
     Bits served = 0, written = 0;
@@ -28,6 +29,7 @@ class Register {
   }
 
   [[nodiscard]] Id size() const { return timeline_.size(); }
+  [[nodiscard]] Id name(Id event) const { return timeline_.name(event); }
 
   void turn_to(Id event) {
     if (event == event_ + 1 && event > 0) {

@@ -296,6 +296,7 @@ Swept sweep_set(const Object& object, const Poll& is_over) {
   if (object.lists.empty()) return sweep_toggles("set", object);
   Precedences known(object);
   const Status status = known.gather();
+  if (status == Status::declined) return sweep_each_element(object);
   if (status != Status::found) return {"set", status};
   std::uint64_t tosses = 0;
   bool is_settling = true;

@@ -6,6 +6,9 @@ namespace gong::sweeps {
 
 namespace {
 
+// Elements for which it is worth going through the history once each.
+constexpr std::size_t ALONE_MAX = 16;
+
 struct Toggle {
   bool is_up = false;
   Heap<std::pair<Rank, Id>> changes[2];  // by return: those that take it away, and those that put it there
@@ -33,14 +36,14 @@ Swept in_blocks(const Object& object, const std::vector<Block>& blocks) {
   Rank latest = 0;
   for (const Id op : order) {
     latest = std::max(latest, object.ops[op].call);
-    if (object.ops[op].end < latest) return {"zones", Status::stuck};
+    if (object.ops[op].end < latest) return stuck_at(object.events[latest]);
   }
   return {"zones", unreleased > 1 ? Status::stuck : Status::found, std::move(order)};
 }
 
-}  // namespace
-
-Swept sweep_toggles(const char* engine, const Object& object) {
+// `seen_as` an operation is what it does to which thing; NOTHING where it is passed over.
+template <typename Sight>
+Swept play(const char* engine, const Object& object, Sight seen_as) {
   std::vector<Toggle> toggles(object.words.size());
   std::vector<bool> is_done(object.size());
   Order order;
@@ -50,7 +53,8 @@ Swept sweep_toggles(const char* engine, const Object& object) {
   };
   for (Rank now = 0; now < object.horizon(); ++now) {
     const Id number = object.events[now];
-    const Op& op = object.ops[number];
+    const Op op = seen_as(object.ops[number]);
+    if (op.item == NOTHING) continue;
     Toggle& toggle = toggles[op.item];
     if (now == op.call) {
       if (op.role == Role::insert || op.role == Role::take)
@@ -64,7 +68,7 @@ Swept sweep_toggles(const char* engine, const Object& object) {
     while (!is_done[number]) {
       toggle.is_up = !toggle.is_up;
       auto& changes = toggle.changes[toggle.is_up];
-      if (changes.empty()) return {engine, Status::stuck};
+      if (changes.empty()) return stuck_at(number);
       place(changes.top().second);
       changes.pop();
       for (const Id observer : toggle.waiting) place(observer);
@@ -72,6 +76,25 @@ Swept sweep_toggles(const char* engine, const Object& object) {
     }
   }
   return {engine, Status::found, std::move(order)};
+}
+
+}  // namespace
+
+Swept sweep_toggles(const char* engine, const Object& object) {
+  return play(engine, object, std::identity());
+}
+
+Swept sweep_each_element(const Object& object) {
+  if (object.words.size() > ALONE_MAX) return {"", Status::declined};
+  for (Item element = 0; element < static_cast<Item>(object.words.size()); ++element) {
+    const Swept alone = play("", object, [&](Op op) -> Op {
+      if (op.role != Role::read) return {op.role, op.item == element ? element : NOTHING, op.call, op.end};
+      const bool is_there = std::ranges::count(object.lists[op.item], element) > 0;
+      return {is_there ? Role::look : Role::miss, element, op.call, op.end};
+    });
+    if (alone.status == Status::stuck) return alone;
+  }
+  return {"", Status::declined};
 }
 
 Swept sweep_mutex(const Object& object) {
@@ -86,7 +109,8 @@ Swept sweep_mutex(const Object& object) {
     if (op.role == Role::take && block != NONE) {
       blocks[std::exchange(block, NONE)].release = number;
     } else if (op.end != NEVER) {
-      if (op.role != Role::insert || block != NONE) return {"zones", Status::declined};
+      if (op.role == Role::look || op.role == Role::miss) return {"zones", Status::declined};
+      if (op.role == Role::take || block != NONE) return stuck_at(number);
       block = static_cast<Id>(blocks.size());
       blocks.push_back({number});
     }

@@ -7,18 +7,23 @@ import os
 import random
 from collections import Counter
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import count, islice
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
 
 from benchmarks.grid_histories import OBJECTS, Cell, history_of
-from gong.checker import Model, NotLinearizable, check, find_model
+from gong.checker import Model, NotLinearizable, check, cut_down, find_model
 from gong.checker.budget import Budget, Meter
-from gong.checker.columnar import IS_NATIVE, sweeps
+from gong.checker.columnar import IS_NATIVE, sweeps, windows
 from gong.checker.evidence.certificate import certify
+from gong.checker.evidence.conditions import Rest
+from gong.checker.evidence.trying import has_order
 from gong.checker.evidence.verify import verify
 from gong.checker.witness import flaw
-from gong.history import Operation, Outcome
+from gong.history import History, Operation, Outcome
 from gong.history.columnar import columns_of
 from gong.history.columns import Columns
 from tests.support.brute_force import exhaustive
@@ -26,6 +31,7 @@ from tests.support.collections_tangled import NAMES, tangled
 from tests.support.equal_items import equal_items
 from tests.support.few_elements import few_elements
 from tests.support.generators import KINDS, SPECIAL, histories
+from tests.support.sweeping import swept_order
 
 pytestmark = pytest.mark.skipif(not IS_NATIVE, reason="no native engine in this build")
 
@@ -67,13 +73,19 @@ def plain(kind: str) -> list[tuple[list[Operation], Model, Columns]]:
 def test_a_sweep_finds_an_order_only_where_there_is_one_and_mostly_there(kind: str) -> None:
     answers: Counter[tuple[bool, bool]] = Counter()
     for part, model, columns in plain(kind):
-        found = sweeps.of_all(columns, model, Meter(Budget()))
+        found = swept_order(columns, model)
         answers[exhaustive(part, model), found is not None] += 1
-        assert found is None or flaw(part, model, found.witness.order) is None, part
+        assert found is None or flaw(part, model, found) is None, part
     assert not answers[False, True]
     assert answers[False, False]
     assert answers[True, False] * 20 < answers[True, True]
-    if kind.startswith("tangled") or kind in ("set", "mutex", "counter", "append-list"):
+    if kind.startswith("tangled") or kind in (
+        "set",
+        "mutex",
+        "counter",
+        "append-list",
+        "list-of-few",
+    ):
         assert not answers[True, False], "these do not guess"
 
 
@@ -94,7 +106,9 @@ def test_the_replay_on_columns_believes_what_the_model_believes(kind: str) -> No
     assert min(believed[True], believed[False]) > COUNT // 10
 
 
-@pytest.mark.parametrize("kind", [*OF_ITEMS, *OF_ELEMENTS, *NAMES])
+@pytest.mark.parametrize(
+    "kind", [*OF_ITEMS, *OF_ELEMENTS, *NAMES, "append-list", "list-of-few", "owned-mutex"]
+)
 def test_a_verdict_by_suspects_is_right_and_has_a_certificate(
     kind: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -109,10 +123,41 @@ def test_a_verdict_by_suspects_is_right_and_has_a_certificate(
     assert narrowed > COUNT // 50
 
 
+@pytest.mark.parametrize("kind", ALL)
+def test_a_window_around_anybody_accuses_only_the_guilty_and_leads_to_a_certificate(
+    kind: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(windows, "LENGTH_MIN", 1)
+    accused = 0
+    for part, model, columns in plain(kind):
+        if model.reading(part) is not model:
+            continue  # `check` has settled that before
+        history = History(operations=part, columns=columns)
+        members = [o.index for o in part if o.outcome is not Outcome.FAILED]
+        for culprit in members[-3:]:
+            hint: Any = SimpleNamespace(stuck=members, culprit=culprit)
+            verdict = windows.judge(history, model, hint, Meter(Budget()))
+            if verdict is None:
+                continue
+            assert not exhaustive(part, model), part
+            as_found = replace(verdict.counterexample, is_brief=False)
+            verdict = cut_down(part, replace(verdict, counterexample=as_found), model)
+            assert as_found.window[-1] in verdict.counterexample.steps
+            assert verify(part, certify(part, verdict, model=model.name), model) is None, part
+            accused += 1
+    # Only reads of everything tell the state of a set, and a window of a lock forgets the sessions.
+    assert accused or kind in ("set", "owned-mutex")
+
+
+@pytest.mark.parametrize("kind", ALL)
+def test_the_verifier_leaves_out_no_order_that_matters(kind: str) -> None:
+    for part, model in islice(drawn(kind), COUNT):
+        assert has_order(Rest(part, model), 10**6) is exhaustive(part, model), part
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name in OBJECTS if name != "kv append"])
+@pytest.mark.parametrize("name", OBJECTS)
 def test_longer_histories_on_several_keys_have_certificates(name: str) -> None:
-    """Texts have no suspects, and cores that take seconds to find and to verify."""
     rng, model = random.Random(name), find_model(name.split(maxsplit=1)[0])
     for _ in range(COUNT // 10):
         cell = Cell(

@@ -386,6 +386,13 @@ SPECIAL: dict[str, Kind] = {
         answers=_take_answers,
         values=lambda number: number % 3,
     ),
+    "list-of-few": Kind(
+        model=find_model("append-list"),
+        names=("append", "append", "read"),
+        fresh=("append",),
+        answers=_list_answers,
+        values=lambda number: number % 2,
+    ),
     "counter-of-amounts": Kind(
         model=find_model("counter"),
         names=("add", "read"),

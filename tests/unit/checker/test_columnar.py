@@ -218,7 +218,7 @@ def test_without_shrinking_the_search_tells_what_could_not_be() -> None:
 
 
 def test_what_the_search_would_take_long_for_is_declined(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sweeps, "of_all", lambda *_: None)
+    monkeypatch.setattr(sweeps, "at_a_glance", lambda *_: None)
     rows = [("write", 1, 0, 1), ("write", 1, 2, 3), ("read", 1, 4, 5)]
     assert judged(history(*rows)) is not None
     monkeypatch.setattr(search, "_CONFIGURATIONS", 0)

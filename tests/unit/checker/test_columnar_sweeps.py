@@ -8,7 +8,6 @@ from msgspec import structs
 
 from benchmarks.grid_histories import Cell, history_of
 from gong.checker import Linearizable, NotLinearizable, check, find_model
-from gong.checker.budget import Budget, Meter
 from gong.checker.columnar import IS_NATIVE, sweeps
 from gong.checker.errors import OperationError
 from gong.checker.witness import flaw
@@ -16,6 +15,7 @@ from gong.history import History, Operation, Outcome
 from gong.history.columnar import columns_of
 from gong.history.columns import Columns, OperationsView
 from tests.support.strategies import operation
+from tests.support.sweeping import swept_order
 
 pytestmark = pytest.mark.skipif(not IS_NATIVE, reason="no native engine in this build")
 
@@ -43,6 +43,9 @@ def columns(operations: list[Operation]) -> Columns:
         Cell("cas-register", 20, 10_000, "few", 0.02, "valid"),
         Cell("fifo-queue", 100, 10_000, "few", 0.02, "valid"),
         Cell("stack", 20, 10_000, "few", 0.1, "valid"),
+        Cell("stack", 5, 10_000, "few", 0.0, "valid"),
+        Cell("stack", 5, 10_000, "few", 0.02, "valid"),
+        Cell("counter amounts", 20, 100_000, "distinct", 0.02, "valid"),
         Cell("stack", 5, 10_000, "distinct", 0.02, "valid"),
         Cell("priority-queue", 20, 10_000, "distinct", 0.02, "valid"),
         *(Cell("set all", 100, size, "distinct", 0.1, "valid") for size in range(1_500, 1_505)),
@@ -51,9 +54,9 @@ def columns(operations: list[Operation]) -> Columns:
 )
 def test_what_leads_a_search_astray_is_ordered_by_a_sweep(cell: Cell) -> None:
     history, model = history_of(cell), find_model(cell.model.split()[0])
-    verdict = sweeps.of_all(columns(history), model, Meter(Budget()))
-    assert verdict is not None
-    assert flaw(history, model, verdict.witness.order) is None
+    order = swept_order(columns(history), model)
+    assert order is not None
+    assert flaw(history, model, order) is None
 
 
 @pytest.mark.parametrize("name", ["fifo-queue", "stack", "priority-queue", "set add-read"])
@@ -85,7 +88,13 @@ def test_suspects_that_only_look_guilty_without_the_others_accuse_nobody(
     history[2] = structs.replace(history[2], outcome=Outcome.UNKNOWN, return_=None)
     words = list(map(columns(history).word, items))
     wrong = SimpleNamespace(
-        order=b"", engines={}, objects=1, left=list(range(5)), suspects=suspects, items=words
+        order=b"",
+        engines={},
+        objects=1,
+        left=list(range(5)),
+        suspects=suspects,
+        items=words,
+        culprit=None,
     )
     monkeypatch.setattr(sweeps, "sweep", lambda *_: wrong)
     assert check(history, QUEUE)
@@ -111,7 +120,7 @@ def test_strings_in_lists_are_read_with_their_quotes_and_commas(name: str, f: st
 
     def is_ordered(seen: list[Any]) -> bool:
         history = columns(in_turn(*adds, ("read", None, seen)))
-        return sweeps.of_all(history, find_model(name), Meter(Budget())) is not None
+        return swept_order(history, find_model(name)) is not None
 
     assert is_ordered(elements)
     for other in (-7, "7", 2**62 - 7, ["-7"], None):

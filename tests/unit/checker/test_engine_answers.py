@@ -516,7 +516,7 @@ def test_a_counter_that_goes_down_has_its_bounds_the_other_way_round() -> None:
     [
         (REGISTER, [*[("write", 1), ("write", 2)] * 2, ("read", 1), ("read", 2)], "1 is written"),
         (COUNTER, [("add", 1), ("add", -2)], "some adds are positive, and some are not"),
-        (LIST, [("append", 1), ("append", 1), ("read", [1])], "1 is written more than once"),
+        (LIST, [("append", 1), ("read", 1)], "read answers a list, not 1"),
         (MUTEX.with_initial("held"), [("acquire", None)], "held at first"),
         (QUEUE, [("push", 1)], "is no operation of fifo-queue"),
     ],

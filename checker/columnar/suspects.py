@@ -1,0 +1,115 @@
+"""A violation among the suspects that a sweep names: a few items, and who looked at the whole.
+
+That is a hint, and nothing rests on it. All that was done with these items is picked from the columns here, and has to
+be found guilty by itself.
+"""
+
+from collections.abc import Iterable
+from dataclasses import replace
+from itertools import compress, count
+from typing import TYPE_CHECKING, Final
+
+from msgspec import structs
+
+from gong.checker.budget import Meter
+from gong.checker.columnar.operations import picked
+from gong.checker.engines.interface import Refuted
+from gong.checker.evidence.cut_down import cut_down_within
+from gong.checker.evidence.knowledge import element
+from gong.checker.findings import WHOLE, Scope
+from gong.checker.model import Model
+from gong.checker.names import REMOVALS
+from gong.checker.search.parallel import judge_part
+from gong.checker.steps import Rule, Step
+from gong.checker.values import token
+from gong.checker.verdict import NotLinearizable, Statistics
+from gong.checker.wording import tell
+from gong.history import History, Operation, Outcome
+from gong.history.columns import ABSENT, FALSE, NULL, OUTCOMES, Columns
+
+if TYPE_CHECKING:
+    from gong.checker._native import Swept
+
+_SUSPECTS_SHARE: Final = 2
+"""Suspects get half of the time: they may be innocent."""
+
+_AT_ONCE_MAX: Final = 100
+"""Operations on suspected items that are cut down though nobody has asked for it."""
+
+_OF_ALL: Final = ("search", "element twice", "order disagreement", "no such prefix")
+"""Who speaks of whole states and answers. All others speak of single items, of which nothing is left out."""
+
+
+def judge(
+    history: History, model: Model, swept: "Swept", meter: Meter, *, shrink: bool
+) -> NotLinearizable | None:
+    """Of a few items with its core at once, since later that would take an object of every operation."""
+    assert history.columns is not None
+    if not swept.suspects or (model.name == "mutex" and not _are_sessions_apart(history.columns)):
+        return None
+    few, steps = _narrowed(history, model, swept.suspects, swept.items)
+    share = meter.rest()
+    share.share(_SUSPECTS_SHARE)
+    engine, found = judge_part(few, model, "auto", share)
+    if not isinstance(found, Refuted):
+        return None
+    assert found.finding is not None
+    scope = Scope(elements=steps[-1].elements or (), is_part=True)
+    words = tell(found.finding, found.counterexample.key, scope if found.rule in _OF_ALL else WHOLE)
+    counterexample = replace(found.counterexample, rule=found.rule, explanation=words)
+    verdict = NotLinearizable(counterexample, Statistics(engines={engine: 1}))
+    if model.name == "mutex":  # its core is told with the numbers of all acquires and releases
+        return replace(verdict, counterexample=replace(counterexample, window=steps))
+    are_at_hand = isinstance(history.operations, list)
+    if not shrink and (are_at_hand or len(steps[0].keep or ()) > _AT_ONCE_MAX):
+        return verdict
+    return cut_down_within(meter, few, verdict, model, steps)
+
+
+def _are_sessions_apart(columns: Columns) -> bool:
+    """Whether all have one, and nobody was refused on account of another one."""
+    sessions = columns.native.session
+    return (
+        sessions is not None
+        and {NULL, ABSENT}.isdisjoint(sessions)
+        and FALSE not in columns.native.output
+    )
+
+
+def _narrowed(
+    history: History, model: Model, suspects: list[int], words: list[int]
+) -> tuple[list[Operation], tuple[Step, ...]]:
+    """What is left of an object without all other items and observers, and the steps that leave it."""
+    columns = history.columns
+    assert columns is not None
+    name = model.partition(history.operations[suspects[0]])
+    items = {token(value): value for value in map(columns.value, words)}
+    named = frozenset(suspects)
+    few, keep = [], []
+    for operation in picked(history, sorted(named.union(_candidates(columns, model, words)))):
+        if operation.outcome is Outcome.FAILED or model.partition(operation) != name:
+            continue
+        about = element(model.action(operation))
+        if operation.f in REMOVALS and operation.outcome is Outcome.UNKNOWN:
+            few.append(operation)
+        elif (about[0] in items) if about else (operation.index in named):
+            few.append(operation)
+            keep.append(operation.index)
+    observers = Step(rule=Rule.OBSERVERS, keep=tuple(keep))
+    if all(operation.f != "read" for operation in few):
+        return few, (observers, Step(rule=Rule.VALUES, keep=tuple(keep)))
+    for place, read in enumerate(few):
+        if read.f == "read":
+            shown = [value for value in read.output or () if token(value) in items]
+            few[place] = structs.replace(read, output=shown)
+    return few, (observers, Step(rule=Rule.ELEMENTS, elements=tuple(items.values())))
+
+
+def _candidates(columns: Columns, model: Model, words: list[int]) -> Iterable[int]:
+    """Operations of any object that have one of these words, and takes of unknown outcome."""
+    native, is_wanted = columns.native, frozenset(words).__contains__
+    for column in (native.session,) if model.name == "mutex" else (native.value, native.output):
+        yield from compress(count(), map(is_wanted, column or ()))
+    is_unknown = OUTCOMES.index(Outcome.UNKNOWN).__eq__
+    takes = columns.of(REMOVALS, count())
+    yield from compress(takes, map(is_unknown, columns.of(REMOVALS, native.outcome)))

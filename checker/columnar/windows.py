@@ -1,0 +1,172 @@
+"""A violation in a window of the history, around the place where a sweep got stuck.
+
+    ───────────── first ──────────── culprit ── last ─────────────
+                    └─ AFTER or COUNTED           └─ UNTIL
+
+The window is cut out by rules of `gong.checker.evidence`, which make nothing illegal that was legal. So nothing rests on
+the sweep. Where a window has an order, one is tried that is four times as long.
+"""
+
+from bisect import bisect_left
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import islice
+from typing import TYPE_CHECKING, Final
+
+from gong.checker.budget import Budget, Meter
+from gong.checker.columnar.operations import picked
+from gong.checker.engines.interface import Accepted, Refuted
+from gong.checker.evidence.deletions import apply
+from gong.checker.evidence.knowledge import UNSURE, told_state
+from gong.checker.evidence.recheck import remembering
+from gong.checker.evidence.work import Facts, Tally, Work, is_optional
+from gong.checker.findings import Counted, CountWentBack, Lock, Scope, mention
+from gong.checker.model import ILLEGAL, Model
+from gong.checker.names import HEAPS
+from gong.checker.search import general
+from gong.checker.search.parallel import judge_part
+from gong.checker.steps import Rule, Step
+from gong.checker.verdict import NotLinearizable, Statistics
+from gong.checker.wording import tell
+from gong.history import History, Operation
+from gong.history.columns import ABSENT, FALSE, NOWHERE, NULL
+
+if TYPE_CHECKING:
+    from gong.checker._native import Swept
+
+LENGTH_MIN: Final = 8
+"""Returns in the first window."""
+
+_LENGTH_MAX: Final = 2_048
+_AHEAD_MAX: Final = 128
+_GROWTH: Final = 4
+
+_CHOICES: Final = 16
+"""Times at which a collection was empty, of which the quietest begins a window."""
+
+_SHARE: Final = 3
+_SECONDS_MAX: Final = 2.0
+"""Windows get a third of the time, and no more than this: they may be innocent, and hard."""
+
+
+def judge(history: History, model: Model, swept: "Swept", meter: Meter) -> NotLinearizable | None:
+    """None where no window is found guilty."""
+    if swept.culprit is None or history.operations[swept.culprit].return_ is None:
+        return None
+    left_s = meter.left_s()
+    limit_s = _SECONDS_MAX if left_s is None else min(_SECONDS_MAX, left_s / _SHARE)
+    share = Meter(Budget(time_limit_s=limit_s, memory_limit_mb=meter.budget.memory_limit_mb))
+    return _Windows(history, model, swept.stuck, swept.culprit).judge(share)
+
+
+def _went_back(first: Operation, read: Operation) -> bool:
+    """A counter that is swept moves away from zero. To an engine it would have begun with the window."""
+    return read.f == "read" and read.output * first.output < first.output**2
+
+
+class _Windows:
+    """The operations of one object, around a culprit."""
+
+    def __init__(self, history: History, model: Model, members: list[int], culprit: int) -> None:
+        assert history.columns is not None
+        self._history, self._native, self._model = history, history.columns.native, model
+        self._culprit = culprit
+        self._calls, self._returns, _ = history.columns.points
+        self._by_return = sorted(members, key=self._returns.__getitem__)
+        self._lost = self._returned_before(NOWHERE + 1)
+        """So many come first, since they never returned. They are in every window."""
+
+    def judge(self, meter: Meter) -> NotLinearizable | None:
+        for first, last in self._ends():
+            found = self._judge_between(self._history.operations[first], last, meter)
+            if not isinstance(found, Accepted):
+                return found
+        return None
+
+    def _returned_before(self, point: int) -> int:
+        return bisect_left(self._by_return, point, key=self._returns.__getitem__)
+
+    def _ends(self) -> Iterator[tuple[int, int]]:
+        """Of one window after the other. What follows the culprit often shows sooner what is wrong than what went before."""
+        order = self._by_return
+        called = self._returned_before(self._calls[self._culprit])
+        returned = self._returned_before(self._returns[self._culprit])
+        length = min(max(LENGTH_MIN, self._lost // _GROWTH), _LENGTH_MAX)
+        while length <= _LENGTH_MAX:
+            places = range(called - length, self._lost - 1, -1)
+            beginnings = (at for at in places if self._may_begin(order[at]))
+            if self._model.name in HEAPS:
+                first = min(islice(beginnings, _CHOICES), key=self._changes_beside, default=None)
+            else:
+                first = next(beginnings, None)
+            if first is None or called - first > max(_LENGTH_MAX, len(order) // _GROWTH):
+                return
+            ahead = min((called - first) // _GROWTH, _AHEAD_MAX)
+            yield order[first], order[min(returned + ahead, len(order) - 1)]
+            length = _GROWTH * (called - first)
+
+    def _changes_beside(self, place: int) -> int:
+        """Of a collection. These become optional for good, and each doubles the work in a window that is long."""
+        own, native = self._by_return[place], self._native
+        near = self._by_return[self._returned_before(self._calls[own]) : place + _AHEAD_MAX]
+        return sum(
+            self._calls[i] < self._returns[own]
+            and not {native.value[i], native.output[i]} <= {NULL, ABSENT}
+            for i in near
+        )
+
+    def _may_begin(self, index: int) -> bool:
+        if self._model.name == "mutex":
+            return True
+        if self._model.name in HEAPS and self._native.output[index] not in (NULL, ABSENT):
+            return False  # it was not empty; so are thousands in a row, of which no object is made
+        operation = self._history.operations[index]
+        return told_state(self._model, self._model.action(operation)) not in (UNSURE, ILLEGAL)
+
+    def _near(self, first: int, last: int) -> list[Operation]:
+        """Without what the two steps would take in any case."""
+        order, calls, end = self._by_return, self._calls, self._returns[last]
+        late = order[: self._lost] + order[self._returned_before(calls[first]) :]
+        return picked(self._history, sorted(index for index in late if calls[index] < end))
+
+    def _judge_between(
+        self, first: Operation, last: int, meter: Meter
+    ) -> NotLinearizable | Accepted | None:
+        model, is_lock = self._model, self._model.name == "mutex"
+        near = self._near(first.index, last)
+        facts = Facts(model, near)
+        until = Step(rule=Rule.UNTIL, operation=last)
+        since = Step(rule=Rule.COUNTED if is_lock else Rule.AFTER, operation=first.index)
+        work = apply(since, apply(until, Work(near, model.initial), facts), facts)
+        if first in work.operations:  # the rule does not apply after all
+            return None
+        # Engines would forget what these answered, and let them change something.
+        left = [o for o in work.operations if not (is_optional(o) and facts.is_observer(o))]
+        if is_lock:
+            ups, downs = self._changes_until(first)
+            engine, found = general.judge(left, remembering(facts, Tally(ups - downs)), meter)
+        else:
+            engine, found = judge_part(left, remembering(facts, work.initial), "auto", meter)
+        if not isinstance(found, Refuted):
+            return found if isinstance(found, Accepted) else None
+        assert found.finding is not None
+        culprit = facts.originals[found.counterexample.operation]
+        named, before = mention(culprit, model), mention(first, model)
+        if is_lock:
+            words = tell(Counted(named, Lock(), before, ups, downs), first.key)
+        elif model.name == "counter" and _went_back(first, culprit):
+            words = tell(CountWentBack(named, before, 0, first.output, first.output < 0), first.key)
+        else:
+            words = tell(found.finding, first.key, Scope(is_part=True, since=before))
+        told = replace(
+            found.counterexample, explanation=words, is_brief=True, window=(until, since)
+        )
+        return NotLinearizable(told, Statistics(engines={engine: 1}))
+
+    def _changes_until(self, last: Operation) -> tuple[int, int]:
+        """How many had acquired and released, and returned when this one did."""
+        names, f, output = self._native.names, self._native.f, self._native.output
+        done = self._by_return[self._lost : self._returned_before(self._returns[last.index] + 1)]
+        counts = Counter(names[f[i]] for i in done if output[i] != FALSE)
+        return counts["acquire"], counts["release"]

@@ -1,0 +1,101 @@
+"""Lists to which equal elements are appended.
+
+A list only grows, so each read shows a beginning of the longest one, and that says which element stands in each place.
+Do as little as possible: a place is filled when somebody returns who needs it, by that append of its element which
+returns first. Filled earlier it helps nobody, and of two equal appends that are under way the more urgent one can go
+first. Behind what anybody has read, appends stand as they return. So if a read is called when the list is longer than
+it shows, or a place has no append, there is no order. O(n log n) and the total length of all reads.
+
+Compared with trying all orders in `tests/property/test_engines_*.py`.
+"""
+
+from collections import defaultdict
+from collections.abc import Hashable
+from heapq import heappop, heappush
+
+from gong.checker.engines.contradiction import contradiction
+from gong.checker.engines.interface import Accepted, Declined, Refuted, misfit
+from gong.checker.engines.ranks import end
+from gong.checker.limits import watched
+from gong.checker.model import Model
+from gong.checker.models.append_list import tokens_of
+from gong.checker.values import token
+from gong.history import Operation
+
+
+class Prefixes:
+    """For `append-list`, whatever is appended."""
+
+    name = "prefixes"
+
+    def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
+        """Decide all of them."""
+        declined = misfit(part, model)
+        if declined is not None:
+            return declined
+        reads = sorted(
+            (o for o in watched(part) if o.f == "read" and o.return_ is not None), key=end
+        )
+        longest: tuple[Hashable, ...] = model.initial
+        shown_by: list[Operation] = []
+        """By place behind the initial ones: the read that showed it first."""
+        for read in watched(reads):
+            shown = tokens_of(read.output)
+            if shown[: len(longest)] != longest[: len(shown)]:
+                return contradiction("order disagreement", [*shown_by[-1:], read], model)
+            if len(shown) > len(longest):
+                shown_by += [read] * (len(shown) - len(longest))
+                longest = shown
+        appends = [operation for operation in watched(part) if operation.f == "append"]
+        growth = _Growth(longest, len(model.initial))
+        stuck = growth.play([*reads, *appends])
+        if stuck is None:
+            return Accepted(list(growth.order))
+        until = max(map(end, [stuck, *shown_by[: growth.length - len(model.initial) + 1]]))
+        return contradiction("no such prefix", [o for o in part if o.call < until], model)
+
+
+class _Growth:
+    def __init__(self, longest: tuple[Hashable, ...], length: int) -> None:
+        self.length = length
+        self.order: dict[int, None] = {}
+        self._longest = longest
+        self._appends: dict[Hashable, list[tuple[int, int]]] = defaultdict(list)
+        """Under way, by element: returns and indices."""
+        self._reads: dict[int, list[int]] = defaultdict(list)
+        """Under way, by the length that they wait for."""
+
+    def play(self, operations: list[Operation]) -> Operation | None:
+        """The first that has no place."""
+        events = [(o.call, o) for o in operations]
+        events += [(o.return_, o) for o in operations if o.return_ is not None]
+        events.sort(key=lambda event: event[0])
+        for rank, operation in watched(events):
+            if not (self._call if rank == operation.call else self._settle)(operation):
+                return operation
+        return None
+
+    def _call(self, operation: Operation) -> bool:
+        if operation.f == "append":
+            heappush(self._appends[token(operation.value)], (end(operation), operation.index))
+            return True
+        length = len(operation.output or ())
+        self._reads[length].append(operation.index)
+        self._let_read()
+        return length >= self.length
+
+    def _settle(self, operation: Operation) -> bool:
+        while operation.index not in self.order:
+            is_read = self.length < len(self._longest)
+            equals = self._appends[
+                self._longest[self.length] if is_read else token(operation.value)
+            ]
+            if not equals:
+                return False
+            self.order[heappop(equals)[1]] = None
+            self.length += 1
+            self._let_read()
+        return True
+
+    def _let_read(self) -> None:
+        self.order.update(dict.fromkeys(self._reads.pop(self.length, ())))

@@ -1,0 +1,12 @@
+"""What the sweeps find by themselves."""
+
+from gong.checker import Model
+from gong.checker.budget import Budget, Meter
+from gong.checker.columnar import sweeps
+from gong.history.columns import Columns
+
+
+def swept_order(columns: Columns, model: Model) -> list[int] | None:
+    """None where some object is left to others."""
+    swept = sweeps.sweep_all(columns, model, Meter(Budget()))
+    return None if swept is None or swept.left else list(memoryview(swept.order).cast("i"))
