@@ -143,8 +143,8 @@ class _Windows:
             return None
         # Engines would forget what these answered, and let them change something.
         left = [o for o in work.operations if not (is_optional(o) and facts.is_observer(o))]
+        ups, downs = self._changes_until(first) if is_lock else (0, 0)
         if is_lock:
-            ups, downs = self._changes_until(first)
             engine, found = general.judge(left, remembering(facts, Tally(ups - downs)), meter)
         else:
             engine, found = judge_part(left, remembering(facts, work.initial), "auto", meter)

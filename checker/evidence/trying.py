@@ -89,7 +89,7 @@ class _Orders:
 
 def _kind_of(action: Action) -> Hashable:
     output = action.output if action.output is UNKNOWN else token(action.output)
-    return action.f, token(action.value), type(action.value), output
+    return action.f, token(action.value), isinstance(action.value, float), output
 
 
 def _unread(kind: str | None, items: list[Item]) -> Callable[[State], bool]:

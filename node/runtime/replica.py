@@ -305,7 +305,11 @@ class Replica:
             machine=self._machine,
             inbox=self.inbox,
             storage=partial(
-                StorageStage, saved.journal, self._protocol.record_codec, self.counters.syncs
+                StorageStage,
+                saved.journal,
+                self._protocol.record_codec,
+                self.counters.syncs,
+                gives_way=len(self.config.hosted(self._own.host)) > 1,
             ),
             outboxes=self.outboxes,
             replies=self.replies,

@@ -178,7 +178,8 @@ class Replies:
     def answer(self, answer: Answer) -> None:
         """Give an answer to whoever waits for it; most replicas have nobody who does.
 
-        It leaves with the next `flush`: whatever was answered meanwhile leaves together.
+        It leaves with the next `flush`, together with others. But the last that a client waits for leaves at
+        once, so that he can ask again while the rest of a slot is executed.
         """
         if not self._waiting:
             return
@@ -196,7 +197,10 @@ class Replies:
             del self._by_session[answer.client]
         if connection is not None:
             connection.answer(request, answer)
-            self._answered[connection] = None
+            if connection.waiting:
+                self._answered[connection] = None
+            else:
+                connection.flush()
 
     def flush(self) -> None:
         """Send all answers; never waits."""

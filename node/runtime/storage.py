@@ -63,9 +63,19 @@ class StorageStage:
     """The one way to the journal while a replica runs."""
 
     def __init__(
-        self, journal: Journal, codec: Codec[Any], syncs: Durations, release: Release
+        self,
+        journal: Journal,
+        codec: Codec[Any],
+        syncs: Durations,
+        release: Release,
+        *,
+        gives_way: bool = False,
     ) -> None:
-        """`codec` writes records. How long each fsync took goes into `syncs`."""
+        """`codec` writes records. How long each fsync took goes into `syncs`.
+
+        `gives_way`: other replicas of this process take what has arrived for them before it stands still.
+        """
+        self._gives_way = gives_way
         self._journal = journal
         self._codec = codec
         self._release = release
@@ -98,7 +108,7 @@ class StorageStage:
 
     def submit(self, work: Work) -> None:
         """Save this behind all before it: now, if that is quick, or soon. Raises StorageError."""
-        is_free = not self._is_saving and not self._works
+        is_free = not (self._is_saving or self._works or self._gives_way)
         if self._pace.is_quick and is_free and not work.switches and self._save_now(work):
             return
         self._works.append(work)
@@ -154,7 +164,10 @@ class StorageStage:
         """Nothing of the group was released, so it can wait. Raises NoSpace when the replica stops."""
         while True:
             try:
-                await trio.to_thread.run_sync(self._save, group, limiter=self._thread)
+                if self._gives_way and self._pace.is_quick and not any(w.switches for w in group):
+                    self._save(group)
+                else:
+                    await trio.to_thread.run_sync(self._save, group, limiter=self._thread)
             except NoSpace:
                 self._tell_of_space()
                 if self._is_closed:

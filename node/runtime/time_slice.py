@@ -14,8 +14,9 @@ import struct
 import sys
 from typing import Final
 
-SLICE_NS: Final = 100_000
-"""The shortest that Linux gives."""
+SLICE_NS: Final = 500_000
+"""Less than others have, which is 0.7 ms at least. With the shortest, 0.1 ms, replicas on one machine interrupt each other
+in the middle of every turn."""
 
 _CALLS: Final = {"x86_64": (314, 315), "aarch64": (274, 275), "riscv64": (274, 275)}
 """Numbers of sched_setattr and sched_getattr."""

@@ -25,6 +25,11 @@ def digest_of(part: Any) -> int:  # noqa: ANN401 - whatever msgspec writes
     return xxh3_64_intdigest(_encode(part)) % DIGESTS
 
 
+def term_of(part: object) -> int:
+    """What one part adds to a sum."""
+    return xxh3_64_intdigest(_encode(part))
+
+
 def sum_of(parts: Iterable[Any]) -> int:
     """Of many, as they are: all of this loop is in C."""
     return sum(map(xxh3_64_intdigest, map(_encode, parts)))

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Final, assert_never
 
 from gong.node.errors import MalformedFrame, WireError
-from gong.node.state_machine.digest import sum_of
+from gong.node.state_machine.digest import sum_of, term_of
 from gong.node.state_machine.snapshot import PIECE_BYTES
 from gong.node.wire.codec import Codec
 from gong.node.wire.kv import (
@@ -26,10 +26,6 @@ from gong.node.wire.kv import (
 VALUE_CHARACTERS_MAX: Final = 1024 * 1024
 """Appends could grow a value past what a frame holds: no replica could answer a get of it, and each
 that tried would stop. At four bytes a character this is half a frame."""
-
-
-UNHASHED_MAX: Final = 5_000
-"""Keys that are changed before somebody asks for a digest: a few milliseconds of hashing."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,11 +55,7 @@ class KeyValueStore:
     def __init__(self) -> None:
         self._values: dict[str, str] = {}
         self._digest = 0
-        """The sum over all keys and their values, but for what follows."""
-        self._unhashed: dict[str, str | None] = {}
-        """Keys that were changed since, with the value that is in the sum, if one is.
-
-        So many are hashed at once, and a key that is written again and again only once."""
+        """Kept up with each change, while the texts are in the cache of the processor."""
 
     def execute(self, body: bytes) -> bytes:
         """Execute one operation; bytes that are none change nothing and say so."""
@@ -95,10 +87,6 @@ class KeyValueStore:
 
     def digest(self) -> int:
         """The sum over all keys and their values."""
-        values, unhashed = self._values, self._unhashed
-        self._digest += sum_of([(key, values[key]) for key in unhashed if key in values])
-        self._digest -= sum_of([pair for pair in unhashed.items() if pair[1] is not None])
-        unhashed.clear()
         return self._digest
 
     def capture(self) -> dict[str, str]:
@@ -131,7 +119,6 @@ class KeyValueStore:
         """Hold what the parts hold, in their order."""
         self._values = {}
         self._digest = 0
-        self._unhashed.clear()
         for part in parts:
             self._values.update(part.values)
             self._digest += part.digest
@@ -159,11 +146,11 @@ class KeyValueStore:
                 new = (value or "") + suffix
             case _:
                 assert_never(operation)
-        self._unhashed.setdefault(key, value)
+        if value is not None:
+            self._digest -= term_of((key, value))
         if new is None:
             values.pop(key, None)
         else:
             values[key] = new
-        if len(self._unhashed) > UNHASHED_MAX:
-            self.digest()
+            self._digest += term_of((key, new))
         return _NOTHING_TO_SAY

@@ -151,6 +151,8 @@ class OrderedStateMachine(SessionedStateMachine):
     def known_answer(self, client: ClientId, seq: RequestNumber) -> Told | None:
         """What the client of an operation can be told without the log."""
         match self.standing(client, seq):
+            case Standing.UNKNOWN | Standing.ANNOUNCED:
+                return None
             case Standing.PLACED:
                 result = self._sessions[client].results.get(seq)
                 if result is None:
@@ -160,8 +162,6 @@ class OrderedStateMachine(SessionedStateMachine):
                 return Failed(client, seq, "an operation before it failed, or it came too late")
             case Standing.NO_SESSION | Standing.ANSWERED:
                 return Expired(client, seq)
-            case Standing.ANNOUNCED | Standing.UNKNOWN:
-                return None
 
     def refusal(self, client: ClientId, seq: RequestNumber, reason: str) -> Failed:
         """The answer to a request that cannot be an operation."""
@@ -246,16 +246,17 @@ class OrderedStateMachine(SessionedStateMachine):
 
     def _execute_entry(self, command: Command, tell: Callable[[Told], None]) -> None:
         match entry := read_entry(command.body):
+            # The most frequent first, and without patterns for their fields, which are slow.
+            case Place():
+                if self._counts(entry.term, entry.decision):
+                    self._place(command, entry, tell)
+            case Announce():
+                self._announce(command, entry, tell)
             case Begin(term):
                 if term > self.term:
                     self.term, self.decisions = term, 0
             case Fence(shard, term):
                 self._fences[shard] = max(term, self.fence(shard))
-            case Announce():
-                self._announce(command, entry, tell)
-            case Place(term, decision):
-                if self._counts(term, decision):
-                    self._place(command, entry, tell)
             case Fail(term, decision):
                 if self._counts(term, decision):
                     self._fail(command, tell)

@@ -9,7 +9,6 @@ import json
 import os
 import random
 from collections import Counter
-from time import monotonic
 from typing import Any
 
 import pytest
@@ -124,7 +123,7 @@ def test_values_written_once_contradict_each_other_beside_others() -> None:
             continue
         initial = initial_word(columns, None)
         assert initial is not None
-        verdict = zones.judge(columns, model, initial, meter=Meter(Budget()), started=monotonic())
+        verdict = zones.judge(columns, model, initial, meter=Meter(Budget()))
         if isinstance(verdict, NotLinearizable):
             assert verdict.kind is brute_force(everything, model), seed
             if not verdict.counterexample.is_brief:

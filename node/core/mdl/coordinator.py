@@ -76,7 +76,9 @@ class Coordinator:
     def on_certain(self, tag: Tag) -> None:
         """Tell those who wait for it, if there is something to tell."""
         askers = self._pending.askers.get(tag)
-        for asker in list(askers or ()):
+        if askers is None:
+            return
+        for asker in list(askers):
             if not self._answer(asker, tag):
                 return
         self._pending.askers.pop(tag, None)

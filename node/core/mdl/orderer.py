@@ -227,7 +227,7 @@ class Orderer:
         operation.decision = self._pending.decisions
         body = None if operation.is_announced else operation.body
         self._log.enter(Place(self._pending.term, self._pending.decisions, stamps, body), operation)
-        self._on_certain(Tag(operation.token, operation.seq))
+        self._tell_askers(operation.client, operation.seq)
         self._consider_next(operation)
 
     def _consider_next(self, operation: Operation) -> None:
@@ -266,9 +266,7 @@ class Orderer:
             self._on_failed(client, seq)
         elif standing is not Standing.UNKNOWN:
             self._pending.remove(client, seq)
-            token = self._machine.token(client)
-            if token is not None:
-                self._on_certain(Tag(token, seq))
+            self._tell_askers(client, seq)
             if operation is not None:
                 self._on_executed(operation)
 
@@ -277,6 +275,8 @@ class Orderer:
         operation.is_executed = True
         operation.behind = None
         self._consider_next(operation)
+        if not self._pending.askers:
+            return  # for a slot with n of one session, what follows takes n² steps
         seq = operation.seq
         while (
             after := self._pending.get(operation.client, seq := RequestNumber(seq + 1))
@@ -292,6 +292,8 @@ class Orderer:
                 self._pending.remove(client, operation.seq)
                 if operation.seq != seq:
                     self.tell(self._machine.known_answer(client, operation.seq))
-        token = self._machine.token(client)
-        if token is not None:
+        self._tell_askers(client, seq)
+
+    def _tell_askers(self, client: ClientId, seq: RequestNumber) -> None:
+        if self._pending.askers and (token := self._machine.token(client)) is not None:
             self._on_certain(Tag(token, seq))

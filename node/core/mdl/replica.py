@@ -103,12 +103,12 @@ class Mdl(MultiPaxos):
         """Take in one event, of this shard or of another one."""
         order = self._order
         match event:
-            case Received(sender, message) if isinstance(message, ShardMessage):
-                self._on_shard_message(sender, message)
-            case Received(sender) if self.shards.shard_of(sender) != self.shards.own:
+            case Propose() if order is not None:
+                order.on_propose(event.command)
+            case Received() if isinstance(event.message, ShardMessage):
+                self._on_shard_message(event.sender, event.message)
+            case Received() if self.shards.shard_of(event.sender) != self.shards.own:
                 _STRANGER.hit()
-            case Propose(command) if order is not None:
-                order.on_propose(command)
             case Withdraw(requests) if order is not None:
                 order.withdraw(requests)
             case Read(query, clock) if order is not None:

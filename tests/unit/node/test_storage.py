@@ -45,11 +45,11 @@ def work(number: int) -> Work:
 class Stage:
     """A storage stage on a fake disk, and what it let go of."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, gives_way: bool = False) -> None:
         self.disk = FakeDisk()
         self.journal, _ = open_journal(self.disk, PATH, "test", ME)
         self.stage = StorageStage(
-            self.journal, RECORD_CODEC, Durations(SYNC_BOUNDS_S), self.release
+            self.journal, RECORD_CODEC, Durations(SYNC_BOUNDS_S), self.release, gives_way=gives_way
         )
         self.submit, self.run = self.stage.submit, self.stage.run
         self.syncs_before = self.disk.sync_count
@@ -81,8 +81,8 @@ class Stage:
 
 
 @asynccontextmanager
-async def running() -> AsyncIterator[Stage]:
-    stage = Stage()
+async def running(*, gives_way: bool = False) -> AsyncIterator[Stage]:
+    stage = Stage(gives_way=gives_way)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(stage.run)
         yield stage
@@ -94,6 +94,20 @@ async def test_a_message_leaves_once_its_record_is_durable() -> None:
         stage.submit(work(1))
         await stage.wait_released(1)
         assert stage.released == [envelope(1)]
+        assert stage.survivors() == [promise(1)]
+
+
+@pytest.mark.parametrize("gives_way", [False, True])
+async def test_a_replica_that_shares_its_process_lets_others_go_before_it_stands_still(
+    monkeypatch: pytest.MonkeyPatch, *, gives_way: bool
+) -> None:
+    monkeypatch.setattr(storage._Pace, "is_quick", True)
+    async with running(gives_way=gives_way) as stage:
+        with monkeypatch.context() as without_threads:
+            without_threads.delattr(trio.to_thread, "run_sync")
+            stage.submit(work(1))
+            assert stage.syncs == (0 if gives_way else 1)
+            await stage.wait_released(1)
         assert stage.survivors() == [promise(1)]
 
 
