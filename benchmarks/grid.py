@@ -48,6 +48,10 @@ MEMORY_LIMIT_MB: Final = 1_000.0
 SLOW_S: Final = 1.0
 """What takes longer is named in the summary."""
 
+TENFOLD: Final = 10
+PEER_MIN_S: Final = 0.1
+"""Porcupine has so long, or over ten times what gong took. With the whole limit it would use that in most cells."""
+
 WARM_UP: Final = 60
 """Operations of another history, which is judged first."""
 
@@ -75,9 +79,6 @@ def judge(cell: Cell, limit_s: float, porcupine: Path | None, *, shrink: bool) -
     """Make the history, and judge it."""
     gc.disable()
     history = history_of(cell)
-    peer = {}
-    if porcupine is not None:
-        peer["porcupine"] = grid_porcupine.judge(porcupine, history, cell.model, limit_s)
     model = find_model(cell.model.partition(" ")[0])
     # A process that was just forked copies each page of the interpreter that it touches.
     check(history_of(cell._replace(operations=WARM_UP, processes=2, flaw="anomaly")), model)
@@ -91,12 +92,17 @@ def judge(cell: Cell, limit_s: float, porcupine: Path | None, *, shrink: bool) -
     started = time.process_time()
     verdict = check(history, model, budget=budget, shrink=shrink)
     seconds = time.process_time() - started
+    megabytes = round(peak_resident_mb())
+    peer = {}
+    if porcupine is not None:
+        its_s = min(limit_s, max(PEER_MIN_S, (TENFOLD + 1) * seconds))
+        peer["porcupine"] = grid_porcupine.judge(porcupine, history, cell.model, its_s)
     return {
         **cell._asdict(),
         "verdict": verdict.kind.value,
         "engine": ", ".join(verdict.statistics.engines),
         "seconds": round(seconds, 5),
-        "megabytes": round(peak_resident_mb()),
+        "megabytes": megabytes,
         "reason": _reason(verdict),
         **peer,
     }
@@ -196,7 +202,7 @@ def _beside_porcupine(results: Sequence[Result]) -> list[str]:
     differ = [r for r in theirs if is_decided(r) and r["porcupine"][0] != r["verdict"]]
     slower = [r for r in theirs if not is_decided(r) or r["seconds"] > r["porcupine"][1]]
     slower.sort(key=lambda r: r["porcupine"][1] - r["seconds"])
-    tenfold = sum(is_decided(r) and 10 * r["seconds"] <= r["porcupine"][1] for r in results)
+    tenfold = sum(is_decided(r) and TENFOLD * r["seconds"] <= r["porcupine"][1] for r in results)
     return [
         "",
         f"Porcupine decides {len(theirs)} of {len(results)} cells, {len(differ)} of them otherwise",

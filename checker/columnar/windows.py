@@ -49,6 +49,10 @@ _SHARE: Final = 3
 _SECONDS_MAX: Final = 2.0
 """Windows get a third of the time, and no more than this: they may be innocent, and hard."""
 
+_SECONDS_MIN: Final = 0.02
+_SUSPECT_S: Final = 10e-6
+"""Where there are suspects, about as long as it takes to judge those."""
+
 
 def judge(history: History, model: Model, swept: "Swept", meter: Meter) -> NotLinearizable | None:
     """None where no window is found guilty."""
@@ -56,6 +60,8 @@ def judge(history: History, model: Model, swept: "Swept", meter: Meter) -> NotLi
         return None
     left_s = meter.left_s()
     limit_s = _SECONDS_MAX if left_s is None else min(_SECONDS_MAX, left_s / _SHARE)
+    if swept.suspects:
+        limit_s = min(limit_s, _SECONDS_MIN + _SUSPECT_S * len(swept.suspects))
     share = Meter(Budget(time_limit_s=limit_s, memory_limit_mb=meter.budget.memory_limit_mb))
     return _Windows(history, model, swept.stuck, swept.culprit).judge(share)
 

@@ -13,14 +13,21 @@
 //
 // Of equal inserts that may come next the first to return does, and so do takes: exchanged, the other one
 // takes its place, and returns later still.
+//
+// An insert that never returned is of use only to somebody who is known to have got its item. And who has used more
+// operations that never returned can do nothing that he could not with fewer.
 #include <algorithm>
-#include <unordered_map>
+#include <utility>
 
+#include "../../history/native/hash_map.hpp"
+#include "collections_frontier.hpp"
 #include "collections_timeline.hpp"
 
 namespace gong::collections {
 
 namespace {
+
+constexpr std::size_t PATIENCE = 20;
 
 struct State {
   Id inserts = 0, takes = 0, empties = 0;
@@ -40,22 +47,32 @@ struct Row {
   explicit Row(std::vector<std::pair<Id, Op>> ops) : timeline(std::move(ops)) { number_of({}); }
 
   Id number_of(const Moment& moment) {
-    const auto [at, is_new] = ids.try_emplace(moment, static_cast<Id>(moments.size()));
-    if (is_new) moments.push_back(moment);
-    return at->second;
+    const Id number = ids.at(moment, static_cast<Id>(moments.size()));
+    if (number == moments.size()) moments.push_back(moment);
+    return number;
+  }
+
+  Id without_lost(Id moment) {
+    Moment rest = moments[moment];
+    return std::exchange(rest.used, 0) == 0 ? moment : number_of(rest);
+  }
+
+  [[nodiscard]] bool is_within(Id less, Id more) const {
+    return timeline.is_within(moments[less].used, moments[more].used);
   }
 
   Id after(Id moment, Move move) { return number_of(timeline.after(moments[moment], move)); }
 
   Timeline timeline;
   std::vector<Moment> moments;
-  std::unordered_map<Moment, Id, MomentHash> ids;
+  HashMap<Moment, Id, MomentHash> ids;
 };
 
 struct Reached {
   State state;
   Id before = NONE;
   Id op = NONE;  // in the numbers of the history
+  Id rival = NONE;  // the same but for what never returned
 };
 
 class QueueSearch {
@@ -70,10 +87,8 @@ class QueueSearch {
     for (const Row* row : {&inserts_, &takes_, &empties_})
       if (!row->timeline.fits()) return {};
     reach({}, NONE, NONE);
-    while (!todo_.empty()) {
+    for (Id here = frontier_.take(); here != NONE; here = frontier_.take()) {
       if (is_over_()) return {Status::stopped, {}, NONE, reached_.size()};
-      const Id here = todo_.back();
-      todo_.pop_back();
       const State state = reached_[here].state;
       const Moment takes = takes_.moments[state.takes], empties = empties_.moments[state.empties];
       if (takes_.timeline.is_over(takes) && empties_.timeline.is_over(empties))
@@ -96,9 +111,23 @@ class QueueSearch {
   }
 
   void reach(const State& state, Id before, Id op) {
-    if (!seen_.try_emplace(state, 0).second) return;
-    todo_.push_back(static_cast<Id>(reached_.size()));
-    reached_.push_back({state, before, op});
+    const auto is_within = [&](const State& less, const State& more) {
+      return inserts_.is_within(less.inserts, more.inserts) && takes_.is_within(less.takes, more.takes);
+    };
+    const State known{inserts_.without_lost(state.inserts), takes_.without_lost(state.takes),
+                      state.empties, state.front};
+    Id& last = seen_.at(known, NONE);
+    for (Id* link = &last; *link != NONE;) {
+      Reached& other = reached_[*link];
+      if (is_within(other.state, state)) return;
+      if (is_within(state, other.state))
+        frontier_.drop(std::exchange(*link, other.rival));
+      else
+        link = &other.rival;
+    }
+    const auto number = static_cast<Id>(reached_.size());
+    frontier_.add(number, takes_.moments[state.takes].event);
+    reached_.push_back({state, before, op, std::exchange(last, number)});
   }
 
   // True where that is all there is to do.
@@ -130,12 +159,13 @@ class QueueSearch {
     inserts_.timeline.moves(
         inserts_.moments[state.inserts], takes_.timeline.limit(takes), sure(state),
         [&](const Op& op) {
-          return is_any || std::find(wanted_.begin(), wanted_.end(), op.item) != wanted_.end();
+          return (is_any && op.end != NEVER) ||
+                 std::find(wanted_.begin(), wanted_.end(), op.item) != wanted_.end();
         },
         [&](Move move) { moves_.push_back(move); });
     const auto promise = [&](const Move& move) {
       const auto at = std::find(wanted_.begin(), wanted_.end(), inserts_.timeline.op(move.op).item);
-      return at - wanted_.begin();  // whose take returns first
+      return std::pair(move.group != NONE, at - wanted_.begin());  // whose take returns first
     };
     std::stable_sort(moves_.begin(), moves_.end(), [&](const Move& one, const Move& other) {
       return promise(one) > promise(other);  // the last one is explored first
@@ -219,9 +249,9 @@ class QueueSearch {
   const std::vector<Op>& ops_;
   const Poll& is_over_;
   Row inserts_, takes_, empties_;
-  std::unordered_map<State, char, StateHash> seen_;
+  HashMap<State, Id, StateHash> seen_;  // without what never returned: the last of `reached_`
   std::vector<Reached> reached_;
-  std::vector<Id> todo_;
+  Frontier frontier_{takes_.timeline.size(), PATIENCE};
   std::vector<Item> wanted_;
   std::vector<Move> moves_;
 };

@@ -36,6 +36,31 @@ Rank adds_up_until(Model model, const Object& object, Item item) {
   return NEVER;
 }
 
+// Of a queue. When an item was taken k times, all is gone that was inside before its k-th insert was called.
+Rank is_in_turn_until(const Object& object) {
+  const std::size_t items = object.words.size();
+  std::vector<Id> inserted(items), asked(items), taken(items);
+  std::vector<std::vector<Id>> ahead(items);  // by item: `inserted` at each call of an insert
+  Id lost = 0;
+  for (Rank now = 0; now < object.horizon(); ++now) {
+    const Op& op = object.ops[object.events[now]];
+    lost += op.item == ANYTHING;
+    if (op.item < 0 || op.role == Role::look) continue;
+    std::vector<Id>& counts = ahead[op.item];
+    if (op.role == Role::insert && now == op.call) {
+      counts.insert(counts.end(), inserted.begin(), inserted.end());
+    } else if (op.role == Role::insert || now == op.call) {
+      ++(op.role == Role::insert ? inserted : asked)[op.item];
+    } else {
+      const std::size_t first = items * taken[op.item]++;
+      if (first == counts.size()) return now;
+      for (std::size_t other = 0; other < items; ++other)
+        if (counts[first + other] > asked[other] + lost) return now;
+    }
+  }
+  return NEVER;
+}
+
 }  // namespace
 
 Swept sweep_equal_heap(const Object& object, const Poll& is_over) {
@@ -50,10 +75,11 @@ Swept sweep_equal_heap(const Object& object, const Poll& is_over) {
 }
 
 Swept count_items(Model model, const Object& object) {
+  if (object.words.size() > COUNTED_MAX) return {"", Status::declined};
   Rank until = NEVER;
-  if (object.words.size() <= COUNTED_MAX)
-    for (std::size_t item = 0; item < object.words.size(); ++item)
-      until = std::min(until, adds_up_until(model, object, static_cast<Item>(item)));
+  for (std::size_t item = 0; item < object.words.size(); ++item)
+    until = std::min(until, adds_up_until(model, object, static_cast<Item>(item)));
+  if (until == NEVER && model == Model::queue) until = is_in_turn_until(object);
   return until == NEVER ? Swept{"", Status::declined} : stuck_at(object.events[until]);
 }
 

@@ -135,7 +135,7 @@ def test_a_window_around_anybody_accuses_only_the_guilty_and_leads_to_a_certific
         history = History(operations=part, columns=columns)
         members = [o.index for o in part if o.outcome is not Outcome.FAILED]
         for culprit in members[-3:]:
-            hint: Any = SimpleNamespace(stuck=members, culprit=culprit)
+            hint: Any = SimpleNamespace(stuck=members, culprit=culprit, suspects=[])
             verdict = windows.judge(history, model, hint, Meter(Budget()))
             if verdict is None:
                 continue

@@ -7,9 +7,12 @@ import pytest
 from msgspec import structs
 
 from benchmarks.grid_histories import Cell, history_of
-from gong.checker import Linearizable, NotLinearizable, check, find_model
+from gong.checker import Linearizable, NotLinearizable, check, cut_down, find_model
+from gong.checker.budget import Budget, Meter
 from gong.checker.columnar import IS_NATIVE, sweeps
 from gong.checker.errors import OperationError
+from gong.checker.evidence.certificate import certify
+from gong.checker.evidence.verify import verify
 from gong.checker.witness import flaw
 from gong.history import History, Operation, Outcome
 from gong.history.columnar import columns_of
@@ -98,6 +101,72 @@ def test_suspects_that_only_look_guilty_without_the_others_accuse_nobody(
     )
     monkeypatch.setattr(sweeps, "sweep", lambda *_: wrong)
     assert check(history, QUEUE)
+
+
+@pytest.mark.parametrize("name", ["mutex", "counter", "counter amounts"])
+def test_a_violation_of_what_adds_up_is_found_in_a_window(name: str) -> None:
+    history = history_of(Cell(name, 5, 1_000, "distinct", 0.0, "anomaly"))
+    model = find_model(name.split(maxsplit=1)[0])
+    verdict = check(history, model, shrink=False)
+    assert isinstance(verdict, NotLinearizable)
+    assert verdict.counterexample.window
+    assert "began at" not in verdict.counterexample.explanation
+    assert (
+        verify(
+            history, certify(history, cut_down(history, verdict, model), model=model.name), model
+        )
+        is None
+    )
+
+
+def test_an_item_that_overtook_leaves_two_values_as_suspects() -> None:
+    """The numbers of each value alone add up."""
+    items = [number % 5 for number in range(100)]
+    taken = [*items[:51], items[52], items[51], *items[53:]]
+    history = columns(
+        in_turn(*(("enqueue", i, None) for i in items), *(("dequeue", None, i) for i in taken))
+    )
+    swept = sweeps.sweep_all(history, QUEUE, Meter(Budget()))
+    assert swept is not None
+    assert sorted(map(history.value, swept.items)) == [1, 2]
+
+
+def test_hundreds_of_lost_pops_empty_a_stack_before_one_return() -> None:
+    rows = in_turn(
+        *(("push", n % 2, None) for n in range(300)),
+        *[("pop", None, None)] * 301,
+        ("push", 0, None),
+        ("pop", None, 0),
+    )
+    rows[300:600] = [
+        structs.replace(o, outcome=Outcome.UNKNOWN, return_=None) for o in rows[300:600]
+    ]
+    assert swept_order(columns(rows), find_model("stack")) is not None
+
+
+def test_zones_refute_a_stale_read_of_what_a_cas_made_of_a_deleted_key() -> None:
+    history = in_turn(
+        ("delete", None, None), ("cas", [None, 1], True), ("put", 2, None), ("get", None, 1)
+    )
+    verdict = check(history, find_model("kv"), shrink=False)
+    assert not verdict
+    assert verdict.statistics.engines == {"zones": 1}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "cell",
+    [
+        Cell("fifo-queue", 100, 10_000, "few", 0.0, "anomaly"),
+        Cell("kv append", 20, 10_000, "few", 0.02, "altered"),
+    ],
+    ids=str,
+)
+def test_a_large_core_of_equal_operations_is_verified(cell: Cell) -> None:
+    history, model = history_of(cell), find_model(cell.model.split()[0])
+    verdict = check(history, model)
+    assert not verdict
+    assert verify(history, certify(history, verdict, model=model.name), model) is None
 
 
 def test_keys_that_are_swept_and_keys_that_are_left_have_one_order() -> None:
