@@ -41,7 +41,7 @@ namespace {
 constexpr Id OVER = NONE;
 constexpr Id DROP = NONE;  // a move: the operation that returns has no place
 
-// Readers who have not come yet and for whom there must be a way.
+// Readers who have not come yet and for whom there must be a way. Fewer among few clients, until there are detours.
 constexpr std::size_t AHEAD = 64;
 
 constexpr std::size_t PATIENCE = 10;
@@ -305,9 +305,11 @@ class TextSearch {
   // than what was counted so far.
   bool is_hopeless(const Configuration& here) {
     note(here);
+    const bool is_easy = kept_.size() < AHEAD + 2 * std::size_t{frontier_.furthest()};
+    const std::size_t ahead = is_easy ? std::min(AHEAD, 2 * timeline_.pending(here.event).size()) : AHEAD;
     auto next = std::upper_bound(later_.begin(), later_.end(), here.event,
                                  [&](Id event, Id one) { return event < arrivals_[one]; });
-    const auto last = std::min<std::ptrdiff_t>(AHEAD, later_.end() - next);
+    const auto last = std::min<std::ptrdiff_t>(ahead, later_.end() - next);
     waiting_.insert(waiting_.end(), next, next + last);
     std::sort(waiting_.begin(), waiting_.end());
     ++stamp_;

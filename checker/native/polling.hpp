@@ -14,7 +14,7 @@ class Polling {
 
   // Once true, always.
   bool operator()() {
-    if (is_over_ || ++calls_ % CALLS != 0 || Clock::now() - last_ < EVERY) return is_over_;
+    if (is_over_ || Clock::now() - last_ < EVERY) return is_over_;
     last_ = Clock::now();
     const nanobind::gil_scoped_acquire held;
     return is_over_ = nanobind::cast<bool>(poll_());
@@ -24,10 +24,7 @@ class Polling {
   using Clock = std::chrono::steady_clock;
   static constexpr auto EVERY = std::chrono::milliseconds(10);
 
-  static constexpr unsigned CALLS = 8;  // between two looks at the clock, which cost more than most steps
-
   const nanobind::callable& poll_;
-  unsigned calls_ = 0;
   Clock::time_point last_ = Clock::now();
   bool is_over_ = false;
 };

@@ -107,13 +107,12 @@ class Beam {
 
   Swept run(const char* engine) {
     const std::size_t most = STEPS_MIN + STEPS * rules_.size();
-    std::size_t tired_at = most;
     levels_.assign(rules_.size() / STRETCH + 1, 0);
     for (Id event = 0, furthest = 0; event < rules_.size();) {
       if (event % STRETCH == 0) saved_.push_back({beam_, trail_.size()});
       level_ = levels_[event / STRETCH];
-      if (level_ == 0) tired_at = std::min(most, steps_ + STEPS_MIN + most / 20);
-      if (steps_ > tired_at || is_over_()) return {engine, Status::tired, {}, rules_.name(furthest)};
+      if (level_ == 0) tired_at_ = std::min(most, steps_ + STEPS_MIN + most / 20);
+      if (is_tired()) return {engine, Status::tired, {}, rules_.name(furthest)};
       const State best = beam_[0].state;
       if (advance(event)) {
         ++event;
@@ -121,7 +120,7 @@ class Beam {
       }
       if (level_ == 0 || event <= furthest) ++level_;  // else another place, and no harder so far
       furthest = std::max(furthest, event);
-      if (level_ > LEVEL_MAX) return {engine, Status::tired, {}, rules_.name(furthest)};
+      if (level_ > LEVEL_MAX || is_tired()) return {engine, Status::tired, {}, rules_.name(furthest)};
       Id stretch = widen(event, 1U << level_, 1);
       if constexpr (requires { &Rules::cause; })
         for (Id depth = 1; depth < level_; ++depth)
@@ -153,13 +152,14 @@ class Beam {
   static constexpr std::size_t STEPS = 400, STEPS_MIN = 1'000'000;
 
   [[nodiscard]] std::size_t width() const { return std::size_t{rules_.width} << level_; }
+  [[nodiscard]] bool is_tired() const { return steps_ > tired_at_ || is_over_(); }
 
   bool advance(Id event) {
     rules_.turn_to(event);
     open_.swap(beam_);
     beam_.clear();
     int limit = std::numeric_limits<int>::max();
-    for (Id depth = 0; depth < Rules::DEPTH && !open_.empty(); ++depth) {
+    for (Id depth = 0; depth < Rules::DEPTH && !open_.empty() && !is_tired(); ++depth) {
       for (const Node& node : open_) {
         beam_.push_back(node);
         if (!rules_.pass(beam_.back().state, nullptr)) beam_.pop_back();
@@ -281,7 +281,7 @@ class Beam {
   std::vector<std::size_t> keys_;
   std::vector<Footprint> trail_;
   std::vector<Saved> saved_;
-  std::size_t steps_ = 0;
+  std::size_t steps_ = 0, tired_at_ = 0;
   std::vector<Id> levels_;  // by stretch: how often the beam is doubled there
   Id level_ = 0;
 };

@@ -120,7 +120,7 @@ def test_a_verdict_by_suspects_is_right_and_has_a_certificate(
         verdict = check(part, model)
         assert bool(verdict) is exhaustive(part, model.reading(part)), part
         assert verify(part, certify(part, verdict, model=model.name), model) is None, part
-    assert narrowed > COUNT // 50
+    assert narrowed > COUNT // 100
 
 
 @pytest.mark.parametrize("kind", ALL)

@@ -1,5 +1,6 @@
 """Sweeps: what they order by themselves, what they leave to others, and that nothing rests on their hints."""
 
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
@@ -7,9 +8,10 @@ import pytest
 from msgspec import structs
 
 from benchmarks.grid_histories import Cell, history_of
+from gong import load
 from gong.checker import Linearizable, NotLinearizable, check, cut_down, find_model
 from gong.checker.budget import Budget, Meter
-from gong.checker.columnar import IS_NATIVE, sweeps
+from gong.checker.columnar import IS_NATIVE, sweeps, windows
 from gong.checker.errors import OperationError
 from gong.checker.evidence.certificate import certify
 from gong.checker.evidence.verify import verify
@@ -117,6 +119,26 @@ def test_a_violation_of_what_adds_up_is_found_in_a_window(name: str) -> None:
         )
         is None
     )
+
+
+def test_what_timed_out_in_a_file_long_before_a_window_is_in_it(tmp_path: Path) -> None:
+    rows = [
+        (0, "add", 1, "info", 1),
+        *[(1, "read", "nil", "ok", 0)] * 20,
+        (1, "read", "nil", "ok", 1),
+    ]
+    (tmp_path / "h.edn").write_text(
+        "".join(
+            f"{{:process {process} :type :{kind} :f :{f} :value {value}}}\n"
+            for process, f, asked, end, answer in rows
+            for kind, value in (("invoke", asked), (end, answer))
+        )
+    )
+    history = load(tmp_path / "h.edn")
+    hint: Any = SimpleNamespace(stuck=list(range(22)), culprit=21, suspects=[])
+    assert windows.judge(history, find_model("counter"), hint, Meter(Budget())) is None
+    del hint.stuck[0]
+    assert windows.judge(history, find_model("counter"), hint, Meter(Budget())) is not None
 
 
 def test_an_item_that_overtook_leaves_two_values_as_suspects() -> None:
