@@ -106,8 +106,8 @@ class _Windows:
                 first = min(islice(beginnings, _CHOICES), key=self._changes_beside, default=None)
             else:
                 first = next(beginnings, None)
-            if first is None or called - first > max(_LENGTH_MAX, len(order) // _GROWTH):
-                return
+            if first is None or called - first > max(_AHEAD_MAX, len(order) // _GROWTH):
+                return  # the whole is hardly longer, and leaves less open
             ahead = min((called - first) // _GROWTH, _AHEAD_MAX)
             yield order[first], order[min(returned + ahead, len(order) - 1)]
             length = _GROWTH * (called - first)
