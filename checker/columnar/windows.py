@@ -50,8 +50,8 @@ _SECONDS_MAX: Final = 2.0
 """Windows get a third of the time, and no more than this: they may be innocent, and hard."""
 
 _SECONDS_MIN: Final = 0.02
-_SUSPECT_S: Final = 10e-6
-"""Where there are suspects, about as long as it takes to judge those."""
+_SUSPECT_S: Final = 5e-6
+"""Where there are suspects, a part of what it takes to judge those."""
 
 
 def judge(history: History, model: Model, swept: "Swept", meter: Meter) -> NotLinearizable | None:

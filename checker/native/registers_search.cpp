@@ -131,7 +131,8 @@ private:
     void judge_hard(const Numbering &numbering, const std::int32_t *members, std::size_t count) {
         Numbering fewer = numbering;
         fewer.leave_less_open();
-        const search::Problem lesser(fewer.input(), fewer.live_count());
+        search::Problem lesser(fewer.input(), fewer.live_count());
+        lesser.is_cheap_to_ask = true;
         search::Result result = searched(lesser, fewer, true);
         if (result.status == search::Status::found) return accept(result, fewer);
         if (result.status != search::Status::stuck) return;

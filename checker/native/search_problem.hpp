@@ -77,6 +77,7 @@ class Problem {
   std::vector<Class> twin;  // by class: the least class of the same effect
 
   std::vector<Crashed> crashed;  // by first arrival
+  bool is_cheap_to_ask = false;  // for a transition: cheaper than to keep it
   std::vector<std::uint32_t> crashed_anywhere;  // those that are not confined to one state
   std::vector<Uses> uses;        // by state
   bool effects_known = true;     // every mutator overwrites, or has a known effect in one state

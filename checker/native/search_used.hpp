@@ -2,7 +2,9 @@
 // number, however many crashed classes there are.
 #pragma once
 
-#include <map>
+#include <algorithm>
+#include <string_view>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -22,9 +24,9 @@ class UsedSets {
   [[nodiscard]] const Counts& counts(Id id) const { return *sets_[id]; }
 
   [[nodiscard]] std::uint32_t count(Id id, std::uint32_t group) const {
-    for (const auto& [member, count] : *sets_[id])
-      if (member == group) return count;
-    return 0;
+    const Counts& all = *sets_[id];
+    const auto at = std::ranges::lower_bound(all, group, {}, &Counts::value_type::first);
+    return at != all.end() && at->first == group ? at->second : 0;
   }
 
   Id with(Id id, std::uint32_t group) {
@@ -42,10 +44,11 @@ class UsedSets {
   // The subset of groups for which `keep(group)` holds.
   template <typename Keep>
   Id filtered(Id id, Keep keep) {
-    Counts rest;
-    for (const auto& member : *sets_[id])
-      if (keep(member.first)) rest.push_back(member);
-    return rest.size() == sets_[id]->size() ? id : intern(std::move(rest));
+    const auto goes = [&](const auto& member) { return !keep(member.first); };
+    if (std::ranges::none_of(*sets_[id], goes)) return id;
+    Counts rest = *sets_[id];
+    std::erase_if(rest, goes);
+    return intern(std::move(rest));
   }
 
   // Whether `less` has no more of any group than `more`.
@@ -62,12 +65,19 @@ class UsedSets {
 
  private:
   Id intern(Counts counts) {
-    const auto [at, is_new] = ids_.emplace(std::move(counts), static_cast<Id>(sets_.size()));
-    if (is_new) sets_.push_back(&at->first);  // keys of a std::map stay where they are
+    const auto [at, is_new] = ids_.try_emplace(std::move(counts), static_cast<Id>(sets_.size()));
+    if (is_new) sets_.push_back(&at->first);  // keys of the map stay where they are
     return at->second;
   }
 
-  std::map<Counts, Id> ids_;
+  struct Hash {
+    std::size_t operator()(const Counts& counts) const {
+      const auto bytes = counts.size() * sizeof(Counts::value_type);
+      return std::hash<std::string_view>()({reinterpret_cast<const char*>(counts.data()), bytes});
+    }
+  };
+
+  std::unordered_map<Counts, Id, Hash> ids_;
   std::vector<const Counts*> sets_;
 };
 

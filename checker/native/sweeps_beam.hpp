@@ -21,8 +21,8 @@ __extension__ using Bits = unsigned __int128;
 
 inline Bits bit_of(const Timeline& timeline, Id op) { return Bits{1} << timeline.place(op); }
 inline int count(Bits bits) {
-  return std::popcount(static_cast<std::uint64_t>(bits)) +
-         std::popcount(static_cast<std::uint64_t>(bits >> 64));
+  const auto high = static_cast<std::uint64_t>(bits >> 64);
+  return std::popcount(static_cast<std::uint64_t>(bits)) + (high == 0 ? 0 : std::popcount(high));
 }
 inline std::size_t mix(std::size_t hash, Bits bits) {
   return mixed(mixed(hash ^ static_cast<std::uint64_t>(bits)) ^ static_cast<std::uint64_t>(bits >> 64));
