@@ -16,7 +16,16 @@ from gong.checker.columnar.operations import picked
 from gong.checker.engines.interface import Refuted
 from gong.checker.evidence.cut_down import cut_down_within
 from gong.checker.evidence.knowledge import element
-from gong.checker.findings import WHOLE, Scope
+from gong.checker.findings import (
+    WHOLE,
+    AppendedLater,
+    AppendedOnce,
+    ElementLost,
+    NeverAppended,
+    OrdersDisagree,
+    Scope,
+    WrongOrder,
+)
 from gong.checker.model import Model
 from gong.checker.names import REMOVALS
 from gong.checker.search.parallel import judge_part
@@ -36,8 +45,18 @@ _SUSPECTS_SHARE: Final = 2
 _AT_ONCE_MAX: Final = 100
 """Operations on suspected items that are cut down though nobody has asked for it."""
 
-_OF_ALL: Final = ("search", "element twice", "order disagreement", "no such prefix")
+_OF_ALL: Final = ("search", "element twice")
 """Who speaks of whole states and answers. All others speak of single items, of which nothing is left out."""
+
+_OF_ELEMENTS: Final = (
+    AppendedLater,
+    AppendedOnce,
+    ElementLost,
+    NeverAppended,
+    OrdersDisagree,
+    WrongOrder,
+)
+"""Of a list, only these speak of single ones."""
 
 
 def judge(
@@ -55,7 +74,10 @@ def judge(
         return None
     assert found.finding is not None
     scope = Scope(elements=steps[-1].elements or (), is_part=True)
-    words = tell(found.finding, found.counterexample.key, scope if found.rule in _OF_ALL else WHOLE)
+    is_of_all = found.rule in _OF_ALL or (
+        model.name == "append-list" and not isinstance(found.finding, _OF_ELEMENTS)
+    )
+    words = tell(found.finding, found.counterexample.key, scope if is_of_all else WHOLE)
     counterexample = replace(found.counterexample, rule=found.rule, explanation=words)
     verdict = NotLinearizable(counterexample, Statistics(engines={engine: 1}))
     if model.name == "mutex":  # its core is told with the numbers of all acquires and releases

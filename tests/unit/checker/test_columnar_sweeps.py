@@ -12,6 +12,7 @@ from gong import load
 from gong.checker import Linearizable, NotLinearizable, check, cut_down, find_model
 from gong.checker.budget import Budget, Meter
 from gong.checker.columnar import IS_NATIVE, sweeps, windows
+from gong.checker.columnar.suspects import judge as judge_suspects
 from gong.checker.errors import OperationError
 from gong.checker.evidence.certificate import certify
 from gong.checker.evidence.verify import verify
@@ -113,6 +114,7 @@ def test_a_violation_of_what_adds_up_is_found_in_a_window(name: str) -> None:
     assert isinstance(verdict, NotLinearizable)
     assert verdict.counterexample.window
     assert "began at" not in verdict.counterexample.explanation
+    assert name == "mutex" or verdict.counterexample.explanation.startswith("read returned")
     assert (
         verify(
             history, certify(history, cut_down(history, verdict, model), model=model.name), model
@@ -139,6 +141,27 @@ def test_what_timed_out_in_a_file_long_before_a_window_is_in_it(tmp_path: Path) 
     assert windows.judge(history, find_model("counter"), hint, Meter(Budget())) is None
     del hint.stuck[0]
     assert windows.judge(history, find_model("counter"), hint, Meter(Budget())) is not None
+
+
+@pytest.mark.parametrize(("f", "output", "first"), [("acquire", False, 1), ("release", None, None)])
+def test_a_session_that_only_looks_guilty_without_the_holder_is_not_accused(
+    f: str, *, output: bool | None, first: int | None
+) -> None:
+    holder, other = in_turn(("acquire", None, None), (f, None, output))
+    rows = [structs.replace(holder, session=first), structs.replace(other, session=2)]
+    history = History(operations=rows, columns=columns(rows))
+    hint: Any = SimpleNamespace(suspects=[1], items=[columns(rows).word(2)])
+    assert judge_suspects(history, find_model("mutex"), hint, Meter(Budget()), shrink=False) is None
+
+
+def test_a_list_that_is_shown_without_its_other_elements_says_so() -> None:
+    appends = (("append", element, None) for element in range(100))
+    _, *rows = in_turn(("read", None, None), *appends)
+    seen = [element for element in range(100) if element != 50]
+    read = operation(0, call=0, return_=1_000, f="read", value=None, output=seen)
+    verdict = check([read, *rows], find_model("append-list"))
+    assert isinstance(verdict, NotLinearizable)
+    assert verdict.counterexample.explanation.startswith("Of 51 and 50 alone")
 
 
 def test_an_item_that_overtook_leaves_two_values_as_suspects() -> None:
