@@ -8,12 +8,11 @@ import os
 import resource
 import sys
 import time
-from pathlib import Path
 from typing import Final
 
 from msgspec import Struct
 
-_STATM: Final = Path("/proc/self/statm")
+_STATM: Final = "/proc/self/statm"
 
 _MEGABYTE: Final = 1024 * 1024
 
@@ -106,7 +105,11 @@ class Meter:
 def resident_mb() -> float:
     """Resident memory of this process now; at its highest so far where /proc is missing."""
     try:
-        pages = int(_STATM.read_bytes().split()[1])
+        file = os.open(_STATM, os.O_RDONLY)  # a file object would take four times as long
+        try:
+            pages = int(os.read(file, 256).split()[1])
+        finally:
+            os.close(file)
     except (OSError, IndexError, ValueError):
         return peak_resident_mb()
     return pages * os.sysconf("SC_PAGE_SIZE") / _MEGABYTE

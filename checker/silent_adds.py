@@ -26,7 +26,8 @@ def judge(open_: Model, meter: Meter, check: Callable[..., Verdict]) -> Verdict:
 def leave_nothing_open(columns: Columns, model: Model) -> bool:
     """True for most histories in which the answers do not, without making an object of any operation."""
     native = columns.native
-    if columns.answers(model.answers) <= {TRUE, FALSE} and FALSE not in native.value:
+    is_told = columns.answers(model.answers) <= {TRUE, FALSE}
+    if is_told and not columns.find([FALSE], native.value, native.names):
         return True
     if "remove" in native.names or model.initial or b"{" in columns.text_bytes:
         return False

@@ -27,6 +27,8 @@ def are_told(history: History | list[Operation], model: Model) -> bool:
     if type(model) is not Counter:
         return False
     if isinstance(history, History) and (columns := history.columns) is not None:
+        if all(told & 3 != NUMBER for told in columns.answers({"add"})):
+            return False
         adds = (columns.of({"add"}, each) for each in (columns.native.value, columns.native.output))
         if all(told & 3 != NUMBER or told == asked for asked, told in set(zip(*adds, strict=True))):
             return False

@@ -18,7 +18,6 @@ an object stands, whose members may come in any order: nobody compared those.
 from collections.abc import Container, Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import compress, repeat
-from operator import not_
 from sys import intern
 from typing import TYPE_CHECKING, Any, Final, cast, overload
 
@@ -47,6 +46,7 @@ NOWHERE: Final = -1
 NO_NUMBER: Final = -(2**63)
 """The time of a return that there is none of, and the seq of an operation without one."""
 
+_WANTED: Final = {one: bytes(one in (None, o) for o in OUTCOMES) for one in (None, *OUTCOMES)}
 _CONSTANTS: Final = {NULL: None, TRUE: True, FALSE: False, ABSENT: None}
 
 
@@ -113,13 +113,31 @@ class Columns:
 
     def of(self, names: Container[str], column: Iterable[int]) -> Iterator[int]:
         """The entries of a column that belong to operations of these names."""
-        is_named = bytes(name in names for name in self.native.names).ljust(256, b"\0")
+        is_named = self._bytes_of(names).ljust(256, b"\0")
         return compress(column, bytes(self.native.f).translate(is_named))
+
+    def words(
+        self, column: "memoryview[int]", names: Container[str], outcome: Outcome | None = None
+    ) -> set[int]:
+        """The different ones of these, in a column of words or its beginning; perhaps of one outcome only."""
+        return self.native.words(column, self._bytes_of(names), _WANTED[outcome])
+
+    def find(
+        self,
+        words: Iterable[int],
+        column: "memoryview[int]",
+        names: Container[str],
+        outcome: Outcome | None = None,
+    ) -> list[int]:
+        """The indices of such operations that have one of `words` there."""
+        return self.native.find(column, self._bytes_of(names), _WANTED[outcome], list(words))
 
     def answers(self, names: Container[str]) -> set[int]:
         """The words with which operations of these names have completed."""
-        is_ok = map(not_, self.of(names, self.native.outcome))
-        return set(compress(self.of(names, self.native.output), is_ok))
+        return self.words(self.native.output, names, Outcome.OK)
+
+    def _bytes_of(self, names: Container[str]) -> bytes:
+        return bytes([name in names for name in self.native.names])
 
     def operation(self, index: int) -> Operation:
         """One operation, made anew."""

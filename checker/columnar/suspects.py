@@ -6,7 +6,6 @@ be found guilty by itself.
 
 from collections.abc import Iterable
 from dataclasses import replace
-from itertools import compress, count
 from typing import TYPE_CHECKING, Final
 
 from msgspec import structs
@@ -34,7 +33,7 @@ from gong.checker.values import token
 from gong.checker.verdict import NotLinearizable, Statistics
 from gong.checker.wording import tell
 from gong.history import History, Operation, Outcome
-from gong.history.columns import ABSENT, FALSE, NULL, OUTCOMES, Columns
+from gong.history.columns import ABSENT, FALSE, NULL, Columns
 
 if TYPE_CHECKING:
     from gong.checker._native import Swept
@@ -90,11 +89,11 @@ def judge(
 
 def _are_sessions_apart(columns: Columns) -> bool:
     """Whether all have one, and nobody was refused on account of another one."""
-    sessions = columns.native.session
+    native = columns.native
     return (
-        sessions is not None
-        and {NULL, ABSENT}.isdisjoint(sessions)
-        and FALSE not in columns.native.output
+        native.session is not None
+        and not columns.find([NULL, ABSENT], native.session, native.names)
+        and not columns.find([FALSE], native.output, native.names)
     )
 
 
@@ -129,9 +128,9 @@ def _narrowed(
 
 def _candidates(columns: Columns, model: Model, words: list[int]) -> Iterable[int]:
     """Operations of any object that have one of these words, and takes of unknown outcome."""
-    native, is_wanted = columns.native, frozenset(words).__contains__
+    native = columns.native
     for column in (native.session,) if model.name == "mutex" else (native.value, native.output):
-        yield from compress(count(), map(is_wanted, column or ()))
-    is_unknown = OUTCOMES.index(Outcome.UNKNOWN).__eq__
-    takes = columns.of(REMOVALS, count())
-    yield from compress(takes, map(is_unknown, columns.of(REMOVALS, native.outcome)))
+        if column is not None:
+            yield from columns.find(words, column, native.names)
+    lost = columns.words(native.value, REMOVALS, Outcome.UNKNOWN)
+    yield from columns.find(lost, native.value, REMOVALS, Outcome.UNKNOWN)

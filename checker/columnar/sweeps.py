@@ -53,16 +53,29 @@ def judge(
     swept = sweep_all(history.columns, model, meter)
     if swept is None:
         return None
-    ordered, is_all = _ordered(history.columns, swept), not swept.left
-    # In an order all that was read was written. But a set may be asked for "1" where 1 was added.
-    if not is_all or model.name == "set":
-        refuse_riddles(history, model)
-    if is_all:
-        return ordered
+    if not swept.left:
+        # In an order all that was read was written. But a set may be asked for "1" where 1 was added.
+        if model.name == "set":
+            refuse_riddles(history, model)
+        return _ordered(history.columns, swept)
     from gong.checker.columnar import unswept  # noqa: PLC0415 - with engines and evidence
 
+    # A text has a culprit only where all that was read of it is made of what was written.
+    may_be_riddle = model.name != "kv" or swept.culprit is None
+    if may_be_riddle:
+        refuse_riddles(history, model)
+    found = unswept.where_it_points(history, model, swept, meter, shrink=shrink)
+    if found is not None:
+        return unswept.counted(found, _statistics(history.columns, swept))
+    if not may_be_riddle:
+        refuse_riddles(history, model)
+    if swept.is_cut_short:
+        swept = sweep_all(history.columns, model, meter, narrow_above=len(history.columns))
+        if swept is None:
+            return None
+    ordered = _ordered(history.columns, swept)
     return unswept.judge(
-        history, model, swept, ordered, meter=meter, shrink=shrink, executor=executor
+        history, model, swept.left, ordered, meter=meter, shrink=shrink, executor=executor
     )
 
 
@@ -72,36 +85,54 @@ def at_a_glance(history: History, model: Model, meter: Meter) -> Verdict | None:
     swept = sweep_all(history.columns, model, meter)
     if swept is None:
         return None
-    ordered = _ordered(history.columns, swept)
     if swept.culprit is None:
-        return None if swept.left else ordered
+        return None if swept.left else _ordered(history.columns, swept)
     from gong.checker.columnar import windows  # noqa: PLC0415 - with engines and evidence
 
     found = windows.judge(history, model, swept, meter)
     if found is None:
         return None
-    return replace(found, statistics=replace(ordered.statistics, engines=found.statistics.engines))
+    statistics = replace(_statistics(history.columns, swept), engines=found.statistics.engines)
+    return replace(found, statistics=statistics)
 
 
-def sweep_all(columns: Columns, model: Model, meter: Meter) -> "Swept | None":
-    """What the sweeps find; None where the history, or the initial state, is not plain."""
+def sweep_all(
+    columns: Columns,
+    model: Model,
+    meter: Meter,
+    *,
+    narrow_above: int | None = None,
+    may_search: bool = True,
+) -> "Swept | None":
+    """What the sweeps find; None where the history, or the initial state, is not plain.
+
+    They end at the first object that is stuck and has more operations than `narrow_above`. Unless they
+    `may_search` exactly, beams get what they would get of hard histories only.
+    """
     if model.name not in _MODELS or model.initial != type(model).initial:
         return None
     if not set(columns.native.names) <= set(model.operations):
         return None
     check_limits()
-    return sweep(*_arguments(columns, model), NARROW_ABOVE, lambda: meter.exhausted() is not None)
+    size = NARROW_ABOVE if narrow_above is None else narrow_above
+    return sweep(
+        *_arguments(columns, model), size, may_search, lambda: meter.exhausted() is not None
+    )
 
 
 def _ordered(columns: Columns, swept: "Swept") -> Linearizable:
     """The verdict on the objects that are not left."""
-    statistics = Statistics(
+    order = Order(memoryview(swept.order).cast("i"))
+    return Linearizable(Witness(order), _statistics(columns, swept))
+
+
+def _statistics(columns: Columns, swept: "Swept") -> Statistics:
+    return Statistics(
         operations=len(columns),
         crashed=bytes(columns.native.outcome).count(OUTCOMES.index(Outcome.UNKNOWN)),
         partitions=swept.objects,
         engines=swept.engines,
     )
-    return Linearizable(Witness(Order(memoryview(swept.order).cast("i"))), statistics)
 
 
 def flaw(columns: Columns, model: Model, order: Sequence[int]) -> str | None:

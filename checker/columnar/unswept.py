@@ -15,7 +15,7 @@ from gong.checker.columnar.operations import picked
 from gong.checker.evidence.cut_down import cut_down_within
 from gong.checker.judgement import by_objects
 from gong.checker.model import Model
-from gong.checker.verdict import Linearizable, NotLinearizable, Verdict, Witness
+from gong.checker.verdict import Linearizable, NotLinearizable, Statistics, Verdict, Witness
 from gong.history import History, Operation
 from gong.history.columns import Columns
 
@@ -26,40 +26,55 @@ _FEW: Final = 100
 """Suspects that say more than a window does."""
 
 
+def where_it_points(
+    history: History, model: Model, swept: "Swept", meter: Meter, *, shrink: bool
+) -> Verdict | None:
+    """The violation among the suspects, or in a window; None where these are not found guilty."""
+    ways = [partial(suspects.judge, shrink=shrink), partial(windows.judge)]
+    # A window of a lock forgets the sessions.
+    for way in ways if len(swept.suspects) <= _FEW or model.name == "mutex" else reversed(ways):
+        found = way(history, model, swept, meter)
+        if found is None:
+            continue
+        if shrink and not found.counterexample.core:
+            return cut_down_within(meter, _picked(history, swept.stuck), found, model)
+        return found
+    return None
+
+
 def judge(
     history: History,
     model: Model,
-    swept: "Swept",
+    left: list[int],
     ordered: Linearizable,
     *,
     meter: Meter,
     shrink: bool,
     executor: Executor | None,
 ) -> Verdict:
-    """The verdict on all objects; `ordered` is that on those which are not left."""
+    """The verdict on all objects; `ordered` is that on those whose operations are not `left`."""
     assert history.columns is not None
-    verdict: Verdict | None = None
-    ways = [partial(suspects.judge, shrink=shrink), partial(windows.judge)]
-    # A window of a lock forgets the sessions.
-    for way in ways if len(swept.suspects) <= _FEW or model.name == "mutex" else reversed(ways):
-        if verdict is None:
-            verdict = way(history, model, swept, meter)
-    if verdict is None:
-        left = list(_left(history, swept))
-        verdict = by_objects(left, model, meter, engine="auto", partitioned=True, executor=executor)
+    operations = list(_picked(history, left))
+    verdict = by_objects(
+        operations, model, meter, engine="auto", partitioned=True, executor=executor
+    )
     if shrink and isinstance(verdict, NotLinearizable) and not verdict.counterexample.core:
-        verdict = cut_down_within(meter, _left(history, swept), verdict, model)
-    engines = Counter(swept.engines) + Counter(verdict.statistics.engines)
-    statistics = replace(ordered.statistics, engines=dict(engines))
+        verdict = cut_down_within(meter, operations, verdict, model)
     if isinstance(verdict, Linearizable):
         orders = ordered.witness.order, verdict.witness.order
-        return Linearizable(_merged(history.columns, orders), statistics)
-    return replace(verdict, statistics=statistics)
+        verdict = replace(verdict, witness=_merged(history.columns, orders))
+    return counted(verdict, ordered.statistics)
 
 
-def _left(history: History, swept: "Swept") -> Iterator[Operation]:
+def counted(verdict: Verdict, swept: Statistics) -> Verdict:
+    """With the statistics of the whole history."""
+    engines = Counter(swept.engines) + Counter(verdict.statistics.engines)
+    return replace(verdict, statistics=replace(swept, engines=dict(engines)))
+
+
+def _picked(history: History, indices: list[int]) -> Iterator[Operation]:
     """Made when they are asked for: a limit that is reached while shrinking takes back no verdict."""
-    yield from picked(history, sorted(swept.left))
+    yield from picked(history, sorted(indices))
 
 
 def _merged(columns: Columns, orders: Iterable[Sequence[int]]) -> Witness:

@@ -31,6 +31,7 @@ from gong.checker.verdict import NotLinearizable, Statistics
 from gong.checker.wording import tell
 from gong.history import History, Operation
 from gong.history.columns import ABSENT, FALSE, NOWHERE, NULL
+from gong.history.operation import READS
 
 if TYPE_CHECKING:
     from gong.checker._native import Swept
@@ -74,12 +75,13 @@ def _went_back(first: Operation, read: Operation) -> bool:
 class _Windows:
     """The operations of one object, around a culprit."""
 
-    def __init__(self, history: History, model: Model, members: list[int], culprit: int) -> None:
+    def __init__(self, history: History, model: Model, by_return: list[int], culprit: int) -> None:
         assert history.columns is not None
         self._history, self._native, self._model = history, history.columns.native, model
         self._culprit = culprit
+        self._is_text = model.name == "kv" and "append" in self._native.names
         self._calls, self._returns, _ = history.columns.points
-        self._by_return = sorted(members, key=self._returns.__getitem__)
+        self._by_return = by_return
         self._lost = self._returned_before(NOWHERE + 1)
         """So many come first, since they never returned. They are in every window."""
 
@@ -128,6 +130,8 @@ class _Windows:
         if self._model.name in HEAPS and self._native.output[index] not in (NULL, ABSENT):
             return False  # it was not empty; so are thousands in a row, of which no object is made
         operation = self._history.operations[index]
+        if self._is_text and operation.f in READS and operation.output is not None:
+            return False  # no engine could take it apart again
         return told_state(self._model, self._model.action(operation)) not in (UNSURE, ILLEGAL)
 
     def _near(self, first: int, last: int) -> list[Operation]:

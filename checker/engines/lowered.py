@@ -2,12 +2,12 @@
 
 from abc import ABC, abstractmethod
 from bisect import bisect_left
-from typing import Final
+from typing import Final, NamedTuple
 
 from gong.checker.engines.contradiction import contradiction, first_stuck
 from gong.checker.engines.interface import Accepted, Declined, Refuted
 from gong.checker.engines.ranks import end
-from gong.checker.limits import check_limits
+from gong.checker.limits import LimitReached, check_limits
 from gong.checker.model import Model
 from gong.history import Operation
 
@@ -15,7 +15,7 @@ Columns = tuple[list[int], list[int], list[int], list[int]]
 """Roles, items, calls and returns, as the native functions take them."""
 
 Answer = tuple[str, list[int], int, int]
-"""The status, the order, the first operation without a place or -1, and the number of configurations."""
+"""The status, the order, an operation that nothing got past, and one by whose return there is no order; or -1."""
 
 INSERT, TAKE, LOOK = 0, 1, 2
 APPEND, OVERWRITE = 5, 6
@@ -35,6 +35,16 @@ _PART_MIN: Final = 25
 
 _SHOWN_MAX: Final = 200
 """In the last one, where the verdict is known and a part is only less to show."""
+
+
+class _Found(NamedTuple):
+    status: str
+    order: list[int]
+    """Indices of operations."""
+    culprit: int
+    latest: int
+    """The returns of the two that `Answer` has."""
+    since: int
 
 
 class Lowered(ABC):
@@ -74,48 +84,43 @@ class Lowered(ABC):
 
     def judge(self, model: Model, *, has_parts: bool) -> Accepted | Refuted | Declined:
         """The verdict. `has_parts`: the search can begin where nobody knows the state."""
-        since = _ALWAYS
-        status, order, culprit = self.search(most=_EASY_MIN + _EASY * len(self._names))
-        if status in ("tired", "stuck") and has_parts:
-            found = self._stuck_since(culprit, _ALL if status == "tired" else _SHOWN_MAX)
-            if found is not None:
-                status, (since, culprit) = "stuck", found
-        if status == "tired":
-            status, order, culprit = self.search()
-        if status == "declined":
+        found = self._search(most=self._easy)
+        if found.status in ("tired", "stuck") and has_parts:
+            longest = _ALL if found.status == "tired" else _SHOWN_MAX
+            found = self._stuck_in_part(found.culprit, longest) or found
+        if found.status == "tired":
+            found = self._search()
+        if found.status == "declined":
             return Declined("too many operations are under way together")
-        if status == "found":
-            return Accepted(order)
-        culprit = self.first_without_place(culprit, since)
-        until = self._part[culprit].return_
-        assert until is not None
-        shown = [o for o in self._part if o.call < until and end(o) + self._offset > since]
+        if found.status == "found":
+            return Accepted(found.order)
+        until = self._first_without_place(found) - self._offset
+        since = found.since - self._offset
+        shown = [o for o in self._part if o.call < until and end(o) > since]
         return contradiction("search", shown, model)
 
-    def _stuck_since(self, place: int | None, longest: int) -> tuple[int, int | None] | None:
-        """Whether a part of the history has no order, whatever was before it: since when, and a guess at the culprit.
+    @property
+    def _easy(self) -> int:
+        return _EASY_MIN + _EASY * len(self._names)
+
+    def _stuck_in_part(self, culprit: int, longest: int) -> _Found | None:
+        """A part of the history that has no order, whatever was before it.
 
         Operations that were under way as it begins may have had their effect before, or never. That leaves few
         configurations at first. Parts that end where the search got stuck are tried, each twice as long.
         """
         ends = sorted(returned for returned in self._returns if returned != _NEVER)
-        last = next(
-            (r for r, name in zip(self._returns, self._names, strict=True) if name == place), 0
-        )
-        at = bisect_left(ends, last)
+        at = bisect_left(ends, culprit)
         length = _PART_MIN
         while length < at and length <= longest:
-            since = ends[at - length]
-            status, _, culprit = self.search(since=since, most=_EASY_MIN + _EASY * length)
-            if status == "stuck":
-                return since, culprit
+            found = self._search(since=ends[at - length], most=_EASY_MIN + _EASY * length)
+            if found.status == "stuck":
+                return found
             length *= 2
         return None
 
-    def search(
-        self, until: int | None = None, since: int = _ALWAYS, most: int = _ALL
-    ) -> tuple[str, list[int], int | None]:
-        """What was found: an order, as indices, or the place of the first operation without one.
+    def _search(self, until: int | None = None, since: int = _ALWAYS, most: int = _ALL) -> _Found:
+        """Of the whole, or a part of it.
 
         `until`: only what was called before that rank, and what returned later need not have had effect.
         `since`: only what returned later, and what was called before need not have had effect.
@@ -135,31 +140,31 @@ class Lowered(ABC):
             [self._calls[n] for n in chosen],
             returns,
         )
-        status, order, culprit, _ = self.ask(columns, most, since != _ALWAYS)
+        status, order, *stuck = self.ask(columns, most, since != _ALWAYS)
         if status == "stopped":
             check_limits()
         names = [self._names[chosen[n]] for n in order]
-        return (
-            status,
-            [self._part[place].index for place in names if place >= 0],
-            None if culprit < 0 else self._names[chosen[culprit]],
-        )
+        culprit, latest = (_NEVER if n < 0 else returns[n] for n in stuck)
+        indices = [self._part[place].index for place in names if place >= 0]
+        return _Found(status, indices, culprit, latest, since)
 
     def _changes_nothing(self, number: int) -> bool:
         is_take = self.roles[number] == TAKE
         return self.roles[number] == LOOK or (is_take and self.items[number] == NOTHING)
 
-    def first_without_place(self, guess: int | None, since: int = _ALWAYS) -> int:
-        """Where the history, or its part `since` then, had no order any more, when it has none at its end."""
-        ends = sorted(
-            (r, n) for n, r in enumerate(self._returns) if r != _NEVER and self._calls[n] >= since
-        )
-        guessed = next(
-            (at for at, (_, n) in enumerate(ends) if self._names[n] == guess), len(ends) - 1
-        )
-        bad = first_stuck(
-            len(ends),
-            [guessed - 1, guessed],  # mostly these two decide
-            lambda at: self.search(ends[at][0], since)[0] == "stuck",
-        )
-        return self._names[ends[bad][1]]
+    def _first_without_place(self, found: _Found) -> int:
+        """The first return with which there is no order. A later one has to do where it is hard to tell."""
+        timed = zip(self._calls, self._returns, strict=True)
+        ends = sorted(r for call, r in timed if r != _NEVER and call >= found.since)
+        most = _ALL
+        if found.latest != _NEVER:
+            ends, most = [r for r in ends if found.culprit <= r <= found.latest], self._easy
+        guessed = len(ends) - 1 if found.culprit == _NEVER else bisect_left(ends, found.culprit)
+
+        def is_stuck(at: int) -> bool:
+            status = self._search(ends[at], found.since, most).status
+            if status == "tired":
+                raise LimitReached("it is hard to tell")
+            return status == "stuck"
+
+        return ends[first_stuck(len(ends), [guessed - 1, guessed], is_stuck)]  # mostly these decide

@@ -74,8 +74,8 @@ def _may_name_objects(history: History | list[Operation]) -> bool:
         return True
     native = columns.native
     arguments, text_kinds = native.value[:LOOKED_AT], native.text_kinds
-    return not set(columns.of(READS, arguments)) <= {NULL, ABSENT} or any(
-        word & 3 == TEXT and text_kinds[word >> 2] for word in arguments
+    return not columns.words(arguments, READS) <= {NULL, ABSENT} or (
+        bool(text_kinds) and any(word & 3 == TEXT and text_kinds[word >> 2] for word in arguments)
     )
 
 

@@ -85,10 +85,10 @@ def _has_only_numbers(columns: Columns, model: Model) -> bool:
     native = columns.native
     if b'"' in columns.text_bytes:
         return False
-    words = set(columns.of(set(native.names) - {"cas"}, native.value[:LOOKED_AT]))
+    words = columns.words(native.value[:LOOKED_AT], set(native.names) - {"cas"})
     words.update(native.pairs[: 4 * LOOKED_AT])
     if model.name not in ELEMENTS:
-        words.update(columns.of(GETS, native.output[:LOOKED_AT]))
+        words |= columns.words(native.output[:LOOKED_AT], GETS)
     return all(word & 3 <= NUMBER and abs(word) <= EXACT_MAX for word in words)
 
 
@@ -125,10 +125,10 @@ def refuse_signs(history: History | list[Operation], model: Model) -> None:
 def _has_signs(columns: Columns) -> bool:
     """Without making an object of any operation; true if there may be one."""
     native = columns.native
-    if b"[]" in native.text_bytes or b"{}" in native.text_bytes:
+    if b"[]" in columns.text_bytes or b"{}" in columns.text_bytes:
         return True
     signs = {word for sign in _SIGNS if (word := columns.word(sign)) is not None}
-    return not signs.isdisjoint(columns.of(GETS, native.output))
+    return bool(columns.find(signs, native.output, GETS))
 
 
 def is_riddle(value: Value) -> bool:

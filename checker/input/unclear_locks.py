@@ -29,7 +29,9 @@ def refuse_unclear_locks(history: History | list[Operation], model: Model) -> No
 def _is_clear(history: History | list[Operation]) -> bool:
     """True for most that are, without making an object of any operation."""
     columns = history.columns if isinstance(history, History) else None
-    if columns is None or any(word & 3 == TEXT for word in set(columns.native.value)):
+    if columns is None:
+        return False
+    if any(word & 3 == TEXT for word in columns.words(columns.native.value, columns.native.names)):
         return False
     return len(columns.answers({"acquire"}) - {FALSE}) <= 1
 

@@ -23,9 +23,9 @@ nb::tuple released(const nb::callable& poll, Search search) {
     result = search(is_over);
   }
   const char* const names[] = {"found", "stuck", "stopped", "declined", "tired"};
-  return nb::make_tuple(names[static_cast<std::size_t>(result.status)], result.order,
-                        result.culprit == NONE ? -1 : static_cast<std::int64_t>(result.culprit),
-                        result.configurations);
+  const auto told = [](Id op) { return op == NONE ? -1 : static_cast<std::int64_t>(op); };
+  return nb::make_tuple(names[static_cast<std::size_t>(result.status)], result.order, told(result.culprit),
+                        told(result.latest));
 }
 
 std::vector<Op> operations(const std::vector<int>& roles, const std::vector<Item>& items,

@@ -43,10 +43,15 @@ class Clearings {
       const Op& op = timeline_.op(next->number);
       if (op.call < timeline_.limit(moment) && timeline_.is_done(moment, next->number)) continue;
       ++ahead;
-      if (excess(*next, op, moment) > before(lost_takes_, op.end)) return true;
+      if (excess(*next, op, moment) <= before(lost_takes_, op.end)) continue;
+      foreseen_ = std::max(foreseen_, next->number);
+      return true;
     }
     return false;
   }
+
+  // The last return for which something was found hopeless.
+  [[nodiscard]] Id foreseen() const { return foreseen_; }
 
  private:
   struct Life {
@@ -85,6 +90,7 @@ class Clearings {
   std::vector<Life> lives_;          // by item
   std::vector<Rank> lost_takes_;
   std::unordered_map<Item, std::int64_t> early_;
+  Id foreseen_ = 0;
 };
 
 }  // namespace gong::collections

@@ -31,7 +31,7 @@ class Dive {
     Id furthest = 0;
     std::size_t failures = 0, turns = 0;
     while (!timeline_.is_over(way_.back().moment)) {
-      if (is_over_()) return {Status::stopped, {}, NONE, known_.size()};
+      if (is_over_()) return {Status::stopped, {}, NONE};
       Frame& here = way_.back();
       if (here.moment.event > furthest) {
         furthest = here.moment.event;
@@ -46,14 +46,14 @@ class Dive {
         continue;
       }
       leave();
-      if (way_.empty()) return {Status::stuck, {}, timeline_.name(furthest), known_.size()};
+      if (way_.empty()) return {Status::stuck, {}, timeline_.name(furthest)};
       if (++failures > FAILURES * luby(turns + 1)) {
         failures = 0;
         const auto back = static_cast<Id>(BACK * luby(++turns));
         go_back(furthest > back ? furthest - back : 0);
       }
     }
-    return {Status::found, order(), NONE, known_.size()};
+    return {Status::found, order(), NONE};
   }
 
  private:

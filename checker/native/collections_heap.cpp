@@ -80,16 +80,16 @@ class HeapSearch {
     if (!timeline_.is_over({})) way.back().next = steps(way.back().reached);
     Id furthest = 0;
     while (!timeline_.is_over(way.back().reached.moment)) {
-      if (is_over_()) return {Status::stopped, {}, NONE, seen_.size()};
+      if (is_over_()) return {Status::stopped, {}, NONE};
       Frame& here = way.back();
       furthest = std::max(furthest, here.reached.moment.event);
       if (seen_.size() > extent_.most)
-        return {Status::tired, {}, timeline_.name(furthest), seen_.size()};
+        return {Status::tired, {}, timeline_.name(furthest)};
       if (here.next.empty()) {
         note_failure(here.reached);
         undo(here.step);
         way.pop_back();
-        if (way.empty()) return {Status::stuck, {}, timeline_.name(furthest), seen_.size()};
+        if (way.empty()) return {Status::stuck, {}, timeline_.name(furthest)};
         continue;
       }
       const Step step = here.next.back();
@@ -108,7 +108,7 @@ class HeapSearch {
     std::vector<Id> order;
     for (std::size_t at = 1; at < way.size(); ++at)
       order.push_back(timeline_.name(way[at].step.move.op));
-    return {Status::found, order, NONE, seen_.size()};
+    return {Status::found, order, NONE};
   }
 
  private:

@@ -88,18 +88,18 @@ class QueueSearch {
       if (!row->timeline.fits()) return {};
     reach({}, NONE, NONE);
     for (Id here = frontier_.take(); here != NONE; here = frontier_.take()) {
-      if (is_over_()) return {Status::stopped, {}, NONE, reached_.size()};
+      if (is_over_()) return {Status::stopped, {}, NONE};
       const State state = reached_[here].state;
       const Moment takes = takes_.moments[state.takes], empties = empties_.moments[state.empties];
       if (takes_.timeline.is_over(takes) && empties_.timeline.is_over(empties))
-        return {Status::found, order(here), NONE, reached_.size()};
+        return {Status::found, order(here), NONE};
       if (state.front != NOTHING) {
         take(here, state, takes);
       } else if (empties_.timeline.is_over(empties) || !find_empty(here, state, takes, empties)) {
         insert(here, state, takes);
       }
     }
-    return {Status::stuck, {}, furthest(), reached_.size()};
+    return {Status::stuck, {}, furthest()};
   }
 
  private:

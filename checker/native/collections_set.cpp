@@ -304,7 +304,7 @@ Result search_set(const std::vector<Op>& ops, const std::vector<Content>& conten
   Timeline timeline(sorted(ops, [](const Op&) { return true; }));
   if (!timeline.fits()) return {};
   Elements object(timeline, contents, elements);
-  if (!object.can_begin(initial)) return {Status::stuck, {}, NONE, 0};
+  if (!object.can_begin(initial)) return {Status::stuck, {}, NONE};
   return Dive(timeline, object, is_over).run(initial);
 }
 

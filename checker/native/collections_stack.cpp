@@ -19,21 +19,27 @@
 // pop until somebody else needs what is below. Levels are remembered for those that used the fewest of them: with the
 // same stack, whoever used more can do nothing that these cannot.
 //
+// A level also has the return by which its item must be gone (`collections_deadlines.hpp`), so that most wrong guesses
+// end at once. Configurations in which less has happened early are explored first (`collections_rivals.hpp`).
+//
 // In a part of a history nobody knows what lay on the stack before. Below all that was pushed since there is then any
 // item, as often as somebody takes one, until somebody finds the stack empty.
 #include <algorithm>
 #include <utility>
 
-#include "../../history/native/hash_map.hpp"
 #include "collections_clearings.hpp"
-#include "collections_frontier.hpp"
+#include "collections_deadlines.hpp"
+#include "collections_rivals.hpp"
 #include "collections_timeline.hpp"
 
 namespace gong::collections {
 
 namespace {
 
-constexpr std::size_t PATIENCE = 20;
+constexpr Id STRETCH = 16;
+
+// Of an operation that took effect before it had to; found by trial.
+int cost_of(const Op& op) { return op.end == NEVER ? 8 : op.role == Role::insert ? 2 : -1; }
 
 // The levels on which nothing was pushed: on the one nothing lies, on the other what nobody knows.
 constexpr Id EMPTY = 0, UNKNOWN = 1;
@@ -52,6 +58,7 @@ struct Left {
 struct Level {
   Item item;
   Id early;  // the event at which it was pushed before its return; NONE where it returned
+  Deadline deadline;
   std::vector<Pushed> below;
   std::vector<Left> left;
 };
@@ -62,39 +69,41 @@ struct Configuration {
   Id level, moment;
   Id before = NONE, op = NONE;
   Id inner = NONE, last = NONE;
+  int cost = 0;
+  bool has_moved = false;
 };
 
 struct Reached {
   Id used, next;
+  Id configuration;  // if it is one
 };
-
-using ByPair = HashMap<std::int64_t, Id, HashWord>;
-std::int64_t pair_of(Id one, Id other) { return std::int64_t{one} << 32 | other; }
 
 class StackSearch {
  public:
   StackSearch(const std::vector<Op>& ops, Extent extent, const Poll& is_over)
       : timeline_(sorted(ops, [](const Op&) { return true; })),
         clearings_(timeline_, static_cast<Id>(ops.size())),
-        frontier_(timeline_.size(), PATIENCE),
+        deadlines_(timeline_),
+        rivals_(timeline_.size(), STRETCH, std::bind_front(&StackSearch::pushes_below, this)),
         extent_(extent),
         is_over_(is_over) {}
 
   Result run() {
     if (!timeline_.fits()) return {};
-    levels_.push_back({NOTHING, NONE, {}, {}});
-    levels_.push_back({ANYTHING, NONE, {}, {}});
+    levels_.push_back({NOTHING, NONE, {}, {}, {}});
+    levels_.push_back({ANYTHING, NONE, {}, {}, {}});
     reach({extent_.is_part ? UNKNOWN : EMPTY, number_of({})});
     while (goal_ == NONE) {
-      if (is_over_()) return {Status::stopped, {}, NONE, configurations_.size()};
+      if (is_over_()) return {Status::stopped, {}, NONE};
       if (configurations_.size() > extent_.most)
-        return {Status::tired, {}, timeline_.name(frontier_.furthest()), configurations_.size()};
-      const Id next = frontier_.take();
+        return {Status::tired, {}, timeline_.name(rivals_.furthest())};
+      const Id next = rivals_.take();
       if (next == NONE) break;
       explore(next);
     }
-    if (goal_ != NONE) return {Status::found, order(), NONE, configurations_.size()};
-    return {Status::stuck, {}, timeline_.name(frontier_.furthest()), configurations_.size()};
+    if (goal_ != NONE) return {Status::found, order(), NONE};
+    const Id latest = std::max({rivals_.furthest(), clearings_.foreseen(), deadlines_.foreseen()});
+    return {Status::stuck, {}, timeline_.name(rivals_.furthest()), timeline_.name(latest)};
   }
 
  private:
@@ -102,43 +111,60 @@ class StackSearch {
     const Id number = moment_ids_.at(moment, static_cast<Id>(moments_.size()));
     if (number == moments_.size()) {
       moments_.push_back(moment);
-      is_hopeless_.push_back(clearings_.is_hopeless(moment));
+      const Id rest = rest_ids_.at({moment.event, 0, moment.done}, static_cast<Id>(rest_ids_.size()));
+      rests_.push_back(clearings_.is_hopeless(moment) ? NONE : rest);
     }
     return number;
   }
 
-  Id without_lost(Id moment) {
-    Moment rest = moments_[moment];
-    return std::exchange(rest.used, 0) == 0 ? moment : number_of(rest);
-  }
-
   // Whether no moment of those reached has used as few of the operations that never returned. Where one has, what
   // comes after this one can come after that one, too.
-  bool is_first(ByPair& reached, Id level, Id moment) {
+  bool is_first(ByPair& reached, Id level, Id moment, Id configuration = NONE) {
+    if (rests_[moment] == NONE) return false;
     const Id used = moments_[moment].used;
-    Id& head = reached.at(pair_of(level, without_lost(moment)), NONE);
+    Id& head = reached.at(pair_of(level, rests_[moment]), NONE);
     for (Id* link = &head; *link != NONE;) {
       Reached& other = reached_[*link];
       if (timeline_.is_within(other.used, used)) return false;
-      if (timeline_.is_within(used, other.used))
+      if (timeline_.is_within(used, other.used)) {
+        if (other.configuration != NONE) rivals_.drop(other.configuration);
         *link = other.next;
-      else
+      } else {
         link = &other.next;
+      }
     }
-    reached_.push_back({used, std::exchange(head, static_cast<Id>(reached_.size()))});
+    reached_.push_back({used, std::exchange(head, static_cast<Id>(reached_.size())), configuration});
     return true;
   }
 
+  [[nodiscard]] bool is_better(Id moment, Id other) const {
+    return rests_[moment] == rests_[other] && timeline_.is_within(moments_[moment].used, moments_[other].used);
+  }
+
+  // The returns at which the items on top were pushed, on the first way to a configuration.
+  [[nodiscard]] std::vector<Id> pushes_below(Id configuration, Id count) const {
+    std::vector<Id> events;
+    for (Id at = configuration; events.size() < count;) {
+      const Level& level = levels_[configurations_[at].level];
+      if (level.below.empty()) break;
+      at = level.below[0].configuration;
+      events.push_back(moments_[configurations_[at].moment].event);
+    }
+    return events;
+  }
+
   void reach(const Configuration& found) {
-    if (is_hopeless_[found.moment]) return;
-    if (!is_first(seen_, found.level, found.moment)) return;
     const auto number = static_cast<Id>(configurations_.size());
+    if (deadlines_.is_missed(levels_[found.level].deadline, moments_[found.moment])) return;
+    if (goal_ != NONE || !is_first(seen_, found.level, found.moment, number)) return;
     configurations_.push_back(found);
     const Moment& moment = moments_[found.moment];
     if (timeline_.is_over(moment)) {
       goal_ = number;
     } else {
-      frontier_.add(number, moment.event);
+      int& cost = configurations_.back().cost;
+      timeline_.each_early(moment, [&](const Op& op, Id count) { cost += static_cast<int>(count) * cost_of(op); });
+      rivals_.add(number, moment.event, cost);
     }
   }
 
@@ -184,19 +210,29 @@ class StackSearch {
       if (move.op == moment.event) return 1;
       return due.role != Role::insert && op.item == due.item ? 2 : 5;
     };
-    std::stable_sort(moves_.begin(), moves_.end(), [&](const Move& one, const Move& other) {
-      return promise(one) > promise(other);  // the last one is explored first
-    });
-    for (const Move& move : moves_) {
-      const Id after = number_of(timeline_.after(moment, move));
-      const Op& op = timeline_.op(move.op);
-      if (op.role == Role::insert) {
-        push(here, move.op, after);
-      } else if (top == ANYTHING) {
-        reach({op.item == NOTHING ? EMPTY : UNKNOWN, after, here, move.op});
-      } else {
-        pop(here, move.op, after);
-      }
+    if (moves_.empty()) return;
+    std::ranges::sort(moves_, {}, [&](const Move& move) { return std::pair(promise(move), move.op); });
+    // The first alone: mostly the others are never needed.
+    if (found.has_moved) {
+      for (const Move move : std::span(moves_).subspan(1)) make(here, move);
+      return;
+    }
+    configurations_[here].has_moved = true;
+    if (moves_.size() > 1)
+      rivals_.add(here, moment.event, found.cost + (moves_[1].op == moment.event ? 0 : cost_of(timeline_.op(moves_[1].op))));
+    make(here, moves_[0]);
+  }
+
+  void make(Id here, Move move) {
+    const Configuration found = configurations_[here];
+    const Id after = number_of(timeline_.after(moments_[found.moment], move));
+    const Op& op = timeline_.op(move.op);
+    if (op.role == Role::insert) {
+      push(here, move.op, after);
+    } else if (found.level == UNKNOWN) {
+      reach({op.item == NOTHING ? EMPTY : UNKNOWN, after, here, move.op});
+    } else {
+      pop(here, move.op, after);
     }
   }
 
@@ -218,14 +254,18 @@ class StackSearch {
   }
 
   void push(Id here, Id op, Id after) {
+    if (rests_[after] == NONE) return;
     const Item item = timeline_.op(op).item;
     const Id event = moments_[after].event;
     const Id early = moments_[configurations_[here].moment].event == event ? event : NONE;
-    const Id level = level_ids_.at(pair_of(2 * static_cast<Id>(item) + (early == NONE ? 0 : 1), after),
-                                   static_cast<Id>(levels_.size()));
-    const bool is_new = level == levels_.size();
-    if (is_new) levels_.push_back({item, early, {}, {}});
     const Id below = configurations_[here].level;
+    const auto deadline = deadlines_.of(item, moments_[after], levels_[below].deadline);
+    if (!deadline) return;
+    const Id due = dues_.at(pair_of(deadline->event, deadline->reason), static_cast<Id>(dues_.size()));
+    const Id kind = kinds_.at(pair_of(2 * static_cast<Id>(item) + (early == NONE ? 0 : 1), due), static_cast<Id>(kinds_.size()));
+    const Id level = level_ids_.at(pair_of(kind, after), static_cast<Id>(levels_.size()));
+    const bool is_new = level == levels_.size();
+    if (is_new) levels_.push_back({item, early, *deadline, {}, {}});
     if (pushed_.at(pair_of(level, below), 0)++ > 0) return;
     levels_[level].below.push_back({here, op});
     if (is_new) {
@@ -239,6 +279,7 @@ class StackSearch {
     const Id level = configurations_[here].level;
     if (!is_first(popped_, level, after)) return;
     const Left left{after, here, op};
+    std::erase_if(levels_[level].left, [&](const Left& other) { return is_better(after, other.moment); });
     levels_[level].left.push_back(left);
     for (const Pushed below : levels_[level].below) leave(below, left);
   }
@@ -284,15 +325,16 @@ class StackSearch {
 
   Timeline timeline_;
   Clearings clearings_;
-  Frontier frontier_;
+  Deadlines deadlines_;
+  Rivals rivals_;
   const Extent extent_;
   const Poll& is_over_;
   std::vector<Moment> moments_;
-  std::vector<bool> is_hopeless_;  // by moment
-  HashMap<Moment, Id, MomentHash> moment_ids_;
+  std::vector<Id> rests_;  // by moment: its number but for what never returned; NONE where it is hopeless
+  HashMap<Moment, Id, MomentHash> moment_ids_, rest_ids_;
   std::vector<Level> levels_;
   std::vector<Configuration> configurations_;
-  ByPair level_ids_, pushed_;
+  ByPair dues_, kinds_, level_ids_, pushed_;
   ByPair seen_, popped_;  // by level and the rest of a moment: the first of `reached_`
   std::vector<Reached> reached_;
   std::vector<Move> moves_;

@@ -180,7 +180,7 @@ class Sums {
   Result run(std::size_t most) {
     if (!timeline_.fits()) return {};
     if (!reads_.empty() && reads_.front().sum < initial_)
-      return {Status::stuck, {}, reads_.front().op, 0};
+      return {Status::stuck, {}, reads_.front().op};
     enter({{}, initial_}, {});
     Rank furthest = std::numeric_limits<Rank>::min();
     Id culprit = NONE;
@@ -188,15 +188,15 @@ class Sums {
     while (!way_.empty()) {
       Frame& here = way_.back();
       const Next next = next_return(here.at);
-      if (next.end == NEVER) return {Status::found, order(), NONE, entered_};
+      if (next.end == NEVER) return {Status::found, order(), NONE};
       if (next.end > furthest) {
         furthest = next.end;
         culprit = next.op;
         failures = turns = 0;
       }
       if (go_on(here)) continue;
-      if (is_stopped_) return {Status::stopped, {}, NONE, entered_};
-      if (entered_ > most) return {Status::tired, {}, culprit, entered_};
+      if (is_stopped_) return {Status::stopped, {}, NONE};
+      if (entered_ > most) return {Status::tired, {}, culprit};
       if (here.is_left_out) {
         begin(here);
         continue;
@@ -207,7 +207,7 @@ class Sums {
         go_back(BACK * luby(++turns));
       }
     }
-    return {Status::stuck, {}, culprit, entered_};
+    return {Status::stuck, {}, culprit};
   }
 
  private:

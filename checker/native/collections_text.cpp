@@ -24,14 +24,14 @@
 // - what is not owed may have the last place that it can have, or none.
 //
 // A text that nobody can see any more is over as well, so that all of these are one. A configuration is given up
-// when a reader cannot have his text in time, with all appends and overwrites that are left until he returns.
+// when a reader cannot have his text in time, with all appends and overwrites that are left until he returns. What
+// that takes, and what is spent, is its cost: the cheapest are explored first (`collections_rivals.hpp`).
 //
 // In a part of a history the first text may be any that somebody reads, or begins to, and nothing is owed.
 #include <algorithm>
-#include <unordered_map>
 #include <utility>
 
-#include "collections_frontier.hpp"
+#include "collections_rivals.hpp"
 #include "collections_timeline.hpp"
 
 namespace gong::collections {
@@ -41,10 +41,17 @@ namespace {
 constexpr Id OVER = NONE;
 constexpr Id DROP = NONE;  // a move: the operation that returns has no place
 
-// Readers who have not come yet and for whom there must be a way. Fewer among few clients, until there are detours.
-constexpr std::size_t AHEAD = 64;
+// Readers for whom there must be a way, beside those who wait: as many as operations are under way, up to these.
+constexpr std::size_t AHEAD = 80;
 
-constexpr std::size_t PATIENCE = 10;
+constexpr Id STRETCH = 32;
+
+// Costs, found by trial. An operation costs the same whether it is spent or still needed, so what counts is waste. One
+// that would return within a `LIFE` of returns costs less: it would be of little use anyway.
+constexpr int APPEND = 8, OVERWRITE = 16, LOST = 2, WAITING = 2;
+constexpr Id LIFE = 64;
+
+int cost_of(const Op& op) { return op.role == Role::overwrite ? OVERWRITE : APPEND; }
 
 bool has(const Done& set, Id place) { return set[place / 64] >> (place % 64) & 1; }
 void put(Done& set, Id place) { set[place / 64] |= std::uint64_t{1} << (place % 64); }
@@ -119,7 +126,7 @@ class TextSearch {
   TextSearch(const std::vector<Op>& ops, const Texts& texts, Extent extent, const Poll& is_over)
       : timeline_(sorted(ops, [](const Op&) { return true; })),
         texts_(texts),
-        frontier_(timeline_.size(), PATIENCE),
+        rivals_(timeline_.size(), STRETCH),
         extent_(extent),
         is_over_(is_over) {
     if (!timeline_.fits()) return;
@@ -136,16 +143,17 @@ class TextSearch {
       Configuration first;
       first.text = text;
       if (timeline_.size() == 0 || begin(first, nullptr))
-        return {Status::found, order(NONE, DROP), NONE, 0};
+        return {Status::found, order(NONE, DROP), NONE};
       if (!is_hopeless(first)) add(first, NONE, DROP);
     }
     while (true) {
-      if (is_over_()) return {Status::stopped, {}, NONE, kept_.size()};
-      if (kept_.size() > extent_.most) return {Status::tired, {}, timeline_.name(frontier_.furthest()), kept_.size()};
-      const Id next = frontier_.take();
-      if (next == NONE) return {Status::stuck, {}, timeline_.name(frontier_.furthest()), kept_.size()};
+      if (is_over_()) return {Status::stopped, {}, timeline_.name(rivals_.furthest())};
+      if (kept_.size() > extent_.most) return {Status::tired, {}, timeline_.name(rivals_.furthest())};
+      const Id next = rivals_.take();
+      if (next == NONE)
+        return {Status::stuck, {}, timeline_.name(rivals_.furthest()), timeline_.name(std::max(rivals_.furthest(), foreseen_))};
       const auto [is_found, move] = explore(next);
-      if (is_found) return {Status::found, order(next, move), NONE, kept_.size()};
+      if (is_found) return {Status::found, order(next, move), NONE};
     }
   }
 
@@ -161,7 +169,7 @@ class TextSearch {
     std::vector<Id> sizes(count, 1), next(count, 0);
     for (Id text = count; text-- > 1;) {
       sizes[texts_.parents[text]] += sizes[text];
-      longer_.emplace(std::uint64_t{texts_.parents[text]} << 32 | texts_.pieces[text], text);
+      longer_.at(pair_of(texts_.parents[text], texts_.pieces[text]), text);
     }
     first_.assign(count, 0);
     last_.assign(count, count);
@@ -180,8 +188,6 @@ class TextSearch {
 
   void number_operations(Id count) {
     const Id live = timeline_.size();
-    std::vector<Rank> ends;
-    for (Id number = 0; number < live; ++number) ends.push_back(timeline_.op(number).end);
     kinds_ = timeline_.kinds();
     calls_.resize(kinds_);
     lost_.resize(kinds_);
@@ -189,28 +195,17 @@ class TextSearch {
     for (auto* counts : {&free_, &needed_}) counts->assign(kinds_, 0);
     for (Id number = 0; number < count; ++number) {
       const Op& op = timeline_.op(number);
-      arrivals_.push_back(static_cast<Id>(
-          std::lower_bound(ends.begin(), ends.end(), op.call) - ends.begin()));
       const Id kind = timeline_.kind(number);
       sample_[kind] = number;
-      if (op.role == Role::look) {
-        if (number >= live) continue;
-        later_.push_back(number);
-        for (Id text = static_cast<Id>(op.item);; text = texts_.parents[text]) {
-          readers_[text].push_back(arrivals_[number]);
-          if (text == 0) break;
-        }
-        continue;
-      }
-      calls_[kind].push_back(arrivals_[number]);
-      if (number < live) continue;
+      returned_readers_.push_back(static_cast<Id>(looking_.size()));
+      if (number < live && op.role == Role::look) looking_.push_back(number);
+      if (number < live || op.role == Role::look) continue;
       if (lost_[kind].empty()) lost_kinds_.push_back(kind);
       lost_[kind].push_back(number);
     }
-    for (auto* all : {&readers_, &calls_})
-      for (auto& arrivals : *all) std::sort(arrivals.begin(), arrivals.end());
-    std::sort(later_.begin(), later_.end(),
-              [&](Id one, Id other) { return arrivals_[one] < arrivals_[other]; });
+    note_arrivals();
+    next_calls_.assign(kinds_, {NONE, {}});
+    begun_.assign(texts_.piece_count, 0);
     appends_.assign(texts_.piece_count, NONE);
     overwrites_.assign(texts_.piece_count + 1, NONE);
     for (Id kind = 0; kind < kinds_; ++kind) {
@@ -232,17 +227,36 @@ class TextSearch {
     }
   }
 
+  void note_arrivals() {
+    std::vector<std::pair<Rank, Id>> by_call;
+    for (Id number = 0; number < timeline_.count(); ++number) by_call.emplace_back(timeline_.op(number).call, number);
+    radix_sort(by_call, [](const auto& one) { return one.first; });
+    arrivals_.resize(by_call.size());
+    Id event = 0;
+    for (const auto& [call, number] : by_call) {
+      while (event < timeline_.size() && timeline_.op(event).end < call) ++event;
+      arrivals_[number] = event;
+      const Op& op = timeline_.op(number);
+      if (op.role != Role::look) calls_[timeline_.kind(number)].push_back(event);
+      if (op.role != Role::look || op.end == NEVER) continue;
+      for (Id text = static_cast<Id>(op.item);; text = texts_.parents[text]) {
+        if (readers_[text].empty() || readers_[text].back() != event) readers_[text].push_back(event);
+        if (text == 0) break;
+      }
+    }
+  }
+
   [[nodiscard]] bool begins(Id text, Id longer) const {
     return first_[text] <= first_[longer] && first_[longer] < last_[text];
   }
 
-  [[nodiscard]] Id longer(Id text, Item piece) const {
-    const auto at = longer_.find(std::uint64_t{text} << 32 | static_cast<Id>(piece));
-    return at == longer_.end() ? OVER : at->second;
+  [[nodiscard]] Id longer(Id text, Item piece) {
+    const Id* found = longer_.look(pair_of(text, static_cast<Id>(piece)));
+    return found == nullptr ? OVER : *found;
   }
 
   // The text after an operation of this kind; OVER where nobody reads any that begins so.
-  [[nodiscard]] Id after(Id text, Id kind) const {
+  [[nodiscard]] Id after(Id text, Id kind) {
     const Op& op = timeline_.op(sample_[kind]);
     if (op.role == Role::append) return text == OVER ? OVER : longer(text, op.item);
     return op.item == NOTHING ? 0 : longer(0, op.item);
@@ -261,6 +275,7 @@ class TextSearch {
     free_kinds_.clear();
     waiting_.clear();
     until_ = next_overwrite_[here.event];
+    cost_ = 0;
     const auto add_free = [&](Id kind, Id count) {
       if (free_[kind] == 0) free_kinds_.push_back(kind);
       free_[kind] += count;
@@ -272,11 +287,16 @@ class TextSearch {
         if (has(here.owed, place)) waiting_.push_back(number);
         continue;
       }
-      if (!has(here.spent, place)) add_free(timeline_.kind(number), 1);
+      if (has(here.spent, place))
+        cost_ += cost_of(op) * std::min(LIFE, number - here.event + LIFE / 4) / LIFE;
+      else
+        add_free(timeline_.kind(number), 1);
       if (op.role == Role::overwrite && has(here.owed, place)) until_ = std::min(until_, number);
     }
+    cost_ += WAITING * static_cast<int>(waiting_.size());
     for (const Id kind : lost_kinds_) {
       const Id used = sets_.count(here.used, kind);
+      cost_ += LOST * used * cost_of(timeline_.op(sample_[kind]));
       Id called = used;
       while (called < lost_[kind].size() && arrivals_[lost_[kind][called]] <= here.event) ++called;
       if (called > used) add_free(kind, called - used);
@@ -290,12 +310,22 @@ class TextSearch {
     });
   }
 
-  [[nodiscard]] Id supply(Id kind, Id event, Id until) const {
-    if (kind == NONE) return 0;
+  // The first of its kind that is called after a return.
+  std::vector<Id>::const_iterator next_call(Id kind, Id event) {
     const auto& calls = calls_[kind];
-    const auto from = std::upper_bound(calls.begin(), calls.end(), event);
-    const auto to = std::upper_bound(from, calls.end(), until);
-    return free_[kind] + static_cast<Id>(to - from);
+    auto& [when, next] = next_calls_[kind];
+    if (std::exchange(when, event) != event) next = std::ranges::upper_bound(calls, event);
+    return next;
+  }
+
+  // So many of `wanted` are not left, nor called before the return of `until`.
+  Id lack(Id kind, Id wanted, Id event, Id until) {
+    if (kind == NONE) return wanted;
+    if (wanted <= free_[kind]) return 0;
+    const auto next = next_call(kind, event);
+    Id called = std::min<Id>(wanted - free_[kind], calls_[kind].cend() - next);
+    while (called > 0 && next[called - 1] > until) --called;
+    return wanted - free_[kind] - called;
   }
 
   // Whether there are too few operations left to make in time all texts that somebody must still see.
@@ -305,54 +335,60 @@ class TextSearch {
   // than what was counted so far.
   bool is_hopeless(const Configuration& here) {
     note(here);
-    const bool is_easy = kept_.size() < AHEAD + 2 * std::size_t{frontier_.furthest()};
-    const std::size_t ahead = is_easy ? std::min(AHEAD, 2 * timeline_.pending(here.event).size()) : AHEAD;
-    auto next = std::upper_bound(later_.begin(), later_.end(), here.event,
-                                 [&](Id event, Id one) { return event < arrivals_[one]; });
-    const auto last = std::min<std::ptrdiff_t>(ahead, later_.end() - next);
-    waiting_.insert(waiting_.end(), next, next + last);
-    std::sort(waiting_.begin(), waiting_.end());
     ++stamp_;
     for (const Id kind : needed_kinds_) needed_[kind] = 0;
     needed_kinds_.clear();
-    begun_.clear();
+    for (const Id piece : first_pieces_) begun_[piece] = 0;
+    first_pieces_.clear();
     if (here.text != OVER && here.text != 0) tips_[here.text] = passed_[here.text] = stamp_;
-    return std::any_of(waiting_.begin(), waiting_.end(),
-                       [&](Id reader) { return !may_see(here, reader); });
+    const Id first = returned_readers_[here.event];
+    const std::size_t ahead = std::min(AHEAD, timeline_.pending(here.event).size());
+    const auto is_left_out = [&](Id reader) {
+      if (may_see(here, reader)) return false;
+      foreseen_ = std::max(foreseen_, reader);
+      return true;
+    };
+    Id reader = 0;
+    for (Id at = first; at < std::min(first + ahead, looking_.size()); ++at) {
+      reader = looking_[at];
+      const bool has_seen = arrivals_[reader] <= here.event && !has(here.owed, timeline_.place(reader));
+      if (!has_seen && is_left_out(reader)) return true;
+    }
+    return std::ranges::any_of(waiting_, [&](Id other) { return other > reader && is_left_out(other); });
   }
 
   bool may_see(const Configuration& here, Id reader) {
     const auto text = static_cast<Id>(timeline_.op(reader).item);
-    if (text == 0) return here.text == 0 || supply(overwrites_[0], here.event, reader) > 0;
     if (passed_[text] == stamp_) return true;
+    if (text == 0) {
+      passed_[0] = stamp_;
+      cost_ += here.text == 0 ? 0 : OVERWRITE;
+      return here.text == 0 || lack(overwrites_[0], 1, here.event, reader) == 0;
+    }
     Id at = text;
     for (; at != 0 && tips_[at] != stamp_; at = texts_.parents[at]) {
       passed_[at] = stamp_;
       if (texts_.parents[at] == 0) break;
       const Id kind = appends_[texts_.pieces[at]];
       if (kind == NONE) return false;
+      cost_ += APPEND;
       if (needed_[kind] == 0) needed_kinds_.push_back(kind);
-      if (++needed_[kind] > supply(kind, here.event, reader)) return false;
+      if (lack(kind, ++needed_[kind], here.event, reader) > 0) return false;
     }
     const bool is_new = tips_[at] != stamp_;
     tips_[at] = 0;
     tips_[text] = stamp_;
+    cost_ += is_new ? OVERWRITE : 0;
     return !is_new || may_begin(here, texts_.pieces[at], reader);
   }
 
   // Whether there are overwrites enough for one more text that begins with this piece.
   bool may_begin(const Configuration& here, Id piece, Id reader) {
-    begun_.push_back(piece);
-    std::sort(begun_.begin(), begun_.end());
+    if (begun_[piece]++ == 0) first_pieces_.push_back(piece);
     Id missing = 0;
-    for (auto from = begun_.begin(); from != begun_.end();) {
-      const auto to = std::upper_bound(from, begun_.end(), *from);
-      const auto count = static_cast<Id>(to - from);
-      missing += count - std::min(count, supply(overwrites_[*from + 1], here.event, reader));
-      from = to;
-    }
-    const Id deletes = supply(overwrites_[0], here.event, reader) + (here.text == 0 ? 1 : 0);
-    return missing <= deletes;
+    for (const Id first : first_pieces_) missing += lack(overwrites_[first + 1], begun_[first], here.event, reader);
+    if (here.text == 0 && missing > 0) --missing;
+    return lack(overwrites_[0], missing, here.event, reader) == 0;
   }
 
   void end(Configuration& here, Order* order) {
@@ -478,15 +514,13 @@ class TextSearch {
       moves_.emplace_back((is_due ? 3 : 1) + (is_overwrite ? 0 : 1), kind);
     }
     if (!is_look && !is_owed && !here.has_moved) moves_.emplace_back(5, DROP);
-    std::stable_sort(moves_.begin(), moves_.end(),
-                     [](const auto& one, const auto& other) { return one.first < other.first; });
+    std::ranges::sort(moves_);
   }
 
   std::pair<bool, Id> explore(Id id) {
     const Configuration here = kept_[id].configuration;
     find_moves(here);
-    const auto moves = moves_;
-    for (const auto& [_, move] : moves) {
+    for (const auto& [_, move] : moves_) {
       Configuration next = here;
       if (apply(next, move, nullptr)) return {true, move};
       if (!is_hopeless(next)) add(next, id, move);
@@ -501,14 +535,12 @@ class TextSearch {
   }
 
   void add(const Configuration& found, Id parent, Id move) {
-    const std::uint64_t key =
-        std::uint64_t{found.event} << 32 | (found.text << 1 | (found.has_moved ? 1 : 0));
-    Id& head = heads_.try_emplace(key, NONE).first->second;
+    Id& head = heads_.at(pair_of(found.event, found.text << 1 | (found.has_moved ? 1 : 0)), NONE);
     for (Id* link = &head; *link != NONE;) {
       Kept& known = kept_[*link];
       if (is_better(known.configuration, found)) return;
       if (is_better(found, known.configuration)) {
-        frontier_.drop(*link);
+        rivals_.drop(*link);
         *link = known.next;
       } else {
         link = &known.next;
@@ -517,7 +549,7 @@ class TextSearch {
     const auto id = static_cast<Id>(kept_.size());
     kept_.push_back({found, parent, move, head});
     head = id;
-    frontier_.add(id, found.event);
+    rivals_.add(id, found.event, cost_);
   }
 
   std::vector<Id> order(Id last, Id move) {
@@ -540,11 +572,11 @@ class TextSearch {
 
   Timeline timeline_;
   const Texts& texts_;
-  Frontier frontier_;
+  Rivals rivals_;
   const Extent extent_;
   const Poll& is_over_;
 
-  std::unordered_map<std::uint64_t, Id> longer_;  // by text and piece
+  ByPair longer_;  // by text and piece
   std::vector<Id> first_, last_;        // the texts that begin with one have numbers between these
   std::vector<std::vector<Id>> readers_;  // by text: arrivals of all who read one that begins so
 
@@ -555,19 +587,23 @@ class TextSearch {
   std::vector<std::vector<Id>> lost_;   // by kind: operations that never returned, by call
   std::vector<Id> lost_kinds_;
   std::vector<Id> appends_, overwrites_;  // by piece: their kind; overwrites from that with nothing on
-  std::vector<Id> later_;               // readers by arrival
+  std::vector<Id> looking_;               // readers by return
+  std::vector<Id> returned_readers_;    // by event: how many of them return before it
+  std::vector<std::pair<Id, std::vector<Id>::const_iterator>> next_calls_;  // by kind: as last asked for
   std::vector<Id> next_overwrite_;      // by event: who returns first of all overwrites called later
   std::vector<Done> looks_;             // by event: places of readers
 
   search::UsedSets sets_;
   std::vector<Id> free_, free_kinds_, waiting_;
-  std::vector<Id> needed_, needed_kinds_, begun_, tips_, passed_;
+  std::vector<Id> needed_, needed_kinds_, begun_, first_pieces_, tips_, passed_;
+  Id foreseen_ = 0;  // the last reader for whom something was given up
   Id stamp_ = 0;
+  int cost_ = 0;  // of what was noted last, and of all that its readers need
   Id until_ = 0;  // who must be hidden first
   std::vector<std::pair<int, Id>> moves_;
 
   std::vector<Kept> kept_;
-  std::unordered_map<std::uint64_t, Id> heads_;
+  ByPair heads_;
 };
 
 }  // namespace

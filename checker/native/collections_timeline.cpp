@@ -1,56 +1,60 @@
 #include "collections_timeline.hpp"
 
 #include <algorithm>
-#include <map>
-#include <queue>
 
 namespace gong::collections {
 
 Timeline::Timeline(std::vector<std::pair<Id, Op>> ops) : ops_(std::move(ops)) {
-  std::map<std::pair<Role, Item>, Id> kinds;
-  std::map<Id, Id> groups;
+  ByPair kinds, groups;
   const auto count = static_cast<Id>(ops_.size());
   places_.assign(count, 0);
+  kinds_.reserve(count);
+  std::vector<std::pair<Rank, Id>> by_call;
+  by_call.reserve(count);
   for (Id number = 0; number < count; ++number) {
     const Op& op = ops_[number].second;
-    const Id kind = kinds.try_emplace({op.role, op.item}, static_cast<Id>(kinds.size())).first->second;
+    const Id kind = kinds.at(pair_of(static_cast<Id>(op.role), static_cast<Id>(op.item)), static_cast<Id>(kinds.size()));
     kinds_.push_back(kind);
     if (op.end != NEVER) {
-      returned_ = number + 1;
+      by_call.emplace_back(op.call, number);
       continue;
     }
-    const auto [at, is_new] = groups.try_emplace(kind, static_cast<Id>(groups_.size()));
-    if (is_new) groups_.emplace_back();
-    groups_[at->second].push_back(number);
+    const Id group = groups.at(kind, static_cast<Id>(groups_.size()));
+    if (group == groups_.size()) groups_.emplace_back();
+    groups_[group].push_back(number);
   }
+  returned_ = static_cast<Id>(by_call.size());
   offered_.assign(kinds.size(), {0, 0});
+  radix_sort(by_call, [](const auto& one) { return one.first; });
 
-  std::vector<Id> by_call(returned_);
-  for (Id number = 0; number < returned_; ++number) by_call[number] = number;
-  std::sort(by_call.begin(), by_call.end(),
-            [&](Id one, Id other) { return ops_[one].second.call < ops_[other].second.call; });
-  std::priority_queue<Id, std::vector<Id>, std::greater<>> free;
-  Id places = 0, called = 0;
-  std::vector<Id> pending;  // by return
-  Rank latest = std::numeric_limits<Rank>::min();
-  for (Id event = 0; event < returned_; ++event) {
-    while (called < returned_ && ops_[by_call[called]].second.call < ops_[event].second.end) {
-      const Id number = by_call[called++];
-      if (free.empty()) free.push(places++);
-      places_[number] = free.top();
-      free.pop();
-      pending.insert(std::lower_bound(pending.begin(), pending.end(), number), number);
+  first_.assign(returned_ + 1, 0);
+  calls_until_.assign(returned_ + 1, std::numeric_limits<Rank>::min());
+  for (Id event = 0, called = 0; event < returned_; ++event) {
+    while (called < returned_ && by_call[called].first < op(event).end) ++called;
+    first_[event + 1] = first_[event] + called - event;
+    calls_until_[event + 1] = std::max(calls_until_[event], op(event).call);
+    if (called - event > PLACES) {
+      fits_ = false;
+      return;
     }
-    first_.push_back(static_cast<Id>(pending_.size()));
-    pending_.insert(pending_.end(), pending.begin(), pending.end());
-    calls_until_.push_back(latest);
-    latest = std::max(latest, ops_[event].second.call);
-    free.push(places_[event]);
-    pending.erase(pending.begin());
   }
-  first_.push_back(static_cast<Id>(pending_.size()));
-  calls_until_.push_back(latest);
-  fits_ = places <= PLACES;
+  pending_.resize(first_.back());
+  std::vector<Id> free;
+  for (Id place = PLACES; place-- > 0;) free.push_back(place);
+  for (Id event = 0, called = 0; event < returned_; ++event) {
+    // Those of the return before, without the one that returned, and then who was called since.
+    Id* const begin = pending_.data() + first_[event];
+    Id* end = std::copy(begin - (called - event), begin, begin);
+    for (; end < pending_.data() + first_[event + 1]; ++end) {
+      const Id number = by_call[called++].second;
+      places_[number] = free.back();
+      free.pop_back();
+      Id* const at = begin + std::count_if(begin, end, [&](Id other) { return other < number; });
+      std::copy_backward(at, end, end + 1);
+      *at = number;
+    }
+    free.push_back(places_[event]);
+  }
 }
 
 Moment Timeline::after(Moment moment, Move move) {

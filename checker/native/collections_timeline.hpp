@@ -13,6 +13,8 @@
 #include <span>
 #include <vector>
 
+#include "../../history/native/hash_map.hpp"
+#include "radix_sort.hpp"
 #include "search_used.hpp"
 
 namespace gong::collections {
@@ -65,6 +67,9 @@ struct MomentHash {
     return hash;
   }
 };
+
+using ByPair = HashMap<std::int64_t, Id, HashWord>;
+inline std::int64_t pair_of(Id one, Id other) { return std::int64_t{one} << 32 | other; }
 
 // A step that may come next.
 struct Move {
@@ -184,8 +189,8 @@ enum class Status : std::uint8_t { found, stuck, stopped, declined, tired };
 struct Result {
   Status status = Status::declined;
   std::vector<Id> order;
-  Id culprit = NONE;  // the first that has no place; of a queue, a guess, or NONE
-  std::uint64_t configurations = 0;
+  Id culprit = NONE;  // that nothing got past, or NONE
+  Id latest = NONE;   // who looks ahead gives up early: by the return of this one there is no order, if known
 };
 
 using Poll = std::function<bool()>;
@@ -221,12 +226,17 @@ Result search_text(const std::vector<Op>& ops, const Texts& texts, Extent extent
 // All operations for which `fits`, in the order that `Timeline` wants.
 template <typename Fits>
 std::vector<std::pair<Id, Op>> sorted(const std::vector<Op>& ops, Fits fits) {
+  std::vector<std::pair<Rank, Id>> returned, lost;
+  for (Id number = 0; number < ops.size(); ++number) {
+    const Op& op = ops[number];
+    if (fits(op)) op.end == NEVER ? lost.emplace_back(op.call, number) : returned.emplace_back(op.end, number);
+  }
   std::vector<std::pair<Id, Op>> found;
-  for (Id number = 0; number < ops.size(); ++number)
-    if (fits(ops[number])) found.emplace_back(number, ops[number]);
-  std::sort(found.begin(), found.end(), [](const auto& one, const auto& other) {
-    return std::pair(one.second.end, one.second.call) < std::pair(other.second.end, other.second.call);
-  });
+  found.reserve(returned.size() + lost.size());
+  for (auto* some : {&returned, &lost}) {
+    radix_sort(*some, [](const auto& one) { return one.first; });
+    for (const auto& [_, number] : *some) found.emplace_back(number, ops[number]);
+  }
   return found;
 }
 

@@ -5,6 +5,7 @@
 #include <nanobind/nanobind.h>
 
 #include <chrono>
+#include <ctime>
 
 namespace gong {
 
@@ -14,18 +15,28 @@ class Polling {
 
   // Once true, always.
   bool operator()() {
-    if (is_over_ || Clock::now() - last_ < EVERY) return is_over_;
-    last_ = Clock::now();
+    if (is_over_ || now() - last_ < EVERY) return is_over_;
+    last_ = now();
     const nanobind::gil_scoped_acquire held;
     return is_over_ = nanobind::cast<bool>(poll_());
   }
 
  private:
-  using Clock = std::chrono::steady_clock;
   static constexpr auto EVERY = std::chrono::milliseconds(10);
 
+  // Searches ask at every step. Linux has a clock that is exact enough, and five times as quick to read.
+  static std::chrono::nanoseconds now() {
+#ifdef CLOCK_MONOTONIC_COARSE
+    timespec time{};
+    clock_gettime(CLOCK_MONOTONIC_COARSE, &time);
+    return std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
+#else
+    return std::chrono::steady_clock::now().time_since_epoch();
+#endif
+  }
+
   const nanobind::callable& poll_;
-  Clock::time_point last_ = Clock::now();
+  std::chrono::nanoseconds last_ = now();
   bool is_over_ = false;
 };
 

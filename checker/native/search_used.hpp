@@ -54,6 +54,9 @@ class UsedSets {
   // Whether `less` has no more of any group than `more`.
   [[nodiscard]] bool within(Id less, Id more) const {
     if (less == more || less == EMPTY) return true;
+    const Tally one = tallies_[less], other = tallies_[more];
+    if ((((other.bytes | HIGH) - one.bytes) & HIGH) != HIGH) return false;
+    if (one.is_exact && other.is_exact) return true;
     const Counts& b = *sets_[more];
     auto at = b.begin();
     for (const auto& [group, count] : *sets_[less]) {
@@ -64,9 +67,29 @@ class UsedSets {
   }
 
  private:
+  // The counts in a byte each, to be compared at once. Groups share them from the ninth on, and they end at 127.
+  struct Tally {
+    std::uint64_t bytes = 0;
+    bool is_exact = true;
+  };
+  static constexpr std::uint64_t HIGH = 0x8080808080808080;
+
+  static Tally tally_of(const Counts& counts) {
+    Tally tally;
+    for (const auto& [group, count] : counts) {
+      const std::uint32_t shift = 8 * (group % 8), room = 127 - (tally.bytes >> shift & 127);
+      tally.bytes += std::uint64_t{std::min(count, room)} << shift;
+      tally.is_exact &= group < 8 && count <= room;
+    }
+    return tally;
+  }
+
   Id intern(Counts counts) {
     const auto [at, is_new] = ids_.try_emplace(std::move(counts), static_cast<Id>(sets_.size()));
-    if (is_new) sets_.push_back(&at->first);  // keys of the map stay where they are
+    if (is_new) {
+      sets_.push_back(&at->first);  // keys of the map stay where they are
+      tallies_.push_back(tally_of(at->first));
+    }
     return at->second;
   }
 
@@ -79,6 +102,7 @@ class UsedSets {
 
   std::unordered_map<Counts, Id, Hash> ids_;
   std::vector<const Counts*> sets_;
+  std::vector<Tally> tallies_;
 };
 
 }  // namespace gong::search

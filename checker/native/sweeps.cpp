@@ -10,9 +10,6 @@ namespace {
 // Turns of an exact search in any case.
 constexpr std::size_t EASY_MIN = 200;
 
-// Places that an operation is moved on average.
-constexpr std::size_t NEAR = 24;
-
 // Half a gigabyte, which is taken without a look at the limits.
 constexpr std::size_t TIMELINE_MAX = 1 << 27;
 
@@ -22,9 +19,11 @@ std::optional<std::vector<std::vector<Id>>> objects_of(const History& history) {
   HashMap<Word, std::size_t, HashWord> numbers;
   for (Id i = 0; i < history.size(); ++i) {
     if (history.outcome(i) == Outcome::failed) continue;
-    if (!history.is_scalar(history.key(i))) return std::nullopt;
-    const std::size_t number = numbers.at(history.key(i), objects.size());
-    if (number == objects.size()) objects.emplace_back();
+    const std::size_t number = history.keys.empty() ? 0 : numbers.at(history.key(i), objects.size());
+    if (number == objects.size()) {
+      if (!history.is_scalar(history.key(i))) return std::nullopt;
+      objects.emplace_back();
+    }
     objects[number].push_back(i);
   }
   return objects;
@@ -48,12 +47,15 @@ Swept sweep_or_search(const History& history, const Object& object, const Poll& 
   Swept swept = sweep_one(history, object, is_over);
   if (swept.status != Status::declined) return swept;
   switch (history.model) {
-    case Model::set: return sweep_few_elements(object, is_over);
-    case Model::queue: return sweep_equal_queue(object, is_over);
-    case Model::stack: return sweep_equal_stack(object, is_over);
-    case Model::heap: return sweep_equal_heap(object, is_over);
-    default: return swept;
+    case Model::set: swept = sweep_few_elements(object, is_over); break;
+    case Model::queue: swept = sweep_equal_queue(object, is_over); break;
+    case Model::stack: swept = sweep_equal_stack(object, is_over); break;
+    case Model::heap: swept = sweep_equal_heap(object, is_over); break;
+    default: break;
   }
+  // To narrow that down would take many more searches.
+  if (swept.status == Status::stuck) swept.status = Status::tired;
+  return swept;
 }
 
 // Whether what is legal stays so without all that was done with an item. Those of a lock are its sessions.
@@ -75,18 +77,7 @@ void name_suspects(const History& history, Object object, const Poll& is_over, F
 }  // namespace
 
 Order by_moment(std::vector<std::pair<Rank, Id>> placed) {
-  const auto is_earlier = [](const auto& one, const auto& other) { return one.first < other.first; };
-  // Mostly each is near its place. Where they are not, insertion is given up.
-  std::size_t moves = 0;
-  for (auto next = placed.begin(); next != placed.end(); ++next) {
-    const auto own = *next;
-    auto at = next;
-    for (; at != placed.begin() && is_earlier(own, at[-1]); --at) *at = at[-1];
-    *at = own;
-    if ((moves += next - at) <= NEAR * static_cast<std::size_t>(next - placed.begin())) continue;
-    std::stable_sort(placed.begin(), placed.end(), is_earlier);
-    break;
-  }
+  radix_sort(placed, [](const auto& one) { return one.first; });
   Order order;
   order.reserve(placed.size());
   for (const auto& [_, op] : placed) order.push_back(op);
@@ -106,27 +97,30 @@ bool fits_timeline(const Object& object) {
 Swept while_easy(const char* engine, const Object& object, const Poll& is_over,
                  const std::function<collections::Result(const Poll&)>& search, std::size_t easy) {
   if (!fits_timeline(object)) return {engine, Status::declined};
+  if (!object.may_search) return {engine, Status::tired};
   const std::size_t most = EASY_MIN + easy * object.size();
   std::size_t turns = 0;
   collections::Result result = search([&] { return ++turns > most || is_over(); });
-  // Not `stuck`: to narrow that down would take many more searches.
-  if (result.status != Status::found) return {engine, Status::tired};
-  return {engine, Status::found, std::move(result.order)};
+  if (result.status == Status::stopped) result.status = Status::tired;
+  return {engine, result.status, std::move(result.order), result.culprit};
 }
 
-std::optional<Findings> sweep(const History& history, Id narrow_above, const Poll& is_over) {
+std::optional<Findings> sweep(const History& history, Id narrow_above, bool may_search, const Poll& is_over) {
   const auto objects = objects_of(history);
   if (!objects) return std::nullopt;
   Findings found;
   found.objects = static_cast<Id>(objects->size());
   std::vector<std::pair<Rank, Id>> placed;
+  placed.reserve(history.size());
+  Replay replay(history);
   for (const std::vector<Id>& members : *objects) {
     std::optional<Object> object = lower(history, members, is_over);
     if (!object) return std::nullopt;
+    object->may_search = may_search;
     Swept swept = sweep_or_search(history, *object, is_over);
     if (swept.status == Status::found) {
       for (Id& op : swept.order) op = object->indices[op];
-      const std::string wrong = flaw(history, members, swept.order);
+      const std::string wrong = replay.flaw(members, swept.order);
       if (!wrong.empty()) throw std::logic_error("a sweep claims an order that is none: " + wrong);
       ++found.engines[swept.engine];
       // The latest call so far is within the time of each, so real time holds across objects.
@@ -137,12 +131,15 @@ std::optional<Findings> sweep(const History& history, Id narrow_above, const Pol
     }
     found.left.insert(found.left.end(), members.begin(), members.end());
     if (members.size() <= narrow_above) continue;
-    if (swept.culprit != NONE && !found.culprit) {
-      found.stuck = members;
-      found.culprit = object->indices[swept.culprit];
-    }
-    if (swept.status == Status::stuck && found.suspects.empty() && has_items(history.model, *object))
-      name_suspects(history, std::move(*object), is_over, found);
+    const bool is_narrowed = swept.status == Status::stuck && has_items(history.model, *object);
+    if (swept.culprit == NONE && !is_narrowed) continue;
+    found.stuck = members;
+    radix_sort(found.stuck, [&](Id i) { return history.returns[i]; });
+    found.culprit = swept.culprit == NONE ? std::nullopt : std::optional(object->indices[swept.culprit]);
+    if (is_narrowed) name_suspects(history, std::move(*object), is_over, found);
+    if (swept.status != Status::stuck) continue;
+    found.is_cut_short = &members != &objects->back();
+    break;
   }
   const Order order = by_moment(std::move(placed));
   found.order.assign(order.begin(), order.end());

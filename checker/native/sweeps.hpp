@@ -26,6 +26,7 @@ struct Object {
   std::vector<Id> events;                // by time: who is called, or returns
   std::vector<Word> words;               // by item
   std::vector<std::vector<Item>> lists;  // by the item of a read of everything, or of a cas
+  bool may_search = true;                // exactly; else the beams have the first turn
 
   [[nodiscard]] Id size() const { return static_cast<Id>(ops.size()); }
   [[nodiscard]] Rank horizon() const { return static_cast<Rank>(events.size()); }
@@ -86,15 +87,17 @@ Object narrow(Object object, const std::function<bool(const Object&)>& is_stuck,
 struct Findings {
   std::vector<std::int32_t> order;     // of all objects that have one; replayed
   std::map<std::string, Id> engines;   // how many each has ordered
-  std::vector<Id> left;                // the operations of all others
-  std::vector<Id> stuck;               // those of one of them, which seems to have no order
+  std::vector<Id> left;                // the operations of those that have none so far
+  bool is_cut_short = false;           // the last of these is stuck, and others were not looked at
+  std::vector<Id> stuck;               // those of one of them, which seems to have no order; by return
   std::optional<Id> culprit;           // since this one returned
   std::vector<Id> suspects;            // a few that seem to have none by themselves
   std::vector<Word> items;             // that those are about
   Id objects = 0;
 };
 
-// None where the history is not plain. Objects of more than `narrow_above` operations have suspects.
-std::optional<Findings> sweep(const History& history, Id narrow_above, const Poll& is_over);
+// None where the history is not plain. Objects of more than `narrow_above` operations have a culprit or
+// suspects, and the first of them that is stuck is the last that is looked at.
+std::optional<Findings> sweep(const History& history, Id narrow_above, bool may_search, const Poll& is_over);
 
 }  // namespace gong::sweeps

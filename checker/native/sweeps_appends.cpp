@@ -96,7 +96,8 @@ Swept sweep_counter(const Object& object, const Poll& is_over) {
     op.item = amount_of[op.item];
   }
   if (const Id read = beyond_bounds(object, numbers); read != NONE) return stuck_at(read);
-  if (amounts.size() > 1) return sweep_sums({ops, {}, object.events, {}, {}}, amounts, numbers, is_over);
+  if (amounts.size() > 1)
+    return sweep_sums({ops, {}, object.events, {}, {}, object.may_search}, amounts, numbers, is_over);
   if (amounts.empty()) amounts.push_back(1);  // all have read zero
   for (const collections::Amount number : numbers)
     if (number % amounts[0] != 0) return {"counter", Status::stuck};

@@ -21,8 +21,13 @@ __extension__ using Bits = unsigned __int128;
 
 inline Bits bit_of(const Timeline& timeline, Id op) { return Bits{1} << timeline.place(op); }
 inline int count(Bits bits) {
-  const auto high = static_cast<std::uint64_t>(bits >> 64);
-  return std::popcount(static_cast<std::uint64_t>(bits)) + (high == 0 ? 0 : std::popcount(high));
+  // Not `std::popcount`, which is a call where the compiler may not count on the instruction.
+  const auto by_nibbles = [](std::uint64_t word) {
+    word -= word >> 1 & 0x5555555555555555;
+    return (word & 0x3333333333333333) + (word >> 2 & 0x3333333333333333);
+  };
+  const std::uint64_t both = by_nibbles(static_cast<std::uint64_t>(bits)) + by_nibbles(static_cast<std::uint64_t>(bits >> 64));
+  return static_cast<int>(((both & 0x0f0f0f0f0f0f0f0f) + (both >> 4 & 0x0f0f0f0f0f0f0f0f)) * 0x0101010101010101 >> 56);
 }
 inline std::size_t mix(std::size_t hash, Bits bits) {
   return mixed(mixed(hash ^ static_cast<std::uint64_t>(bits)) ^ static_cast<std::uint64_t>(bits >> 64));
@@ -212,19 +217,21 @@ class Beam {
     for (Id at = 0; at < nodes.size(); ++at) ranking_.emplace_back(nodes[at].state.cost, at);
     std::sort(ranking_.begin(), ranking_.end());
     best_.clear();
-    keys_.clear();
+    alike_.clear();
+    heads_.assign(std::bit_ceil(2 * std::min(nodes.size(), width())), NONE);
     for (const auto& [_, at] : ranking_) {
       const State& state = nodes[at].state;
+      Id& head = heads_[state.key & (heads_.size() - 1)];
       bool is_worse = false;
-      for (std::size_t other = 0; other < keys_.size() && !is_worse; ++other) {
-        if (keys_[other] != state.key) continue;
+      for (Id other = head; other != NONE && !is_worse; other = alike_[other]) {
         const State& known = best_[other].state;
+        if (known.key != state.key) continue;
         is_worse = covers(known, state);
         if (!is_worse && known.cost == state.cost && (is_worse = covers(state, known))) best_[other] = nodes[at];
       }
       if (is_worse) continue;
+      alike_.push_back(std::exchange(head, static_cast<Id>(best_.size())));
       best_.push_back(nodes[at]);
-      keys_.push_back(state.key);
       if (best_.size() == width()) break;
     }
     nodes.swap(best_);
@@ -278,7 +285,7 @@ class Beam {
   std::vector<Node> beam_{Node{}}, open_, next_, best_;
   std::vector<Step> options_;
   std::vector<std::pair<int, Id>> ranking_;
-  std::vector<std::size_t> keys_;
+  std::vector<Id> heads_, alike_;  // lists through `best_`, by the last bits of the key
   std::vector<Footprint> trail_;
   std::vector<Saved> saved_;
   std::size_t steps_ = 0, tired_at_ = 0;
@@ -289,12 +296,7 @@ class Beam {
 // The operations that returned, and for which `fits`.
 template <typename Fits>
 Timeline timeline_of(const Object& object, Fits fits) {
-  std::vector<std::pair<Id, Op>> ops;
-  for (Rank now = 0; now < object.horizon(); ++now) {
-    const Op& op = object.ops[object.events[now]];
-    if (op.end == now && fits(op)) ops.emplace_back(object.events[now], op);
-  }
-  return Timeline(std::move(ops));
+  return Timeline(collections::sorted(object.ops, [&](const Op& op) { return op.end != NEVER && fits(op); }));
 }
 
 inline bool is_for_beam(const Object& object) {

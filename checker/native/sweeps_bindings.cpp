@@ -54,23 +54,24 @@ void bind_sweeps(nb::module_& m) {
                    })
       .def_ro("engines", &Findings::engines)
       .def_ro("left", &Findings::left)
+      .def_ro("is_cut_short", &Findings::is_cut_short)
       .def_ro("stuck", &Findings::stuck)
       .def_ro("culprit", &Findings::culprit)
       .def_ro("suspects", &Findings::suspects)
       .def_ro("items", &Findings::items)
       .def_ro("objects", &Findings::objects);
   m.def("sweep", [](const nb::object& columns, int model, const nb::bytes& verbs, Id narrow_above,
-                    const nb::callable& poll) {
+                    bool may_search, const nb::callable& poll) {
     const History history = history_of(columns, model, verbs);
     const Poll is_over = gong::Polling(poll);
     const nb::gil_scoped_release without_lock;
-    return sweep(history, narrow_above, is_over);
+    return sweep(history, narrow_above, may_search, is_over);
   });
   m.def("sweep_flaw", [](const nb::object& columns, int model, const nb::bytes& verbs,
                          const std::vector<Id>& order) {
     const History history = history_of(columns, model, verbs);
     std::vector<Id> all;
     for (Id i = 0; i < history.size(); ++i) all.push_back(i);
-    return flaw(history, all, order);
+    return Replay(history).flaw(all, order);
   });
 }

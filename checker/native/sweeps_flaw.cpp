@@ -24,7 +24,7 @@ struct Action {
 // One object of any model.
 class Running {
  public:
-  explicit Running(const History& history) : history_(history) {}
+  explicit Running(const History& history) : history_(history), lists_(history) {}
 
   // False when the action, with its result, is impossible now.
   bool play(const Action& action) {
@@ -62,7 +62,7 @@ class Running {
 
   bool on_set(const Action& action) {
     if (action.verb == Verb::read) return is_content(action.output);
-    bool& is_there = elements_.at(action.value, {}).is_there;
+    bool& is_there = elements_[number_of(action.value)].is_there;
     if (action.verb == Verb::contains) return action.may_return(is_there ? kTrue : kFalse);
     const bool was_there = std::exchange(is_there, action.verb == Verb::insert);
     number_ += is_there - was_there;
@@ -70,14 +70,19 @@ class Running {
   }
 
   bool is_content(Word list) {
-    std::int64_t length = 0, right = 0;
+    if (!lists_.read(list) || std::ssize(lists_.words) != number_) return false;
+    shown_.resize(lists_.kept);
+    for (const Word word : std::span(lists_.words).subspan(lists_.kept)) shown_.push_back(number_of(word));
     ++reads_;
-    const bool is_list = history_.each(list, [&](Word word) {
-      Element* element = elements_.look(word);
-      ++length;
-      right += element && element->is_there && std::exchange(element->read, reads_) != reads_;
+    return std::ranges::all_of(shown_, [&](std::size_t number) {
+      return elements_[number].is_there && std::exchange(elements_[number].read, reads_) != reads_;
     });
-    return is_list && length == number_ && right == number_;
+  }
+
+  std::size_t number_of(Word element) {
+    const std::size_t number = numbers_.at(element, elements_.size());
+    if (number == elements_.size()) elements_.emplace_back();
+    return number;
   }
 
   bool on_mutex(const Action& action) {
@@ -99,16 +104,10 @@ class Running {
 
   bool on_list(const Action& action) {
     if (action.verb == Verb::append) {
-      items_.push_back(action.value);
+      list_.push_back(action.value);
       return true;
     }
-    if (action.output == kNull) return items_.empty();
-    auto next = items_.begin();
-    bool is_right = true;
-    const bool is_list = history_.each(action.output, [&](Word word) {
-      is_right = is_right && next != items_.end() && *next++ == word;
-    });
-    return is_list && is_right && next == items_.end();
+    return action.output == kNull ? list_.empty() : lists_.read(action.output) && lists_.words == list_;
   }
 
   bool on_text(const Action& action) {
@@ -145,7 +144,11 @@ class Running {
 
   const History& history_;
   std::deque<Word> items_;
-  HashMap<Word, Element, HashWord> elements_;
+  std::vector<Word> list_;
+  Lists lists_;
+  HashMap<Word, std::size_t, HashWord> numbers_;  // of elements
+  std::vector<Element> elements_;
+  std::vector<std::size_t> shown_;  // by the last read
   std::uint32_t reads_ = 0;
   std::int64_t number_ = 0;  // a sum, or the size of a set
   Word word_ = kNull;        // a value, or who holds a lock
@@ -159,28 +162,25 @@ std::string flaw_of(std::size_t i, const char* what) {
 
 }  // namespace
 
-std::string flaw(const History& history, std::span<const std::uint32_t> members,
-                 std::span<const std::uint32_t> order) {
-  std::vector<bool> is_placed(members.size());
-  Running running(history);
+std::string Replay::flaw(std::span<const std::uint32_t> members, std::span<const std::uint32_t> order) {
+  for (const std::uint32_t i : members) marks_[i] = Mark::member;
+  Running running(history_);
   std::int32_t latest_call = -1;
   for (const std::uint32_t i : order) {
-    const auto member = std::lower_bound(members.begin(), members.end(), i);
-    if (member == members.end() || *member != i) return flaw_of(i, "is not of this object");
-    if (is_placed[member - members.begin()]) return flaw_of(i, "stands in it twice");
-    is_placed[member - members.begin()] = true;
-    if (history.outcome(i) == Outcome::failed) return flaw_of(i, "did not happen");
-    const bool is_known = history.outcome(i) == Outcome::ok;
-    latest_call = std::max(latest_call, history.calls[i]);
-    if (is_known && history.returns[i] < latest_call)
+    if (i >= marks_.size() || marks_[i] == Mark::foreign) return flaw_of(i, "is not of this object");
+    if (std::exchange(marks_[i], Mark::placed) == Mark::placed) return flaw_of(i, "stands in it twice");
+    if (history_.outcome(i) == Outcome::failed) return flaw_of(i, "did not happen");
+    const bool is_known = history_.outcome(i) == Outcome::ok;
+    latest_call = std::max(latest_call, history_.calls[i]);
+    if (is_known && history_.returns[i] < latest_call)
       return flaw_of(i, "returned before one was called that it stands behind");
-    const Action action{history.verb(i), history.value(i), history.output(i), history.session(i),
+    const Action action{history_.verb(i), history_.value(i), history_.output(i), history_.session(i),
                         is_known};
     if (!running.play(action)) return flaw_of(i, "is impossible in the state that it meets");
   }
-  for (std::size_t place = 0; place < members.size(); ++place)
-    if (!is_placed[place] && history.outcome(members[place]) == Outcome::ok)
-      return flaw_of(members[place], "completed and is not in it");
+  for (const std::uint32_t i : members)
+    if (std::exchange(marks_[i], Mark::foreign) != Mark::placed && history_.outcome(i) == Outcome::ok)
+      return flaw_of(i, "completed and is not in it");
   return {};
 }
 

@@ -1,7 +1,10 @@
 // The columns of a history, as the sweeps and their replay read them. `history/columns.py` explains the words.
 #pragma once
 
+#include <algorithm>
 #include <charconv>
+#include <cstring>
+#include <optional>
 #include <span>
 #include <string>
 #include <unordered_map>
@@ -46,34 +49,19 @@ class History {
   [[nodiscard]] Word first(Word pair) const { return pairs[2 * payload_of(pair)]; }
   [[nodiscard]] Word second(Word pair) const { return pairs[2 * payload_of(pair) + 1]; }
 
-  // Calls `use` with each element. False where it is no list of whole numbers and strings.
-  template <typename Use>
-  bool each(Word list, Use use) const {
-    if (tag_of(list) == Tag::pair) {
-      if (!is_scalar(first(list)) || !is_scalar(second(list))) return false;
-      use(first(list));
-      use(second(list));
-      return true;
+  // Of a list, as JSON spells them; none where it is something else.
+  [[nodiscard]] std::optional<std::string_view> elements(Word word) const {
+    return is_text(word, TextKind::list) ? std::optional(inside(payload_of(word))) : std::nullopt;
+  }
+
+  // The word of a string in a list.
+  Word string_of(std::string_view spelled) const {
+    for (; indexed_ < text_ends.size(); ++indexed_) {
+      const Word word = tagged(static_cast<std::int64_t>(indexed_), Tag::text);
+      if (is_string(word)) strings_.emplace(characters(word), word);
     }
-    if (!is_text(list, TextKind::list)) return false;
-    const std::string_view json = inside(payload_of(list));
-    const char* const end = json.data() + json.size();
-    for (const char* at = json.data(); at < end; ++at) {
-      if (*at == '"') {
-        const char* const begin = ++at;
-        while (*at != '"') at += *at == '\\' ? 2 : 1;
-        use(string_of({begin, at++}));
-      } else {
-        std::int64_t number = 0;
-        const auto read = std::from_chars(at, end, number);
-        const Word word = tagged(number, Tag::number);
-        if (read.ec != std::errc{} || payload_of(word) != number) return false;
-        use(word);
-        at = read.ptr;
-      }
-      if (at < end && *at != ',') return false;
-    }
-    return true;
+    const auto found = strings_.find(spelled);
+    return found == strings_.end() ? kStranger : found->second;
   }
 
  private:
@@ -91,21 +79,83 @@ class History {
     return text_bytes.substr(begin + 1, text_ends[text] - begin - 2);
   }
 
-  Word string_of(std::string_view spelled) const {
-    for (; indexed_ < text_ends.size(); ++indexed_) {
-      const Word word = tagged(static_cast<std::int64_t>(indexed_), Tag::text);
-      if (is_string(word)) strings_.emplace(characters(word), word);
-    }
-    const auto found = strings_.find(spelled);
-    return found == strings_.end() ? kStranger : found->second;
-  }
-
   mutable std::unordered_map<std::string_view, Word> strings_;  // made when a list has one
   mutable std::size_t indexed_ = 0;
 };
 
-// Why `order` is no linearization of the operations `members`, which are all of one object; else empty.
-std::string flaw(const History& history, std::span<const std::uint32_t> members,
-                 std::span<const std::uint32_t> order);
+// Takes lists apart, one after the other. Most begin as the one before did, and that is not read again.
+class Lists {
+ public:
+  explicit Lists(const History& history) : history_(history) {}
+
+  // False where it is no list of whole numbers and strings.
+  bool read(Word list) {
+    if (tag_of(list) == Tag::pair) {
+      begin({});
+      words = {history_.first(list), history_.second(list)};
+      return history_.is_scalar(words[0]) && history_.is_scalar(words[1]);
+    }
+    const auto json = history_.elements(list);
+    if (!json) return false;
+    begin(*json);
+    const char* const end = json->data() + json->size();
+    for (const char* at = json->data() + (kept == 0 ? 0 : ends_.back() + 1); at < end; ++at) {
+      if (!read_one(at, end) || (at < end && *at != ',')) {
+        begin({});
+        return false;
+      }
+      ends_.push_back(at - json->data());
+    }
+    return true;
+  }
+
+  std::vector<Word> words;
+  std::size_t kept = 0;  // so many of the first are those of the list before
+
+ private:
+  // Keeps the elements that are followed by a comma in both.
+  void begin(std::string_view json) {
+    const std::size_t most = std::min(json.size(), json_.size());
+    std::size_t same = 0;
+    for (const std::size_t step : {256, 16, 1})
+      while (same + step <= most && std::memcmp(json.data() + same, json_.data() + same, step) == 0) same += step;
+    kept = std::ranges::lower_bound(ends_, same) - ends_.begin();
+    ends_.resize(kept);
+    words.resize(kept);
+    json_ = json;
+  }
+
+  bool read_one(const char*& at, const char* end) {
+    if (*at == '"') {
+      const char* const first = ++at;
+      while (*at != '"') at += *at == '\\' ? 2 : 1;
+      words.push_back(history_.string_of({first, at++}));
+      return true;
+    }
+    std::int64_t number = 0;
+    const auto found = std::from_chars(at, end, number);
+    words.push_back(tagged(number, Tag::number));
+    at = found.ptr;
+    return found.ec == std::errc{} && payload_of(words.back()) == number;
+  }
+
+  const History& history_;
+  std::string_view json_;
+  std::vector<std::size_t> ends_;  // of each element in it
+};
+
+class Replay {
+ public:
+  explicit Replay(const History& history) : history_(history), marks_(history.size()) {}
+
+  // Why `order` is no linearization of the operations `members`, which are all of one object; else empty.
+  std::string flaw(std::span<const std::uint32_t> members, std::span<const std::uint32_t> order);
+
+ private:
+  enum class Mark : std::uint8_t { foreign, member, placed };
+
+  const History& history_;
+  std::vector<Mark> marks_;  // by operation; all are foreign again after an order without a flaw
+};
 
 }  // namespace gong::sweeps

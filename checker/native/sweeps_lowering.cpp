@@ -7,7 +7,10 @@ namespace {
 
 class Lowering {
  public:
-  explicit Lowering(const History& history) : history_(history) {}
+  Lowering(const History& history, std::size_t size) : history_(history), lists_(history) {
+    object_.ops.reserve(size);
+    object_.indices.reserve(size);
+  }
 
   // False where the operation is not plain.
   bool take(Id index) {
@@ -30,16 +33,23 @@ class Lowering {
   }
 
   Object finish() {
-    std::vector<std::pair<Rank, Id>> events;
+    struct Event {
+      std::int32_t point;
+      Id twice;  // the operation, and one more for its return
+    };
+    std::vector<Event> events;
+    events.reserve(2 * object_.size());
     for (Id op = 0; op < object_.size(); ++op) {
-      events.emplace_back(object_.ops[op].call, op);
-      if (object_.ops[op].end != NEVER) events.emplace_back(object_.ops[op].end, op);
-      object_.ops[op].call = NEVER;
+      const Op& own = object_.ops[op];
+      events.push_back({static_cast<std::int32_t>(own.call), 2 * op});
+      if (own.end != NEVER) events.push_back({static_cast<std::int32_t>(own.end), 2 * op + 1});
     }
-    object_.events = by_moment(std::move(events));
+    radix_sort(events, [](const Event& event) { return event.point; });
+    object_.events.resize(events.size());
+    constexpr Rank Op::*times[] = {&Op::call, &Op::end};
     for (Rank now = 0; now < object_.horizon(); ++now) {
-      Op& op = object_.ops[object_.events[now]];
-      (op.call == NEVER ? op.call : op.end) = now;
+      object_.events[now] = events[now].twice / 2;
+      object_.ops[events[now].twice / 2].*times[events[now].twice % 2] = now;
     }
     return std::move(object_);
   }
@@ -115,17 +125,20 @@ class Lowering {
   bool add_word(Role role, Word word) { return history_.is_scalar(word) && add(role, item_of(word)); }
 
   bool add_list(Role role, Word list) {
-    scratch_.clear();
-    const auto note = [&](Word word) { scratch_.push_back(item_of(word)); };
-    if (list != kNull && !history_.each(list, note)) return false;
-    object_.lists.push_back(scratch_);
+    if (list != kNull) {
+      if (!lists_.read(list)) return false;
+      shown_.resize(lists_.kept);
+      for (const Word word : std::span(lists_.words).subspan(lists_.kept)) shown_.push_back(item_of(word));
+    }
+    object_.lists.push_back(list == kNull ? std::vector<Item>() : shown_);
     return add(role, static_cast<Item>(object_.lists.size() - 1));
   }
 
   const History& history_;
   Object object_;
   HashMap<Word, Item, HashWord> items_;
-  std::vector<Item> scratch_;
+  Lists lists_;
+  std::vector<Item> shown_;  // the items of the last list
   // The operation at hand.
   Id index_ = 0;
   Verb verb_ = Verb::read;
@@ -136,7 +149,7 @@ class Lowering {
 }  // namespace
 
 std::optional<Object> lower(const History& history, std::span<const Id> members, const Poll& is_over) {
-  Lowering lowering(history);
+  Lowering lowering(history, members.size());
   for (const Id index : members)
     if (is_over() || !lowering.take(index)) return std::nullopt;
   return lowering.finish();

@@ -93,8 +93,9 @@ Swept sweep_text(const History& history, const Object& object, const Poll& is_ov
   };
   // Distinct pieces have an engine that never goes astray, so they are worth no detour.
   Swept swept = pieces.are_distinct ? while_easy("zones", object, is_over, search, 2)
-                                    : while_easy("equal-pieces", object, is_over, search, 10);
+                                    : while_easy("equal-pieces", object, is_over, search, 100);
   for (Id& op : swept.order) op = numbers[op];
+  if (swept.culprit != NONE) swept.culprit = numbers[swept.culprit];
   return swept;
 }
 

@@ -69,6 +69,40 @@ nb::list numbered(const std::vector<std::pair<std::string, std::int64_t>> &texts
     return found;
 }
 
+using Words = nb::ndarray<const gong::Word, nb::ndim<1>, nb::c_contig>;
+
+// Calls `use` with each operation that `column` reaches to, whose name and outcome have a byte that is set.
+template <typename Use>
+void each_of(const gong::Columns &columns, const Words &column, const nb::bytes &names,
+             const nb::bytes &outcomes, Use use) {
+    if (column.size() > columns.size() || names.size() != columns.names.size() || outcomes.size() != 3)
+        throw nb::value_error("that is not of these columns");
+    const char *is_named = names.c_str(), *has_ended = outcomes.c_str();
+    for (std::size_t i = 0; i < column.size(); ++i)
+        if (is_named[columns.f[i]] & has_ended[columns.outcome[i]]) use(i, column.data()[i]);
+}
+
+nb::set words(const gong::Columns &columns, const Words &column, const nb::bytes &names,
+              const nb::bytes &outcomes) {
+    gong::HashMap<gong::Word, bool, gong::HashWord> seen;
+    nb::set found;
+    each_of(columns, column, names, outcomes, [&](std::size_t, gong::Word word) {
+        if (!std::exchange(seen.at(word, false), true)) found.add(word);
+    });
+    return found;
+}
+
+std::vector<std::size_t> find(const gong::Columns &columns, const Words &column, const nb::bytes &names,
+                              const nb::bytes &outcomes, const std::vector<gong::Word> &wanted) {
+    gong::HashMap<gong::Word, bool, gong::HashWord> is_wanted;
+    for (const gong::Word word : wanted) is_wanted.at(word, true);
+    std::vector<std::size_t> found;
+    each_of(columns, column, names, outcomes, [&](std::size_t i, gong::Word word) {
+        if (is_wanted.look(word) != nullptr) found.push_back(i);
+    });
+    return found;
+}
+
 void bind_columns(nb::module_ &m) {
     using gong::Columns;
     using gong::Values;
@@ -104,6 +138,8 @@ void bind_columns(nb::module_ &m) {
         .def_ro("has_times", &Columns::has_times)
         .def_ro("has_ties", &Columns::has_ties)
         .def("ranks", &ranks)
+        .def("words", &words)
+        .def("find", &find)
         .def("split_keys", &gong::split_keys)
         .def("forget_nil_reads", [](Columns &self) {
             const gong::NilReads found = gong::forget_nil_reads(self);

@@ -4,6 +4,7 @@
 // and the new block at once, as a std::vector does.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
@@ -49,7 +50,7 @@ public:
     }
     void append(const T *values, std::size_t count) {
         if (size_ + count > capacity_) move_to((size_ + count) + (size_ + count) / 2);
-        for (std::size_t i = 0; i < count; ++i) data_[size_ + i] = values[i];
+        std::copy_n(values, count, data_ + size_);
         size_ += count;
     }
     void pop() { --size_; }

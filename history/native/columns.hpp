@@ -55,6 +55,11 @@ struct Columns {
         return static_cast<int>(names.size() - 1);
     }
 
+    void reserve(std::size_t n) {
+        call_time.reserve(n), return_time.reserve(n), call_position.reserve(n), return_position.reserve(n);
+        outcome.reserve(n), process.reserve(n), f.reserve(n), value.reserve(n), output.reserve(n), line.reserve(n);
+    }
+
     void close() {
         const std::size_t n = size();
         key.close(n), session.close(n), seq.close(n), node.close(n), error.close(n);

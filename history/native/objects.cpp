@@ -3,9 +3,10 @@
 #include <structmember.h>
 
 #include <algorithm>
+#include <array>
 #include <limits>
 #include <memory>
-#include <optional>
+#include <span>
 #include <string_view>
 
 namespace nb = nanobind;
@@ -16,24 +17,28 @@ namespace {
 
 constexpr int kDepthMax = 32;  // as in json.cpp
 constexpr std::int64_t kNumberEnd = 1'000'000'000'000'000'000;  // 18 digits, as json.cpp takes them
+constexpr Word kMisfit = 16;  // no word of a history: the value has none
 
-std::optional<std::int64_t> time_of(nb::handle object) {
+// Of a whole number; kNoNumber where it has more than 64 bits. Not an optional: there are nine in an operation,
+// and to hand those over took a third of the time.
+inline std::int64_t time_of(nb::handle object) {
+    auto *const number = reinterpret_cast<PyLongObject *>(object.ptr());
+#if PY_VERSION_HEX >= 0x030C0000
+    if (PyUnstable_Long_IsCompact(number)) return PyUnstable_Long_CompactValue(number);
+#else
+    if (Py_SIZE(number) == 0) return 0;
+    if (Py_SIZE(number) == 1) return number->ob_digit[0];
+#endif
     int overflow = 0;
-    const long long number = PyLong_AsLongLongAndOverflow(object.ptr(), &overflow);
-    return overflow != 0 || number == kNoNumber ? std::nullopt : std::optional<std::int64_t>(number);
+    const long long value = PyLong_AsLongLongAndOverflow(object.ptr(), &overflow);
+    return overflow != 0 ? kNoNumber : value;
 }
 
-std::optional<std::int64_t> number_of(nb::handle object) {
-    const auto number = time_of(object);
-    return number && *number > -kNumberEnd && *number < kNumberEnd ? number : std::nullopt;
-}
-
-std::optional<std::int32_t> small_number_of(nb::handle object) {
-    if (!PyLong_CheckExact(object.ptr())) return std::nullopt;
-    const auto number = number_of(object);
-    if (!number || *number < 0 || *number >= std::numeric_limits<std::int32_t>::max())
-        return std::nullopt;
-    return static_cast<std::int32_t>(*number);
+// kNowhere where it is no index, rank or line.
+inline std::int32_t place_of(nb::handle object) {
+    const std::int64_t number = PyLong_CheckExact(object.ptr()) ? time_of(object) : kNowhere;
+    const bool fits = number >= 0 && number < std::numeric_limits<std::int32_t>::max();
+    return fits ? static_cast<std::int32_t>(number) : kNowhere;
 }
 
 std::string_view utf8_of(nb::handle object) {
@@ -47,9 +52,14 @@ std::string_view utf8_of(nb::handle object) {
 }
 
 bool needs_escape(std::string_view text) {
-    for (const char c : text)
-        if (static_cast<unsigned char>(c) < 0x20 || c == '"' || c == '\\' || c == 0x7f) return true;
-    return false;
+    bool needs = false;
+    for (const unsigned char c : text) needs |= (c < 0x20) | (c == '"') | (c == '\\') | (c == 0x7f);
+    return needs;
+}
+
+// Of a list or a tuple.
+std::span<PyObject *> items_of(nb::handle object) {
+    return {PySequence_Fast_ITEMS(object.ptr()), static_cast<std::size_t>(PySequence_Fast_GET_SIZE(object.ptr()))};
 }
 
 // Where an Operation keeps a field. To ask each one by name takes longer than all the rest.
@@ -59,16 +69,19 @@ public:
         const nb::object descriptor = type.attr(name);
         if (!Py_IS_TYPE(descriptor.ptr(), &PyMemberDescr_Type))
             throw nb::type_error("the fields of an Operation are expected in slots");
-        member_ = reinterpret_cast<PyMemberDescrObject *>(descriptor.ptr())->d_member;
+        const PyMemberDef &member = *reinterpret_cast<PyMemberDescrObject *>(descriptor.ptr())->d_member;
+        if (member.type != T_OBJECT_EX) throw nb::type_error("the slots of an Operation are expected to hold objects");
+        offset_ = member.offset;
     }
-    nb::object operator()(nb::handle operation) const {
-        PyObject *value = PyMember_GetOne(reinterpret_cast<const char *>(operation.ptr()), member_);
-        if (value == nullptr) throw nb::python_error();
-        return nb::steal(value);
+    // The operation keeps it alive.
+    nb::handle operator()(nb::handle operation) const {
+        PyObject *value = *reinterpret_cast<PyObject **>(reinterpret_cast<char *>(operation.ptr()) + offset_);
+        if (value == nullptr) throw nb::attribute_error("an Operation lacks a field");
+        return value;
     }
 
 private:
-    PyMemberDef *member_;
+    Py_ssize_t offset_;
 };
 
 struct Fields {
@@ -86,24 +99,23 @@ struct Fields {
 
 class Builder {
 public:
-    explicit Builder(const nb::callable &encode) : encode_(encode), found_(new Columns) {}
+    Builder(const nb::callable &encode, std::size_t size) : encode_(encode), found_(new Columns) {
+        found_->reserve(size);
+    }
 
     bool add(nb::handle operation) {
         Columns &c = *found_;
         const std::size_t i = c.size();
         if (!operation.type().is(fields_.type)) return false;
-        const auto index = small_number_of(fields_.index(operation));
-        const auto call = small_number_of(fields_.call(operation));
-        const nb::object process = fields_.process(operation), f = fields_.f(operation);
-        if (index != static_cast<std::int32_t>(i) || !call || !PyUnicode_CheckExact(f.ptr()))
-            return false;
-        const int name = c.name_number(utf8_of(f));
-        std::optional<Word> word = word_of(process);
-        if (name < 0 || !word) return false;
-        c.process.push(*word);
+        const std::int32_t call = place_of(fields_.call(operation));
+        if (place_of(fields_.index(operation)) != static_cast<std::int32_t>(i) || call == kNowhere) return false;
+        const int name = name_of(fields_.f(operation));
+        const Word process = word_of(fields_.process(operation));
+        if (name < 0 || process == kMisfit) return false;
+        c.process.push(process);
         c.f.push(static_cast<std::uint8_t>(name));
-        c.call_position.push(*call);
-        end_ = std::max<std::int64_t>(end_, *call + 1);
+        c.call_position.push(call);
+        end_ = std::max<std::int64_t>(end_, call + 1);
         return values(operation, i) && outcome(operation) && times(operation) && rare(operation, i);
     }
     Columns *take() {
@@ -126,117 +138,115 @@ private:
             }
         return true;
     }
-    std::optional<Word> word_of(nb::handle object) {
+    // Names are mostly the very same few objects.
+    int name_of(nb::handle f) {
+        auto &[known, number] = names_[mixed(reinterpret_cast<std::uintptr_t>(f.ptr())) % names_.size()];
+        if (known.is(f)) return number;
+        if (!PyUnicode_CheckExact(f.ptr())) return -1;
+        known = nb::borrow(f);
+        return number = found_->name_number(utf8_of(f));
+    }
+    Word word_of(nb::handle object) {
         if (object.is_none()) return kNull;
+        if (!PyLong_CheckExact(object.ptr())) return other_word_of(object);
+        const std::int64_t number = time_of(object);
+        return number > -kNumberEnd && number < kNumberEnd ? tagged(number, Tag::number) : kMisfit;
+    }
+    Word other_word_of(nb::handle object) {
         PyObject *p = object.ptr();
-        if (PyLong_CheckExact(p)) {
-            const auto number = number_of(object);
-            return number ? std::optional(tagged(*number, Tag::number)) : std::nullopt;
-        }
         if (PyBool_Check(p)) return p == Py_True ? kTrue : kFalse;
         if (PyUnicode_CheckExact(p)) return text_of(object);
-        if (PyList_CheckExact(p)) return list_of(nb::cast<nb::list>(object));
-        return std::nullopt;  // objects and fractions have more than one spelling
+        if (PyList_CheckExact(p)) return list_of(object);
+        return kMisfit;  // objects and fractions have more than one spelling
     }
-    std::optional<Word> text_of(nb::handle object) {
+    Word text_of(nb::handle object) {
         const std::string_view text = utf8_of(object);
-        if (text.data() == nullptr) return std::nullopt;
+        if (text.data() == nullptr) return kMisfit;
         if (needs_escape(text)) return encoded(object, TextKind::string);
         scratch_.assign(1, '"').append(text).push_back('"');
         return found_->values.text(scratch_, TextKind::string);
     }
-    std::optional<Word> list_of(const nb::list &list) {
-        if (list.size() == 2 && !PyList_CheckExact(list[0].ptr()) &&
-            !PyList_CheckExact(list[1].ptr())) {
-            const auto first = word_of(list[0]), second = word_of(list[1]);
-            if (!first || !second) return std::nullopt;
-            return found_->values.pair(*first, *second);
-        }
-        return is_plain(list) ? encoded(list, TextKind::list) : std::nullopt;
+    Word list_of(nb::handle list) {
+        const auto items = items_of(list);
+        if (items.size() == 2 && !PyList_CheckExact(items[0]) && !PyList_CheckExact(items[1]))
+            return pair_of(items[0], items[1]);
+        return is_plain(list) ? encoded(list, TextKind::list) : kMisfit;
+    }
+    Word pair_of(nb::handle one, nb::handle other) {
+        const nb::object kept = nb::borrow(other);  // while `encode` runs
+        const Word first = word_of(one), second = word_of(kept);
+        return first == kMisfit || second == kMisfit ? kMisfit : found_->values.pair(first, second);
     }
     // Whether equal lists have one spelling.
-    static bool is_plain(const nb::list &list, int depth = 0) {
+    static bool is_plain(nb::handle list, int depth = 0) {
         if (depth > kDepthMax) return false;
-        for (const nb::handle item : list) {
-            PyObject *p = item.ptr();
-            if (item.is_none() || PyLong_CheckExact(p) || PyBool_Check(p)) continue;
-            if (PyUnicode_CheckExact(p) && utf8_of(item).data() != nullptr) continue;
-            if (!PyList_CheckExact(p) || !is_plain(nb::cast<nb::list>(item), depth + 1)) return false;
+        for (PyObject *p : items_of(list)) {
+            if (PyLong_CheckExact(p) || p == Py_None || PyBool_Check(p)) continue;
+            if (PyUnicode_CheckExact(p) && utf8_of(p).data() != nullptr) continue;
+            if (!PyList_CheckExact(p) || !is_plain(p, depth + 1)) return false;
         }
         return true;
     }
-    std::optional<Word> encoded(nb::handle object, TextKind kind) {
+    Word encoded(nb::handle object, TextKind kind) {
         const auto bytes = nb::cast<nb::bytes>(encode_(object));
         return found_->values.text({bytes.c_str(), bytes.size()}, kind);
     }
 
-    std::optional<Word> stamp_of(nb::handle object) {
+    Word stamp_of(nb::handle object) {
         if (object.is_none()) return kNull;
-        if (!PyTuple_CheckExact(object.ptr())) return std::nullopt;
-        const auto stamp = nb::cast<nb::tuple>(object);
-        if (stamp.size() != 2) return std::nullopt;
-        const auto shard = word_of(stamp[0]), number = word_of(stamp[1]);
-        if (!shard || !number) return std::nullopt;
-        const Word word = found_->values.pair(*shard, *number);
-        return found_->values.is_stamp(word) ? std::optional(word) : std::nullopt;
+        if (!PyTuple_CheckExact(object.ptr()) || items_of(object).size() != 2) return kMisfit;
+        const Word word = pair_of(items_of(object)[0], items_of(object)[1]);
+        return found_->values.is_stamp(word) ? word : kMisfit;
     }
 
     bool values(nb::handle operation, std::size_t i) {
         Columns &c = *found_;
-        const auto value = word_of(fields_.value(operation));
-        const auto output = word_of(fields_.output(operation));
-        const auto key = word_of(fields_.key(operation));
-        if (!value || !output || !key || tag_of(*key) == Tag::pair) return false;
-        c.value.push(*value);
-        c.output.push(*output);
-        c.key.set(i, *key == kNull ? kAbsent : *key);
+        const Word value = word_of(fields_.value(operation)), output = word_of(fields_.output(operation));
+        const Word key = word_of(fields_.key(operation));
+        if (value == kMisfit || output == kMisfit || key == kMisfit || tag_of(key) == Tag::pair) return false;
+        c.value.push(value);
+        c.output.push(output);
+        c.key.set(i, key == kNull ? kAbsent : key);
         return true;
     }
     bool outcome(nb::handle operation) {
         Columns &c = *found_;
-        const nb::object return_ = fields_.return_(operation);
-        const nb::object said = fields_.outcome(operation);
+        const nb::handle return_ = fields_.return_(operation), said = fields_.outcome(operation);
         const bool is_ok = said.is(fields_.ok), is_unknown = said.is(fields_.unknown);
         if (!is_ok && !is_unknown && !said.is(fields_.failed)) return false;
         if (is_unknown != return_.is_none()) return false;
-        const auto rank = is_unknown ? std::optional(kNowhere) : small_number_of(return_);
-        if (!rank || (!is_unknown && *rank < c.call_position[c.size()])) return false;
+        const std::int32_t rank = place_of(return_);
+        if (!is_unknown && rank < c.call_position[c.size()]) return false;
         const auto known = is_ok ? Outcome::ok : Outcome::failed;
         c.outcome.push(static_cast<std::uint8_t>(is_unknown ? Outcome::unknown : known));
-        c.return_position.push(*rank);
-        end_ = std::max<std::int64_t>(end_, *rank + 1);
+        c.return_position.push(rank);
+        end_ = std::max<std::int64_t>(end_, rank + 1);
         return true;
     }
     bool times(nb::handle operation) {
         Columns &c = *found_;
-        const nb::object call = fields_.call_time(operation), back = fields_.return_time(operation);
-        if (!PyLong_CheckExact(call.ptr())) return false;
-        if (!back.is_none() && !PyLong_CheckExact(back.ptr())) return false;
-        const auto called = time_of(call);
-        const auto returned = back.is_none() ? std::optional(kNoNumber) : time_of(back);
-        if (!called || !returned) return false;
-        c.call_time.push(*called);
-        c.return_time.push(*returned);
+        const nb::handle call = fields_.call_time(operation), back = fields_.return_time(operation);
+        const std::int64_t called = PyLong_CheckExact(call.ptr()) ? time_of(call) : kNoNumber;
+        const std::int64_t returned = PyLong_CheckExact(back.ptr()) ? time_of(back) : kNoNumber;
+        if (called == kNoNumber || (returned == kNoNumber && !back.is_none())) return false;
+        c.call_time.push(called);
+        c.return_time.push(returned);
         return true;
     }
     bool rare(nb::handle operation, std::size_t i) {
         Columns &c = *found_;
-        const nb::object line = fields_.line(operation), seq = fields_.seq(operation);
-        const auto session = word_of(fields_.session(operation));
-        const auto node = word_of(fields_.node(operation)), error = word_of(fields_.error(operation));
-        const auto stamp = stamp_of(fields_.stamp(operation));
-        const auto place = line.is_none() ? std::optional(kNowhere) : small_number_of(line);
-        if (!place || !session || !node || !error || !stamp) return false;
-        if (!seq.is_none()) {
-            const auto number = small_number_of(seq);
-            if (!number) return false;
-            c.seq.set(i, *number);
-        }
-        c.line.push(*place);
-        c.session.set(i, *session);
-        c.node.set(i, *node);
-        c.error.set(i, *error);
-        c.stamp.set(i, *stamp);
+        const Word session = word_of(fields_.session(operation)), stamp = stamp_of(fields_.stamp(operation));
+        const Word node = word_of(fields_.node(operation)), error = word_of(fields_.error(operation));
+        if (session == kMisfit || node == kMisfit || error == kMisfit || stamp == kMisfit) return false;
+        const nb::handle line = fields_.line(operation), seq = fields_.seq(operation);
+        const std::int32_t place = place_of(line), number = place_of(seq);
+        if ((place == kNowhere && !line.is_none()) || (number == kNowhere && !seq.is_none())) return false;
+        if (number != kNowhere) c.seq.set(i, number);
+        c.line.push(place);
+        c.session.set(i, session);
+        c.node.set(i, node);
+        c.error.set(i, error);
+        c.stamp.set(i, stamp);
         return true;
     }
 
@@ -244,6 +254,7 @@ private:
     const nb::callable &encode_;
     std::unique_ptr<Columns> found_;
     std::string scratch_;
+    std::array<std::pair<nb::object, int>, 64> names_;
     std::int64_t end_ = 0;
 };
 
@@ -252,7 +263,7 @@ private:
 Columns *columns_of(const nb::list &operations, const nb::callable &encode,
                     const nb::callable &is_over) {
     constexpr std::size_t kBetweenLooks = 1 << 14;  // some 5 ms
-    Builder builder(encode);
+    Builder builder(encode, operations.size());
     std::size_t count = 0;
     for (const nb::handle operation : operations) {
         if (count++ % kBetweenLooks == 0 && nb::cast<bool>(is_over())) return nullptr;

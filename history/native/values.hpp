@@ -10,6 +10,7 @@
 //     ...11   a pair of two words that are neither pairs nor lists
 #pragma once
 
+#include <bit>
 #include <cstdint>
 #include <cstring>
 #include <string_view>
@@ -106,7 +107,7 @@ private:
         std::size_t left = json.size();
         for (; left >= 8; left -= 8, p += 8) {
             std::memcpy(&chunk, p, 8);
-            h = mixed(h ^ chunk);
+            h = (std::rotl(h, 29) ^ chunk) * 0x9e3779b97f4a7c15ULL;
         }
         chunk = 0;
         std::memcpy(&chunk, p, left);

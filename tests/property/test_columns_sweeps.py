@@ -69,11 +69,16 @@ def plain(kind: str) -> list[tuple[list[Operation], Model, Columns]]:
     return cases
 
 
-@pytest.mark.parametrize("kind", ALL)
-def test_a_sweep_finds_an_order_only_where_there_is_one_and_mostly_there(kind: str) -> None:
+@pytest.mark.parametrize(
+    ("kind", "may_search"),
+    [*((kind, True) for kind in ALL), ("equal stack", False), ("counter-of-amounts", False)],
+)
+def test_a_sweep_finds_an_order_only_where_there_is_one_and_mostly_there(
+    kind: str, *, may_search: bool
+) -> None:
     answers: Counter[tuple[bool, bool]] = Counter()
     for part, model, columns in plain(kind):
-        found = swept_order(columns, model)
+        found = swept_order(columns, model, may_search=may_search)
         answers[exhaustive(part, model), found is not None] += 1
         assert found is None or flaw(part, model, found) is None, part
     assert not answers[False, True]
@@ -134,8 +139,9 @@ def test_a_window_around_anybody_accuses_only_the_guilty_and_leads_to_a_certific
             continue  # `check` has settled that before
         history = History(operations=part, columns=columns)
         members = [o.index for o in part if o.outcome is not Outcome.FAILED]
+        by_return = sorted(members, key=columns.points[1].__getitem__)
         for culprit in members[-3:]:
-            hint: Any = SimpleNamespace(stuck=members, culprit=culprit, suspects=[])
+            hint: Any = SimpleNamespace(stuck=by_return, culprit=culprit, suspects=[])
             verdict = windows.judge(history, model, hint, Meter(Budget()))
             if verdict is None:
                 continue

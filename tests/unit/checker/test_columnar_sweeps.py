@@ -9,7 +9,7 @@ from msgspec import structs
 
 from benchmarks.grid_histories import Cell, history_of
 from gong import load
-from gong.checker import Linearizable, NotLinearizable, check, cut_down, find_model
+from gong.checker import Linearizable, Model, NotLinearizable, check, cut_down, find_model
 from gong.checker.budget import Budget, Meter
 from gong.checker.columnar import IS_NATIVE, sweeps, windows
 from gong.checker.columnar.suspects import judge as judge_suspects
@@ -49,7 +49,9 @@ def columns(operations: list[Operation]) -> Columns:
         Cell("cas-register", 20, 10_000, "few", 0.02, "valid"),
         Cell("fifo-queue", 100, 10_000, "few", 0.02, "valid"),
         Cell("stack", 20, 10_000, "few", 0.1, "valid"),
+        Cell("stack", 20, 10_000, "few", 0.0, "valid"),
         Cell("stack", 5, 10_000, "few", 0.0, "valid"),
+        Cell("kv append", 100, 1_000, "few", 0.0, "valid"),
         Cell("stack", 5, 10_000, "few", 0.02, "valid"),
         Cell("counter amounts", 20, 100_000, "distinct", 0.02, "valid"),
         Cell("stack", 5, 10_000, "distinct", 0.02, "valid"),
@@ -101,6 +103,7 @@ def test_suspects_that_only_look_guilty_without_the_others_accuse_nobody(
         suspects=suspects,
         items=words,
         culprit=None,
+        is_cut_short=False,
     )
     monkeypatch.setattr(sweeps, "sweep", lambda *_: wrong)
     assert check(history, QUEUE)
@@ -174,6 +177,56 @@ def test_an_item_that_overtook_leaves_two_values_as_suspects() -> None:
     swept = sweeps.sweep_all(history, QUEUE, Meter(Budget()))
     assert swept is not None
     assert sorted(map(history.value, swept.items)) == [1, 2]
+
+
+def test_keys_behind_one_that_is_stuck_are_swept_only_when_that_is_innocent(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def on(key: str, last: int) -> list[Operation]:
+        rows = in_turn(*[("add", 1, None)] * 100, ("read", None, last))
+        return [structs.replace(row, key=key) for row in rows]
+
+    def in_a_row(*parts: list[Operation]) -> list[Operation]:
+        return [
+            structs.replace(row, index=at, call=2 * at, return_=2 * at + 1)
+            for at, row in enumerate(row for part in parts for row in part)
+        ]
+
+    history, model = in_a_row(on("a", 100), on("b", 99), on("c", 100)), find_model("counter")
+    swept = sweeps.sweep_all(columns(history), model, Meter(Budget()))
+    assert swept is not None
+    assert (swept.is_cut_short, swept.engines) == (True, {"counter": 1})
+
+    def slanders_the_first(
+        history: Columns, model: Model, meter: Meter, narrow_above: int | None = None
+    ) -> object:
+        if narrow_above is not None:
+            return sweep_all(history, model, meter, narrow_above=narrow_above)
+        first = list(range(101))
+        return SimpleNamespace(left=first, stuck=first, culprit=100, suspects=[], is_cut_short=True)
+
+    sweep_all = sweeps.sweep_all
+    monkeypatch.setattr(sweeps, "sweep_all", slanders_the_first)
+    verdict = check(history, model)
+    assert isinstance(verdict, NotLinearizable)
+    assert verdict.counterexample.key == "b"
+    verdict = check(in_a_row(on("a", 100), on("c", 100)), model)
+    assert isinstance(verdict, Linearizable)
+    assert list(verdict.witness.order) == list(range(202))
+
+
+def test_lists_that_begin_alike_are_told_apart() -> None:
+    """What one has in common with the one before is not read again."""
+    elements = [1, 12, "a,", 123, "a,b"]
+    rows: list[tuple[str, Any, Any]] = []
+    for count, element in enumerate(elements, 1):
+        rows += [("append", element, None), ("read", None, elements[:count])]
+    lasts = ([1, 12, "a,", 123, "a,b"], [1, 12, "a,", 12, "a,b"], [1, 12, "a,", 123, "a,"], [1, 1])
+    model, order = find_model("append-list"), range(len(rows) + 1)
+    for last in lasts:
+        history = columns(in_turn(*rows, ("read", None, last)))
+        assert (swept_order(history, model) is not None) is (last == elements)
+        assert (sweeps.flaw(history, model, order) is None) is (last == elements)
 
 
 def test_hundreds_of_lost_pops_empty_a_stack_before_one_return() -> None:

@@ -190,23 +190,21 @@ def test_what_has_no_order_is_refuted_also_where_time_ends_before_it_is_known_si
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     part = timeline(
-        ("push", 1, None, 0, 1),
-        ("push", 1, None, 2, 3),
-        ("pop", None, 2, 4, 5),
-        ("pop", None, 1, 6, 7),
+        ("insert", 1, None, 0, 1),
+        ("insert", 1, None, 2, 3),
+        ("poll", None, 2, 4, 5),
+        ("poll", None, 1, 6, 7),
     )
-    search = Lowered.search
+    search = Lowered._search
 
-    def only_the_whole(
-        history: Lowered, *bounds: int, **others: int
-    ) -> tuple[str, list[int], int | None]:
+    def only_the_whole(history: Lowered, *bounds: int, **others: int) -> object:
         if bounds:
             raise LimitReached
         return search(history, **others)
 
-    assert refutation(part, STACK)[:2] == ("search", (0, 1, 2))
-    monkeypatch.setattr(Lowered, "search", only_the_whole)
-    assert refutation(part, STACK)[:2] == ("search", (0, 1, 2, 3))
+    assert refutation(part, PRIORITY)[:2] == ("search", (0, 1, 2))
+    monkeypatch.setattr(Lowered, "_search", only_the_whole)
+    assert refutation(part, PRIORITY)[:2] == ("search", (0, 1, 2, 3))
 
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")

@@ -1,0 +1,36 @@
+// Sorting by times, which are small whole numbers: a few passes, and no branch that a processor could not foresee.
+#pragma once
+
+#include <algorithm>
+#include <bit>
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+namespace gong {
+
+// By `key_of` each, a number of 64 bits. Equal ones stay in their order.
+template <typename T, typename Key>
+void radix_sort(std::vector<T>& all, Key key_of) {
+  if (std::ranges::is_sorted(all, {}, key_of)) return;
+  const auto [least, most] = std::ranges::minmax(all, {}, key_of);
+  const auto distance = [&, first = static_cast<std::uint64_t>(key_of(least))](const T& one) {
+    return static_cast<std::uint64_t>(key_of(one)) - first;
+  };
+  // No more counters than the first cache holds, or than there are things to count.
+  const int bits = std::bit_width(distance(most)), width_max = std::min<int>(12, std::bit_width(all.size()));
+  const int passes = (bits + width_max - 1) / width_max, width = (bits + passes - 1) / passes;
+  std::vector<T> sorted(all.size());
+  std::vector<std::uint32_t> places(std::size_t{1} << width);
+  for (int shift = 0; shift < bits; shift += width) {
+    const auto digit = [&](const T& one) { return distance(one) >> shift & (places.size() - 1); };
+    std::ranges::fill(places, 0);
+    for (const T& one : all) ++places[digit(one)];
+    std::uint32_t place = 0;
+    for (std::uint32_t& count : places) place += std::exchange(count, place);
+    for (const T& one : all) sorted[places[digit(one)]++] = one;
+    all.swap(sorted);
+  }
+}
+
+}  // namespace gong
