@@ -62,7 +62,10 @@ class Counterexample:
     """Why no order will do."""
 
     operation: int
-    """Index of the first operation, by return, that has no place in any order."""
+    """Index of the first operation, by return, that has no place in any order.
+
+    Where it is hard to tell which is the first, it is a later one by whose return there is no order.
+    """
     operations: tuple[int, ...]
     """Indices of the operations to look at, in file order; `operation` is one of them.
 

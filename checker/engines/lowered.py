@@ -2,6 +2,7 @@
 
 from abc import ABC, abstractmethod
 from bisect import bisect_left
+from itertools import count
 from typing import Final, NamedTuple
 
 from gong.checker.engines.contradiction import contradiction, first_stuck
@@ -29,6 +30,10 @@ _ALL: Final = 2**63
 _EASY: Final = 50
 _EASY_MIN: Final = 10_000
 """Configurations for each operation, and in any case, before parts of the history are tried."""
+
+_PROBE: Final = 5
+_PROBED_MAX: Final = 20_000
+"""To tell since when there is no order: configurations for each operation, and operations of all searches together."""
 
 _PART_MIN: Final = 25
 """Returns in the first part."""
@@ -156,15 +161,18 @@ class Lowered(ABC):
         """The first return with which there is no order. A later one has to do where it is hard to tell."""
         timed = zip(self._calls, self._returns, strict=True)
         ends = sorted(r for call, r in timed if r != _NEVER and call >= found.since)
-        most = _ALL
-        if found.latest != _NEVER:
-            ends, most = [r for r in ends if found.culprit <= r <= found.latest], self._easy
+        most, probes = _ALL, len(ends)
+        if found.latest != _NEVER:  # that will do, so an earlier one is worth little
+            ends = [r for r in ends if found.culprit <= r <= found.latest]
+            most, probes = _EASY_MIN + _PROBE * probes, _PROBED_MAX // probes
         guessed = len(ends) - 1 if found.culprit == _NEVER else bisect_left(ends, found.culprit)
+        made = count()
 
         def is_stuck(at: int) -> bool:
-            status = self._search(ends[at], found.since, most).status
-            if status == "tired":
-                raise LimitReached("it is hard to tell")
-            return status == "stuck"
+            if next(made) < probes:
+                status = self._search(ends[at], found.since, most).status
+                if status != "tired":
+                    return status == "stuck"
+            raise LimitReached("it is hard to tell")
 
         return ends[first_stuck(len(ends), [guessed - 1, guessed], is_stuck)]  # mostly these decide
