@@ -40,9 +40,9 @@ class Outbox(Generic[MessageT, RecordT]):
         self.looks_again = False
         self._told: LeaderHint | None = None
 
-    def send(self, to: ReplicaId, message: MessageT) -> None:
+    def send(self, to: ReplicaId, message: MessageT, *, may_wait: bool = False) -> None:
         """Say what rests on nothing that this replica has yet to write."""
-        self.messages.append(Envelope(to, message))
+        self.messages.append(Envelope(to, message, may_wait))
 
     def send_after_persist(self, to: ReplicaId, message: MessageT) -> None:
         """Say what rests on the records so far: when they are durable."""

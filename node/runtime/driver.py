@@ -50,6 +50,9 @@ STRAGGLERS_S: Final = 0.002
 """A batch that has waited so long waits on only while it grows. To read fifty requests takes a slow or busy machine
 longer than that, and there it can least afford to give them three slots."""
 
+WAITING_BYTES_MAX: Final = 256 * 1024
+"""Of messages to one peer that may wait: more are worth an fsync."""
+
 _NO_WAY = sometimes("a message to somebody who is no peer")
 
 
@@ -59,6 +62,9 @@ class Stop:
 
 
 Event = Received[Any] | Input | Stop
+
+_DEADLINES: Final = (Tick, Stop)
+"""No message waits beyond one of these."""
 
 
 class Driver:
@@ -156,12 +162,18 @@ class Driver:
                     continue  # its sender takes it for lost, and repeats it
                 else:
                     self._core.step(event)
+                if isinstance(event, _DEADLINES):
+                    self._send_what_waits()
             ready = self._core.take_ready(more_comes=more_comes)
             while ready is not None:
                 self._carry_out(ready)
                 if not ready.looks_again:
                     break
                 ready = self._core.take_ready(more_comes=more_comes)
+
+    def _send_what_waits(self) -> None:
+        for outbox in self._outboxes.values():
+            outbox.flush()
 
     def _is_filling(self, event: Event) -> bool:
         return isinstance(event, Received) and isinstance(event.message, self.filling.lost)
@@ -210,7 +222,8 @@ class Driver:
                     _NO_WAY.hit()
                     continue
                 outbox.put(self._encode(envelope.message))
-                written[envelope.to] = outbox
+                if not envelope.may_wait or outbox.queued_bytes > WAITING_BYTES_MAX:
+                    written[envelope.to] = outbox
         for outbox in written.values():
             outbox.flush()
         failpoint("after-send")

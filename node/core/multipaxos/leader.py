@@ -122,6 +122,7 @@ class Leadership:
             return False
         self.send_heartbeats()
         self._repeat_proposals()
+        self.proposals.ask_all()
         if self._membership.is_member and not self.campaign.promises.is_reached:
             self.ask_for_promises()
         return True
@@ -253,6 +254,7 @@ class Leadership:
 
     def propose(self, value: Value) -> None:
         """Phase 2a: the own acceptor accepts at once, and its vote counts when it is durable."""
+        quorum = self.proposals.likely_quorum(self._settings, self._clock.now)
         slot = self.proposals.open_slot(value, self._clock.now)
         if isinstance(value, Members):
             self.reconfiguration.note_proposal(slot, value)
@@ -261,7 +263,8 @@ class Leadership:
         # a crash this replica never proposes under this ballot again.
         accept = self._accept(slot, value)
         for peer in self._audience():
-            self._outbox.send(peer, accept)
+            may_wait = self.is_steady and quorum is not None and not quorum.has(peer)
+            self._outbox.send(peer, accept, may_wait=may_wait)
         self._outbox.record(self._acceptor.accept(Entry(slot, self.ballot, value)))
         self._outbox.send_after_persist(self._membership.replica, Accepted(self.ballot, slot))
 

@@ -33,6 +33,9 @@ class Proposals(Batching):
         self.next_slot = next_slot
         self.open: dict[int, OpenSlot] = {}
         """By slot, ascending."""
+        self._last: OpenSlot | None = None
+        """That was chosen last, with the votes that chose it; None where a single client leaves time for everything."""
+        self._asks_all = False
 
     def waits_for_batch(self, settings: Settings) -> bool:
         """Whether a slot could be opened, and would hold less than could come soon."""
@@ -42,16 +45,32 @@ class Proposals(Batching):
         """Whether it is time for another slot."""
         return self.may_go(settings, now, others=len(self.open))
 
+    def ask_all(self) -> None:
+        """Of the next slot all hear at once, so that it shows who is quickest now."""
+        self._asks_all = True
+
+    def likely_quorum(self, settings: Settings, now: int) -> Tally | None:
+        """Who will choose the next slot, as they did the one a moment ago; None where all are to be asked at once.
+
+        The others can have several slots together, for one wake-up and one fsync.
+        """
+        last = self._last
+        if self._asks_all or self.open or last is None or not settings.batch_wait_ticks:
+            return None
+        return last.votes if now - last.proposed_at <= 1 else None
+
     def open_slot(self, value: Value, now: int) -> int:
         """Give `value` the next slot."""
         slot = self.next_slot
         self.next_slot += 1
+        self._asks_all = False
         self.open[slot] = OpenSlot(value, Tally(self.members), now)
         return slot
 
     def close_slot(self, slot: int, answered: int) -> None:
         """`slot` is chosen, and so many clients, who are answered now, may ask again."""
-        self.open.pop(slot, None)
+        chosen = self.open.pop(slot, None)
+        self._last = chosen if answered > 1 else None
         self.next_slot = max(self.next_slot, slot + 1)
         self.on_answered(answered)
 

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 import trio
+from msgspec.structs import replace
 from trio.testing import MockClock, wait_all_tasks_blocked
 
 from gong.node.core.ballot import NO_BALLOT, Ballot
@@ -21,11 +22,12 @@ from gong.node.core.interface import (
     Status,
     Tick,
 )
-from gong.node.core.multipaxos.messages import Accepted, Fetch, Learn, PromiseRecord
+from gong.node.core.log import Batch
+from gong.node.core.multipaxos.messages import Accept, Accepted, Fetch, Learn, PromiseRecord
 from gong.node.failpoints import listen
 from gong.node.protocols.multipaxos import MULTIPAXOS
 from gong.node.runtime.counters import Counters
-from gong.node.runtime.driver import STRAGGLERS_S, Driver, Stop
+from gong.node.runtime.driver import STRAGGLERS_S, WAITING_BYTES_MAX, Driver, Stop
 from gong.node.runtime.inbox import Inbox
 from gong.node.runtime.outbox import PeerOutbox
 from gong.node.runtime.replies import Replies
@@ -239,6 +241,26 @@ async def test_what_would_fill_a_full_disk_is_as_good_as_lost_and_nobody_asks_fo
         assert stage.core.stepped == events
         assert (Fetch(4) in stage.outboxes[TWO].messages) is has_space
         assert Accepted(BALLOT, 2) in stage.outboxes[TWO].messages
+
+
+@pytest.mark.parametrize("cause", ["tick", "stop", "another message", "its size"])
+async def test_a_message_that_may_wait_leaves_in_its_turn_for(cause: str) -> None:
+    large = Accept(BALLOT, 1, Batch((replace(command(1), body=bytes(WAITING_BYTES_MAX)),)), 0, 0)
+    second = {"another message": Envelope(TWO, Fetch(2)), "its size": Envelope(TWO, large, True)}
+    stage = Stage(
+        ready(messages=(Envelope(TWO, Fetch(1), may_wait=True),)),
+        ready(messages=(second.get(cause, Envelope(THREE, Fetch(2))),)),
+    )
+    outbox, sent = PeerOutbox(), FrameDecoder(FRAME_BYTES_MAX)
+    stage.outboxes[TWO] = outbox  # type: ignore[assignment]
+    with outbox.direct(sent.receive_data):
+        stage.inbox.post(Propose(command(1)))
+        stage.driver.turn()
+        assert sent.next_frame() is None
+        stage.inbox.post({"tick": Tick(), "stop": Stop()}.get(cause, Propose(command(2))))
+        stage.driver.turn()
+    assert sent.next_frame() == PEER_CODEC.encode(Fetch(1))
+    assert not outbox.queued_bytes
 
 
 async def test_a_tick_whose_time_has_come_is_stepped_behind_what_has_arrived() -> None:

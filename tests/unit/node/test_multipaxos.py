@@ -18,6 +18,7 @@ from gong.node.core.multipaxos.messages import (
     Probe,
     PromiseRecord,
 )
+from gong.node.types import ReplicaId
 from tests.support.cores import ONE, THREE, TWO, candidate, command, core, leader, take
 
 
@@ -88,6 +89,42 @@ def test_commands_wait_for_those_who_were_answered_while_more_comes() -> None:
     assert isinstance(envelope.message, Accept)
     assert [c.number for c in envelope.message.value.commands] == [3, 4], "two of three came"
     assert not it.waits_for_batch
+
+
+def put_off(it: MultiPaxos, *voters: ReplicaId, commands: int = 2) -> list[ReplicaId]:
+    """To whom the next slot may go later; these choose it."""
+    for number in range(1, commands + 1):
+        it.step(Propose(command(number)))
+    accepts = [e for e in take(it).messages if isinstance(e.message, Accept)]
+    assert [envelope.to for envelope in accepts] == [TWO, THREE]
+    accept = accepts[0].message
+    assert isinstance(accept, Accept)
+    for voter in voters:
+        it.step(Received(voter, Accepted(accept.ballot, accept.slot)))
+    return [envelope.to for envelope in accepts if envelope.may_wait]
+
+
+def test_who_was_not_needed_for_the_last_slot_may_hear_of_the_next_one_later() -> None:
+    it = leader(Settings())
+    assert put_off(it, ONE, TWO, THREE) == []
+    assert put_off(it, ONE, THREE) == [THREE]
+    assert put_off(it, TWO, THREE) == [TWO], "the other one had stalled"
+    assert put_off(it, ONE, TWO, commands=1) == [], "the leader's disk had"
+    assert put_off(it, ONE, TWO) == [], "a single client"
+
+
+def test_all_hear_at_once_after_a_pause_a_heartbeat_or_where_nothing_is_to_wait() -> None:
+    def after(ticks: int, settings: Settings) -> list[ReplicaId]:
+        it = leader(settings)
+        put_off(it, ONE, TWO)
+        for _ in range(ticks):
+            it.step(Tick())
+        return put_off(it)
+
+    assert after(1, Settings()) == [THREE]
+    assert after(2, Settings()) == []
+    assert after(1, Settings(heartbeat_ticks=1)) == []
+    assert after(0, Settings(batch_wait_ticks=0)) == []
 
 
 def test_equal_events_give_equal_work() -> None:
