@@ -207,22 +207,19 @@ async def test_a_disk_that_fails_ends_the_stage_and_nothing_is_let_go(
 
 async def test_what_was_let_go_before_the_disk_failed_survives() -> None:
     stage = Stage()
-    with pytest.raises(StorageError):
+    with pytest.RaisesGroup(StorageError):
         await first_good_then_bad(stage)
     assert stage.released == [envelope(1)]
     assert stage.survivors() == [promise(1)]
 
 
 async def first_good_then_bad(stage: Stage) -> None:
-    try:
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(stage.run)
-            stage.submit(work(1))
-            await stage.wait_released(1)
-            stage.disk.fail_next("sync")
-            stage.submit(work(2))
-    except* StorageError as group:
-        raise group.exceptions[0] from None
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(stage.run)
+        stage.submit(work(1))
+        await stage.wait_released(1)
+        stage.disk.fail_next("sync")
+        stage.submit(work(2))
 
 
 def test_a_journal_that_failed_once_is_unusable() -> None:
