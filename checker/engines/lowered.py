@@ -27,7 +27,7 @@ _NEVER: Final = -1
 _ALWAYS: Final = -1
 _ALL: Final = 2**63
 
-_EASY: Final = 50
+_EASY: Final = 20
 _EASY_MIN: Final = 10_000
 """Configurations for each operation, and in any case, before parts of the history are tried."""
 

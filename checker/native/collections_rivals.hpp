@@ -15,14 +15,19 @@
 
 namespace gong::collections {
 
+// How a search goes back; found by trial.
+struct Pace {
+  Id stretch;         // returns before and behind a failure, at first
+  std::size_t width;  // there, at first
+  Id passes;          // until that is doubled
+};
+
 class Rivals {
  public:
   // Of a configuration: the returns at which so many things were settled that may be in its way.
   using Causes = std::function<std::vector<Id>(Id number, Id count)>;
 
-  // `stretch`: returns before and behind a failure, at first.
-  Rivals(Id events, Id stretch, Causes causes = {})
-      : returns_(events), stretch_(stretch), causes_(std::move(causes)) {}
+  Rivals(Id events, Pace pace, Causes causes = {}) : returns_(events), pace_(pace), causes_(std::move(causes)) {}
 
   // New numbers come one after the other; one that was taken may come again. `event`: the return that it waits for.
   void add(Id number, Id event, int cost) {
@@ -31,7 +36,7 @@ class Rivals {
     at.fresh.emplace_back(-cost, number);
     std::ranges::push_heap(at.fresh);
     if (number == is_open_.size()) is_open_.push_back(true);
-    further_ += event > event_;
+    further_ += event > event_ && event < event_ + NEAR;
     if (event > furthest_) last_ = number;
     furthest_ = std::max(furthest_, event);
   }
@@ -67,10 +72,10 @@ class Rivals {
     std::size_t width = 0;  // where the next pass is wider
   };
 
-  // Found by trial.
-  static constexpr std::size_t NARROW = 2, WIDE = 6;  // a pass once there was a failure, and a stretch at first
-  static constexpr std::size_t TRIES = 8;             // at one return, for each that is to get further
-  static constexpr Id CAUSES = 2, AROUND = 4;         // at first: how many, and returns on either side
+  static constexpr std::size_t NARROW = 2;     // a pass, once there was a failure
+  static constexpr std::size_t TRIES = 8;      // at one return, for each that is to get further
+  static constexpr Id CAUSES = 2, AROUND = 4;  // at first: how many, and returns on either side
+  static constexpr Id NEAR = 30;               // who gets further at once goes a way that was known, and does not count
 
   void go_on() {
     event_ = due_.top();
@@ -87,15 +92,16 @@ class Rivals {
   bool go_back() {
     while (earliest_ <= furthest_ && returns_[earliest_].behind.empty()) ++earliest_;
     if (earliest_ > furthest_) return false;
-    if (furthest_ > failed_ + stretch_ / 2) {  // another place
+    if (furthest_ > failed_ + pace_.stretch / 2) {  // another place
       passes_ = 0;
       failed_ = furthest_;
     }
     has_failed_ = true;
-    const Id level = std::min<Id>(passes_++ / 2, 52);  // beyond all lengths
-    const std::size_t width = WIDE << level;
+    const Id level = std::min<Id>(passes_++ / pace_.passes, 52);  // beyond all lengths
+    const std::size_t width = pace_.width << level;
     // Where no causes are known, they are looked for further back.
-    widen(furthest_, static_cast<std::size_t>(stretch_ * std::exp2(causes_ ? level / 2.0 : level)), stretch_, width);
+    const double back = pace_.stretch * std::exp2(causes_ ? level / 2.0 : level);
+    widen(furthest_, static_cast<std::size_t>(back), pace_.stretch, width);
     if (causes_)
       for (const Id cause : causes_(last_, CAUSES * (level + 1)))
         widen(cause, AROUND * (level + 1), AROUND * (level + 1), width);
@@ -109,7 +115,7 @@ class Rivals {
   }
 
   std::vector<Return> returns_;
-  const Id stretch_;
+  const Pace pace_;
   const Causes causes_;
   std::vector<bool> is_open_;
   Id earliest_ = 0, furthest_ = 0;

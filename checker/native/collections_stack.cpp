@@ -36,7 +36,7 @@ namespace gong::collections {
 
 namespace {
 
-constexpr Id STRETCH = 16;
+constexpr Pace PACE{.stretch = 16, .width = 6, .passes = 3};
 
 // Of an operation that took effect before it had to; found by trial.
 int cost_of(const Op& op) { return op.end == NEVER ? 8 : op.role == Role::insert ? 2 : -1; }
@@ -63,6 +63,12 @@ struct Level {
   std::vector<Left> left;
 };
 
+using LevelName = std::array<Id, 4>;
+
+struct LevelHash {
+  std::size_t operator()(const LevelName& name) const { return mix(mixed(pair_of(name[0], name[1])), pair_of(name[2], name[3])); }
+};
+
 // How it was first reached: by an operation that changed nothing, or by a push and the pop of the same item.
 // Both NONE: right after the push of its level.
 struct Configuration {
@@ -70,7 +76,7 @@ struct Configuration {
   Id before = NONE, op = NONE;
   Id inner = NONE, last = NONE;
   int cost = 0;
-  bool has_moved = false;
+  Id tried = 0;  // moves from here
 };
 
 struct Reached {
@@ -84,7 +90,7 @@ class StackSearch {
       : timeline_(sorted(ops, [](const Op&) { return true; })),
         clearings_(timeline_, static_cast<Id>(ops.size())),
         deadlines_(timeline_),
-        rivals_(timeline_.size(), STRETCH, std::bind_front(&StackSearch::pushes_below, this)),
+        rivals_(timeline_.size(), PACE, std::bind_front(&StackSearch::pushes_below, this)),
         extent_(extent),
         is_over_(is_over) {}
 
@@ -212,15 +218,13 @@ class StackSearch {
     };
     if (moves_.empty()) return;
     std::ranges::sort(moves_, {}, [&](const Move& move) { return std::pair(promise(move), move.op); });
-    // The first alone: mostly the others are never needed.
-    if (found.has_moved) {
-      for (const Move move : std::span(moves_).subspan(1)) make(here, move);
-      return;
+    // One at a time: mostly the others are never needed.
+    const Id tried = configurations_[here].tried++;
+    if (tried + 1 < moves_.size()) {
+      const Id next = moves_[tried + 1].op;
+      rivals_.add(here, moment.event, found.cost + (next == moment.event ? 0 : cost_of(timeline_.op(next))));
     }
-    configurations_[here].has_moved = true;
-    if (moves_.size() > 1)
-      rivals_.add(here, moment.event, found.cost + (moves_[1].op == moment.event ? 0 : cost_of(timeline_.op(moves_[1].op))));
-    make(here, moves_[0]);
+    make(here, moves_[tried]);
   }
 
   void make(Id here, Move move) {
@@ -261,9 +265,8 @@ class StackSearch {
     const Id below = configurations_[here].level;
     const auto deadline = deadlines_.of(item, moments_[after], levels_[below].deadline);
     if (!deadline) return;
-    const Id due = dues_.at(pair_of(deadline->event, deadline->reason), static_cast<Id>(dues_.size()));
-    const Id kind = kinds_.at(pair_of(2 * static_cast<Id>(item) + (early == NONE ? 0 : 1), due), static_cast<Id>(kinds_.size()));
-    const Id level = level_ids_.at(pair_of(kind, after), static_cast<Id>(levels_.size()));
+    const Id kind = 2 * static_cast<Id>(item) + (early == NONE ? 0 : 1);
+    const Id level = level_ids_.at({kind, after, deadline->event, deadline->reason}, static_cast<Id>(levels_.size()));
     const bool is_new = level == levels_.size();
     if (is_new) levels_.push_back({item, early, *deadline, {}, {}});
     if (pushed_.at(pair_of(level, below), 0)++ > 0) return;
@@ -334,7 +337,8 @@ class StackSearch {
   HashMap<Moment, Id, MomentHash> moment_ids_, rest_ids_;
   std::vector<Level> levels_;
   std::vector<Configuration> configurations_;
-  ByPair dues_, kinds_, level_ids_, pushed_;
+  HashMap<LevelName, Id, LevelHash> level_ids_;
+  ByPair pushed_;
   ByPair seen_, popped_;  // by level and the rest of a moment: the first of `reached_`
   std::vector<Reached> reached_;
   std::vector<Move> moves_;

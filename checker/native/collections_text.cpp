@@ -44,7 +44,7 @@ constexpr Id DROP = NONE;  // a move: the operation that returns has no place
 // Readers for whom there must be a way, beside those who wait: as many as operations are under way, up to these.
 constexpr std::size_t AHEAD = 80;
 
-constexpr Id STRETCH = 32;
+constexpr Pace PACE{.stretch = 32, .width = 3, .passes = 1};
 
 // Costs, found by trial. An operation costs the same whether it is spent or still needed, so what counts is waste. One
 // that would return within a `LIFE` of returns costs less: it would be of little use anyway.
@@ -126,7 +126,7 @@ class TextSearch {
   TextSearch(const std::vector<Op>& ops, const Texts& texts, Extent extent, const Poll& is_over)
       : timeline_(sorted(ops, [](const Op&) { return true; })),
         texts_(texts),
-        rivals_(timeline_.size(), STRETCH),
+        rivals_(timeline_.size(), PACE),
         extent_(extent),
         is_over_(is_over) {
     if (!timeline_.fits()) return;

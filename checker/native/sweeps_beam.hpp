@@ -111,7 +111,7 @@ class Beam {
   Beam(Rules& rules, const Poll& is_over) : rules_(rules), is_over_(is_over) {}
 
   Swept run(const char* engine) {
-    const std::size_t most = STEPS_MIN + STEPS * rules_.size();
+    const std::size_t most = STEPS_MIN / 10 + STEPS * rules_.size();
     levels_.assign(rules_.size() / STRETCH + 1, 0);
     for (Id event = 0, furthest = 0; event < rules_.size();) {
       if (event % STRETCH == 0) saved_.push_back({beam_, trail_.size()});

@@ -18,6 +18,13 @@ namespace {
 // Moments: before each time there is room for all steps, and before each of these for pushes that give way.
 constexpr Rank TIME = Rank{1} << 34, STEP = Rank{1} << 20;
 
+// Whether so many are under way on average that somebody mends nearly every guess: over eight for each value.
+bool is_crowded(const Object& object) {
+  Rank lives = 0;
+  for (const Op& op : object.ops) lives += op.end == NEVER ? 0 : op.end - op.call;
+  return lives > 8 * std::ssize(object.words) * object.horizon();
+}
+
 class Stack {
  public:
   static constexpr Id DEPTH = 4'000;
@@ -34,8 +41,7 @@ class Stack {
       : timeline_(timeline_of(object, [](const Op&) { return true; })),
         lost_(object, [](const Op& op) { return op.item == ANYTHING ? TAKERS : Id(op.item); }),
         values_(static_cast<Item>(object.words.size())) {
-    // Among many clients somebody mends nearly every guess.
-    if (size() > 0 && timeline_.pending(size() / 2).size() > MANY * object.words.size()) width = 2;
+    if (is_crowded(object)) width = 2;
   }
 
   [[nodiscard]] Id size() const { return timeline_.size(); }
@@ -201,7 +207,6 @@ class Stack {
   };
   using Fork = std::array<Branch, 2>;
 
-  static constexpr std::size_t MANY = 8;  // under way, for each value
   static constexpr std::size_t CELLS_MAX = 8'000'000;  // 256 MB
   static constexpr int LOST = 24, PUSH = 2, POP = 1, SEEN = 1, LATE = 1;  // costs, found by trial
 
@@ -331,8 +336,8 @@ class Stack {
 
 Swept sweep_equal_stack(const Object& object, const Poll& is_over) {
   if (!is_for_beam(object)) return {"", Status::declined};
-  // Lost operations mend the guesses of the beam, and each multiplies the work of the exact search.
-  if (std::ranges::none_of(object.ops, [](const Op& op) { return op.end == NEVER; })) {
+  // Lost operations mend the guesses of the beam, too, and each multiplies the work of the exact search.
+  if (!is_crowded(object) && std::ranges::none_of(object.ops, [](const Op& op) { return op.end == NEVER; })) {
     const auto search = [&](const Poll& is_tired) { return collections::search_stack(object.ops, {}, is_tired); };
     if (Swept swept = while_easy("equal-items", object, is_over, search, 200); swept.status != Status::tired)
       return swept;
