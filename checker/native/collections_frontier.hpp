@@ -1,4 +1,4 @@
-// Which configuration is explored next.
+// Which configuration is explored next, where none has a cost.
 //
 // A valid history mostly takes one dive: the newest first. Where that leads no further the mistake may lie far back.
 // So the search then goes back by some returns; how long it tries, and how far it goes back, follow Luby's sequence. After

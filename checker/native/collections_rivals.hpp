@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "collections_timeline.hpp"
-#include "luby.hpp"
 
 namespace gong::collections {
 
@@ -24,7 +23,7 @@ struct Pace {
 
 class Rivals {
  public:
-  // Of a configuration: the returns at which so many things were settled that may be in its way.
+  // Of a configuration: up to `count` returns at which something was settled that may be in its way.
   using Causes = std::function<std::vector<Id>(Id number, Id count)>;
 
   Rivals(Id events, Pace pace, Causes causes = {}) : returns_(events), pace_(pace), causes_(std::move(causes)) {}

@@ -63,10 +63,13 @@ struct Level {
   std::vector<Left> left;
 };
 
+// The item and whether it came early, the moment after its push, and its deadline with the reason.
 using LevelName = std::array<Id, 4>;
 
 struct LevelHash {
-  std::size_t operator()(const LevelName& name) const { return mix(mixed(pair_of(name[0], name[1])), pair_of(name[2], name[3])); }
+  std::size_t operator()(const LevelName& name) const {
+    return mix(mixed(pair_of(name[0], name[1])), pair_of(name[2], name[3]));
+  }
 };
 
 // How it was first reached: by an operation that changed nothing, or by a push and the pop of the same item.

@@ -150,8 +150,8 @@ class TextSearch {
       if (is_over_()) return {Status::stopped, {}, timeline_.name(rivals_.furthest())};
       if (kept_.size() > extent_.most) return {Status::tired, {}, timeline_.name(rivals_.furthest())};
       const Id next = rivals_.take();
-      if (next == NONE)
-        return {Status::stuck, {}, timeline_.name(rivals_.furthest()), timeline_.name(std::max(rivals_.furthest(), foreseen_))};
+      if (const Id last = rivals_.furthest(); next == NONE)
+        return {Status::stuck, {}, timeline_.name(last), timeline_.name(std::max(last, foreseen_))};
       const auto [is_found, move] = explore(next);
       if (is_found) return {Status::found, order(next, move), NONE};
     }

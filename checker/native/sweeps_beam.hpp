@@ -26,7 +26,8 @@ inline int count(Bits bits) {
     word -= word >> 1 & 0x5555555555555555;
     return (word & 0x3333333333333333) + (word >> 2 & 0x3333333333333333);
   };
-  const std::uint64_t both = by_nibbles(static_cast<std::uint64_t>(bits)) + by_nibbles(static_cast<std::uint64_t>(bits >> 64));
+  const std::uint64_t both =
+      by_nibbles(static_cast<std::uint64_t>(bits)) + by_nibbles(static_cast<std::uint64_t>(bits >> 64));
   return static_cast<int>(((both & 0x0f0f0f0f0f0f0f0f) + (both >> 4 & 0x0f0f0f0f0f0f0f0f)) * 0x0101010101010101 >> 56);
 }
 inline std::size_t mix(std::size_t hash, Bits bits) {
