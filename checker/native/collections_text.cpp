@@ -587,7 +587,7 @@ class TextSearch {
   std::vector<std::vector<Id>> lost_;   // by kind: operations that never returned, by call
   std::vector<Id> lost_kinds_;
   std::vector<Id> appends_, overwrites_;  // by piece: their kind; overwrites from that with nothing on
-  std::vector<Id> looking_;               // readers by return
+  std::vector<Id> looking_;             // readers by return
   std::vector<Id> returned_readers_;    // by event: how many of them return before it
   std::vector<std::pair<Id, std::vector<Id>::const_iterator>> next_calls_;  // by kind: as last asked for
   std::vector<Id> next_overwrite_;      // by event: who returns first of all overwrites called later
