@@ -89,7 +89,7 @@ class Lowered(ABC):
 
     def judge(self, model: Model, *, has_parts: bool) -> Accepted | Refuted | Declined:
         """The verdict. `has_parts`: the search can begin where nobody knows the state."""
-        found = self._search(most=self._easy)
+        found = self._search(most=_EASY_MIN + _EASY * len(self._names))
         if found.status in ("tired", "stuck") and has_parts:
             longest = _ALL if found.status == "tired" else _SHOWN_MAX
             found = self._stuck_in_part(found.culprit, longest) or found
@@ -103,10 +103,6 @@ class Lowered(ABC):
         since = found.since - self._offset
         shown = [o for o in self._part if o.call < until and end(o) > since]
         return contradiction("search", shown, model)
-
-    @property
-    def _easy(self) -> int:
-        return _EASY_MIN + _EASY * len(self._names)
 
     def _stuck_in_part(self, culprit: int, longest: int) -> _Found | None:
         """A part of the history that has no order, whatever was before it.
@@ -163,8 +159,8 @@ class Lowered(ABC):
         ends = sorted(r for call, r in timed if r != _NEVER and call >= found.since)
         most, probes = _ALL, len(ends)
         if found.latest != _NEVER:  # that will do, so an earlier one is worth little
+            most, probes = _EASY_MIN + _PROBE * len(ends), _PROBED_MAX // len(ends)
             ends = [r for r in ends if found.culprit <= r <= found.latest]
-            most, probes = _EASY_MIN + _PROBE * probes, _PROBED_MAX // probes
         guessed = len(ends) - 1 if found.culprit == _NEVER else bisect_left(ends, found.culprit)
         made = count()
 
