@@ -85,21 +85,20 @@ class Meter:
 
     def exhausted(self) -> str | None:
         """Which limit was reached, in words, or None."""
-        budget = self._budget
-        if self.is_late():
-            return f"the time limit of {budget.time_limit_s:g} s was reached"
-        if budget.memory_limit_mb is not None and self._is_full(budget.memory_limit_mb):
-            return f"the memory limit of {budget.memory_limit_mb:g} MB was reached"
+        now = time.monotonic()
+        if self._deadline is not None and now >= self._deadline:
+            return f"the time limit of {self._budget.time_limit_s:g} s was reached"
+        limit_mb = self._budget.memory_limit_mb
+        if limit_mb is not None and now >= self._had_room_until:
+            if not is_resident_below(limit_mb):
+                return f"the memory limit of {limit_mb:g} MB was reached"
+            self._had_room_until = now + _MEMORY_EVERY_S
         return None
 
-    def _is_full(self, limit_mb: float) -> bool:
-        now = time.monotonic()
-        if now < self._had_room_until:
-            return False
-        if resident_mb() >= limit_mb:
-            return True
-        self._had_room_until = now + _MEMORY_EVERY_S
-        return False
+
+def is_resident_below(limit_mb: float) -> bool:
+    """Whether this process has less memory now. Mostly it never had as much, which is far quicker to find out."""
+    return peak_resident_mb() < limit_mb or resident_mb() < limit_mb
 
 
 def resident_mb() -> float:

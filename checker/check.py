@@ -5,7 +5,7 @@ more. They are imported where a history needs them, because a small one is judge
 """
 
 from collections.abc import Callable, Iterable, Sequence
-from functools import partial
+from functools import cache, partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Final, Protocol
 
@@ -106,9 +106,14 @@ def check(
 def _meter(budget: Budget) -> Meter:
     """Started when all is imported that may be needed: a limit is for judging."""
     if budget.time_limit_s is not None:
-        import_module("gong.checker.judgement")
-        import_module("gong.checker.evidence.cut_down")
+        _import_all()
     return Meter(budget)
+
+
+@cache
+def _import_all() -> None:
+    import_module("gong.checker.judgement")
+    import_module("gong.checker.evidence.cut_down")
 
 
 def _check(

@@ -28,6 +28,9 @@ _EVERY: Final = 4096
 _SLOW_S: Final = 0.02
 """Between two looks; when it took longer, the next one comes after the next item."""
 
+_GROWTH: Final = 16
+"""Of the items between two looks, while so many would not be slow: most loops are short, and get three looks."""
+
 _in_force: ContextVar[Meter | None] = ContextVar("meter", default=None)
 
 
@@ -80,6 +83,8 @@ def _strides(items: Iterable[T]) -> Iterator[Iterable[T]]:
     for first in rest:
         check_limits()
         now = monotonic()
-        stride = min(2 * stride, _EVERY) if now - looked < _SLOW_S else 1
+        took_s = now - looked
+        growth = _GROWTH if _GROWTH * took_s < _SLOW_S else 2
+        stride = min(growth * stride, _EVERY) if took_s < _SLOW_S else 1
         looked = now
         yield chain((first,), islice(rest, stride - 1))

@@ -119,6 +119,8 @@ def show(value: Value) -> str:
 
 
 def _words(value: Value) -> str:
+    if type(value) is int and value.bit_length() < _SHOWN_CHARACTERS_MAX:
+        return str(value)
     if isinstance(value, Token) and value.kind == "set":
         assert isinstance(value.content, frozenset)
         return f"{{{', '.join(sorted(map(_words, value.content)))}}}"

@@ -203,16 +203,20 @@ func main() {
 		},
 	}
 	started := used()
+	verdicts := make(chan string)
 	go func() {
 		for used()-started < limit {
 			time.Sleep(10 * time.Millisecond)
 		}
-		fmt.Println("undecided", used()-started)
-		os.Exit(0)
+		verdicts <- "undecided"
 	}()
-	verdict := "not-linearizable"
-	if porcupine.CheckOperations(model, history) {
-		verdict = "linearizable"
-	}
+	go func() {
+		if porcupine.CheckOperations(model, history) {
+			verdicts <- "linearizable"
+		} else {
+			verdicts <- "not-linearizable"
+		}
+	}()
+	verdict := <-verdicts
 	fmt.Println(verdict, used()-started)
 }

@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from gong.checker.budget import Budget, Meter, resident_mb
+from gong.checker.budget import Budget, Meter, is_resident_below
 from gong.checker.columnar import search, sweeps, zones
 from gong.checker.columnar.operations import (
     IS_NATIVE,
@@ -32,7 +32,7 @@ _BYTES_PER_OPERATION: Final = 110
 """More than the engine needs beside the columns: `benchmarks/registers.py` prints the peak."""
 
 _LONG: Final = 5_000
-"""In more operations the search mostly goes astray somewhere, so the sweep has the first turn."""
+"""In more operations the search mostly goes astray somewhere, so the beam comes before it."""
 
 
 def judge(
@@ -84,11 +84,12 @@ def _of_registers(history: History, model: Model, meter: Meter) -> Verdict | Non
     verdict = zones.judge(columns, model, initial, meter=meter)
     if not _has_only_registers(columns, model):
         return verdict
-    ways: list[Callable[[], Verdict | None]] = [
-        partial(search.judge, columns, model, initial, meter=meter),
-        partial(sweeps.at_a_glance, history, model, meter),
-    ]
-    for way in reversed(ways) if len(columns) > _LONG else ways:
+    searching = partial(search.judge, columns, model, initial, meter=meter)
+    sweeping = partial(sweeps.at_a_glance, history, model, meter)
+    ways: list[Callable[[], Verdict | None]] = [sweeping, searching]
+    if len(columns) <= _LONG:
+        ways = [partial(sweeping, sweeps.Way.DIVE), searching, partial(sweeping, sweeps.Way.BEAM)]
+    for way in ways:
         if verdict is None:
             verdict = way()
     return verdict
@@ -110,4 +111,4 @@ def flaw(columns: Columns, model: Model, order: Sequence[int]) -> str | None:
 def _has_room(columns: Columns, budget: Budget) -> bool:
     if budget.memory_limit_mb is None:
         return True
-    return resident_mb() + len(columns) * _BYTES_PER_OPERATION / 2**20 < budget.memory_limit_mb
+    return is_resident_below(budget.memory_limit_mb - len(columns) * _BYTES_PER_OPERATION / 2**20)

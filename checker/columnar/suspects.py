@@ -65,7 +65,7 @@ def judge(
     assert history.columns is not None
     if not swept.suspects or (model.name == "mutex" and not _are_sessions_apart(history.columns)):
         return None
-    few, steps = _narrowed(history, model, swept.suspects, swept.items)
+    few, steps = _narrowed(history, model, swept)
     share = meter.rest()
     share.share(_SUSPECTS_SHARE)
     engine, found = judge_part(few, model, "auto", share)
@@ -98,16 +98,18 @@ def _are_sessions_apart(columns: Columns) -> bool:
 
 
 def _narrowed(
-    history: History, model: Model, suspects: list[int], words: list[int]
+    history: History, model: Model, swept: "Swept"
 ) -> tuple[list[Operation], tuple[Step, ...]]:
     """What is left of an object without all other items and observers, and the steps that leave it."""
     columns = history.columns
     assert columns is not None
+    suspects, words = swept.suspects, swept.items
     name = model.partition(history.operations[suspects[0]])
     items = {token(value): value for value in map(columns.value, words)}
     named = frozenset(suspects)
     few, keep = [], []
-    for operation in picked(history, sorted(named.union(_candidates(columns, model, words)))):
+    candidates = _on_key_of(suspects[0], columns, _candidates(columns, model, words))
+    for operation in picked(history, sorted(named.union(candidates))):
         if operation.outcome is Outcome.FAILED or model.partition(operation) != name:
             continue
         about = element(model.action(operation))
@@ -124,6 +126,14 @@ def _narrowed(
             shown = [value for value in read.output or () if token(value) in items]
             few[place] = structs.replace(read, output=shown)
     return few, (observers, Step(rule=Rule.ELEMENTS, elements=tuple(items.values())))
+
+
+def _on_key_of(one: int, columns: Columns, indices: Iterable[int]) -> Iterable[int]:
+    """Without making an object of any. Keys that are swept are equal where their words are, or both are none."""
+    keys = columns.native.key
+    if keys is None or (own := keys[one]) in (NULL, ABSENT):
+        return indices
+    return [index for index in indices if keys[index] == own]
 
 
 def _candidates(columns: Columns, model: Model, words: list[int]) -> Iterable[int]:

@@ -7,6 +7,7 @@ A sweep proves nothing. Its orders are replayed natively by code that shares not
 
 from collections.abc import Sequence
 from dataclasses import replace
+from enum import IntEnum
 from typing import TYPE_CHECKING, Final
 
 from gong.checker.budget import Meter
@@ -39,6 +40,14 @@ _VERBS: Final = {
 
 NARROW_ABOVE: Final = 64
 """Operations of an object. Fewer are judged as a whole at once, and more can be said of the whole."""
+
+
+class Way(IntEnum):
+    """Objects with equal values get a dive, an exact search and a beam in turn; or only one of these."""
+
+    ANY = 0
+    DIVE = 1
+    BEAM = 2
 
 
 def judge(
@@ -79,10 +88,10 @@ def judge(
     )
 
 
-def at_a_glance(history: History, model: Model, meter: Meter) -> Verdict | None:
+def at_a_glance(history: History, model: Model, meter: Meter, way: Way = Way.ANY) -> Verdict | None:
     """The same where every object has an order, or a window has none; else None."""
     assert history.columns is not None
-    swept = sweep_all(history.columns, model, meter)
+    swept = sweep_all(history.columns, model, meter, way=way)
     if swept is None:
         return None
     if swept.culprit is None:
@@ -102,12 +111,11 @@ def sweep_all(
     meter: Meter,
     *,
     narrow_above: int | None = None,
-    may_search: bool = True,
+    way: Way = Way.ANY,
 ) -> "Swept | None":
     """What the sweeps find; None where the history, or the initial state, is not plain.
 
-    They end at the first object that is stuck and has more operations than `narrow_above`. Unless they
-    `may_search` exactly, beams get what they would get of hard histories only.
+    They end at the first object that is stuck and has more operations than `narrow_above`.
     """
     if model.name not in _MODELS or model.initial != type(model).initial:
         return None
@@ -115,9 +123,7 @@ def sweep_all(
         return None
     check_limits()
     size = NARROW_ABOVE if narrow_above is None else narrow_above
-    return sweep(
-        *_arguments(columns, model), size, may_search, lambda: meter.exhausted() is not None
-    )
+    return sweep(*_arguments(columns, model), size, way, lambda: meter.exhausted() is not None)
 
 
 def _ordered(columns: Columns, swept: "Swept") -> Linearizable:

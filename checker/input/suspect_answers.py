@@ -8,6 +8,8 @@ to write instead.
 
 import re
 from collections.abc import Callable, Container, Hashable, Sequence
+from functools import reduce
+from operator import or_
 from typing import Final
 
 from gong.checker.answers import says_not_done
@@ -89,7 +91,7 @@ def _has_only_numbers(columns: Columns, model: Model) -> bool:
     words.update(native.pairs[: 4 * LOOKED_AT])
     if model.name not in ELEMENTS:
         words |= columns.words(native.output[:LOOKED_AT], GETS)
-    return all(word & 3 <= NUMBER and abs(word) <= EXACT_MAX for word in words)
+    return reduce(or_, words, 0) & 3 <= NUMBER and max(map(abs, words), default=0) <= EXACT_MAX
 
 
 def _may_have_riddles(columns: Columns, *, are_at_hand: bool) -> bool:

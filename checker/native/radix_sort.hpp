@@ -9,10 +9,22 @@
 
 namespace gong {
 
+// Sorts what is nearly sorted; false as soon as it turns out not to be.
+template <typename T, typename Key>
+bool mend_order(std::vector<T>& all, Key key_of) {
+  std::size_t steps = 0;
+  for (std::size_t next = 1; next < all.size(); ++next) {
+    if (steps > next / 2 + 16) return false;
+    for (std::size_t at = next; at > 0 && key_of(all[at]) < key_of(all[at - 1]); --at, ++steps)
+      std::swap(all[at], all[at - 1]);
+  }
+  return true;
+}
+
 // By `key_of` each, a number of 64 bits. Equal ones stay in their order.
 template <typename T, typename Key>
 void radix_sort(std::vector<T>& all, Key key_of) {
-  if (std::ranges::is_sorted(all, {}, key_of)) return;
+  if (mend_order(all, key_of)) return;
   const auto [least, most] = std::ranges::minmax(all, {}, key_of);
   const auto distance = [&, first = static_cast<std::uint64_t>(key_of(least))](const T& one) {
     return static_cast<std::uint64_t>(key_of(one)) - first;

@@ -13,21 +13,39 @@ constexpr std::size_t EASY_MIN = 200;
 // Half a gigabyte, which is taken without a look at the limits.
 constexpr std::size_t TIMELINE_MAX = 1 << 27;
 
-// What happened or may have, by key; none where keys cannot be told apart by their words.
-std::optional<std::vector<std::vector<Id>>> objects_of(const History& history) {
-  std::vector<std::vector<Id>> objects;
-  HashMap<Word, std::size_t, HashWord> numbers;
-  for (Id i = 0; i < history.size(); ++i) {
-    if (history.outcome(i) == Outcome::failed) continue;
-    const std::size_t number = history.keys.empty() ? 0 : numbers.at(history.key(i), objects.size());
-    if (number == objects.size()) {
-      if (!history.is_scalar(history.key(i))) return std::nullopt;
-      objects.emplace_back();
+// What happened or may have, by key.
+class Objects {
+ public:
+  // False where keys cannot be told apart by their words.
+  bool gather(const History& history) {
+    const auto has_failed = [&](Id i) { return history.outcome(i) == Outcome::failed; };
+    HashMap<Word, Id, HashWord> numbers;
+    std::vector<Id> number_of(history.keys.size());
+    for (Id i = 0; i < history.size(); ++i) {
+      if (has_failed(i)) continue;
+      const Id number = history.keys.empty() ? 0 : number_of[i] = numbers.at(history.key(i), size());
+      if (number == size()) {
+        if (!history.is_scalar(history.key(i))) return false;
+        ends_.push_back(0);
+      }
+      ++ends_[number];
     }
-    objects[number].push_back(i);
+    Id count = 0;
+    for (Id& end : ends_) count += std::exchange(end, count);
+    members_.resize(count);
+    for (Id i = 0; i < history.size(); ++i)
+      if (!has_failed(i)) members_[ends_[history.keys.empty() ? 0 : number_of[i]]++] = i;
+    return true;
   }
-  return objects;
-}
+
+  [[nodiscard]] Id size() const { return static_cast<Id>(ends_.size()); }
+  [[nodiscard]] std::span<const Id> operator[](Id number) const {
+    return std::span(members_).first(ends_[number]).subspan(number == 0 ? 0 : ends_[number - 1]);
+  }
+
+ private:
+  std::vector<Id> members_, ends_;
+};
 
 Swept sweep_one(const History& history, const Object& object, const Poll& is_over) {
   if (is_over()) return {"", Status::stopped};
@@ -76,14 +94,6 @@ void name_suspects(const History& history, Object object, const Poll& is_over, F
 
 }  // namespace
 
-Order by_moment(std::vector<std::pair<Rank, Id>> placed) {
-  radix_sort(placed, [](const auto& one) { return one.first; });
-  Order order;
-  order.reserve(placed.size());
-  for (const auto& [_, op] : placed) order.push_back(op);
-  return order;
-}
-
 bool fits_timeline(const Object& object) {
   std::size_t under_way = 0, entries = 0;
   for (Rank now = 0; now < object.horizon(); ++now) {
@@ -97,7 +107,7 @@ bool fits_timeline(const Object& object) {
 Swept while_easy(const char* engine, const Object& object, const Poll& is_over,
                  const std::function<collections::Result(const Poll&)>& search, std::size_t easy) {
   if (!fits_timeline(object)) return {engine, Status::declined};
-  if (!object.may_search) return {engine, Status::tired};
+  if (object.way != Way::any) return {engine, Status::tired};
   const std::size_t most = EASY_MIN + easy * object.size();
   std::size_t turns = 0;
   collections::Result result = search([&] { return ++turns > most || is_over(); });
@@ -105,44 +115,47 @@ Swept while_easy(const char* engine, const Object& object, const Poll& is_over,
   return {engine, result.status, std::move(result.order), result.culprit};
 }
 
-std::optional<Findings> sweep(const History& history, Id narrow_above, bool may_search, const Poll& is_over) {
-  const auto objects = objects_of(history);
-  if (!objects) return std::nullopt;
+std::optional<Findings> sweep(const History& history, Id narrow_above, Way way, const Poll& is_over) {
+  Objects objects;
+  if (!objects.gather(history)) return std::nullopt;
   Findings found;
-  found.objects = static_cast<Id>(objects->size());
-  std::vector<std::pair<Rank, Id>> placed;
-  placed.reserve(history.size());
+  found.objects = objects.size();
+  std::vector<std::pair<std::int32_t, Id>> placed;
+  if (objects.size() > 1) placed.reserve(history.size());
   Replay replay(history);
-  for (const std::vector<Id>& members : *objects) {
+  for (Id number = 0; number < objects.size(); ++number) {
+    const std::span<const Id> members = objects[number];
     std::optional<Object> object = lower(history, members, is_over);
     if (!object) return std::nullopt;
-    object->may_search = may_search;
+    object->way = way;
     Swept swept = sweep_or_search(history, *object, is_over);
     if (swept.status == Status::found) {
       for (Id& op : swept.order) op = object->indices[op];
       const std::string wrong = replay.flaw(members, swept.order);
       if (!wrong.empty()) throw std::logic_error("a sweep claims an order that is none: " + wrong);
       ++found.engines[swept.engine];
+      if (objects.size() == 1) {
+        found.order = std::move(swept.order);
+        return found;
+      }
       // The latest call so far is within the time of each, so real time holds across objects.
-      Rank latest = 0;
-      for (const Id i : swept.order)
-        placed.emplace_back(latest = std::max<Rank>(latest, history.calls[i]), i);
+      std::int32_t latest = 0;
+      for (const Id i : swept.order) placed.emplace_back(latest = std::max(latest, history.calls[i]), i);
       continue;
     }
     found.left.insert(found.left.end(), members.begin(), members.end());
     if (members.size() <= narrow_above) continue;
     const bool is_narrowed = swept.status == Status::stuck && has_items(history.model, *object);
     if (swept.culprit == NONE && !is_narrowed) continue;
-    found.stuck = members;
+    found.stuck.assign(members.begin(), members.end());
     radix_sort(found.stuck, [&](Id i) { return history.returns[i]; });
     found.culprit = swept.culprit == NONE ? std::nullopt : std::optional(object->indices[swept.culprit]);
     if (is_narrowed) name_suspects(history, std::move(*object), is_over, found);
     if (swept.status != Status::stuck) continue;
-    found.is_cut_short = &members != &objects->back();
+    found.is_cut_short = number + 1 < objects.size();
     break;
   }
-  const Order order = by_moment(std::move(placed));
-  found.order.assign(order.begin(), order.end());
+  found.order = by_moment(std::move(placed));
   return found;
 }
 

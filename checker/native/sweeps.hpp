@@ -19,14 +19,47 @@ using collections::Role, collections::Status;
 
 using Order = std::vector<Id>;
 
+// Lists of items. One that begins as the one before does, or goes on from it, shares its memory.
+class ItemLists {
+ public:
+  // So many of its first items are known to be those of the last one.
+  Item push(std::span<const Item> list, std::size_t same = 0) {
+    std::size_t begin = bounds_.empty() ? 0 : bounds_.back().first;
+    auto [own, other] = std::mismatch(list.begin() + same, list.end(), items_.begin() + begin + same, items_.end());
+    if (own != list.end() && other != items_.end()) {
+      begin = items_.size();
+      own = list.begin();
+    }
+    items_.insert(items_.end(), own, list.end());
+    bounds_.emplace_back(begin, list.size());
+    return static_cast<Item>(bounds_.size() - 1);
+  }
+
+  [[nodiscard]] std::span<const Item> operator[](Item number) const {
+    return std::span(items_).subspan(bounds_[number].first, bounds_[number].second);
+  }
+  [[nodiscard]] bool empty() const { return bounds_.empty(); }
+  // The one of which all others are beginnings, if there is such a one.
+  [[nodiscard]] std::optional<std::span<const Item>> longest() const {
+    return empty() || bounds_.back().first == 0 ? std::optional(std::span(items_)) : std::nullopt;
+  }
+
+ private:
+  std::vector<Item> items_;
+  std::vector<std::pair<std::size_t, std::size_t>> bounds_;  // where each begins, and its length
+};
+
+// Objects with equal values get a dive, an exact search and a beam in turn; or only one of these.
+enum class Way : std::uint8_t { any, dive, beam };
+
 // The operations of one key that may matter. Their calls and returns are the times 0, 1, 2, …
 struct Object {
   std::vector<Op> ops;
-  std::vector<Id> indices;               // by operation: in the history
-  std::vector<Id> events;                // by time: who is called, or returns
-  std::vector<Word> words;               // by item
-  std::vector<std::vector<Item>> lists;  // by the item of a read of everything, or of a cas
-  bool may_search = true;                // exactly; else the beams have the first turn
+  std::vector<Id> indices;  // by operation: in the history
+  std::vector<Id> events;   // by time: who is called, or returns
+  std::vector<Word> words;  // by item
+  ItemLists lists;          // by the item of a read of everything, or of a cas
+  Way way = Way::any;
 
   [[nodiscard]] Id size() const { return static_cast<Id>(ops.size()); }
   [[nodiscard]] Rank horizon() const { return static_cast<Rank>(events.size()); }
@@ -46,7 +79,13 @@ template <typename T>
 using Heap = std::priority_queue<T, std::vector<T>, std::greater<>>;
 
 // Operations with their moments, as an order; those of one moment stay as they are.
-Order by_moment(std::vector<std::pair<Rank, Id>> placed);
+template <typename Time>
+Order by_moment(std::vector<std::pair<Time, Id>> placed) {
+  radix_sort(placed, [](const auto& one) { return one.first; });
+  Order order(placed.size());
+  std::ranges::transform(placed, order.begin(), &std::pair<Time, Id>::second);
+  return order;
+}
 
 // Whether a `Timeline` has places for all that is under way together, and is not too large then.
 bool fits_timeline(const Object& object);
@@ -85,7 +124,7 @@ Swept sweep_register(const Object& object, const Poll& is_over);
 Object narrow(Object object, const std::function<bool(const Object&)>& is_stuck, const Poll& is_over);
 
 struct Findings {
-  std::vector<std::int32_t> order;     // of all objects that have one; replayed
+  Order order;                         // of all objects that have one; replayed
   std::map<std::string, Id> engines;   // how many each has ordered
   std::vector<Id> left;                // the operations of those that have none so far
   bool is_cut_short = false;           // the last of these is stuck, and others were not looked at
@@ -98,6 +137,6 @@ struct Findings {
 
 // None where the history is not plain. Objects of more than `narrow_above` operations have a culprit or
 // suspects, and the first of them that is stuck is the last that is looked at.
-std::optional<Findings> sweep(const History& history, Id narrow_above, bool may_search, const Poll& is_over);
+std::optional<Findings> sweep(const History& history, Id narrow_above, Way way, const Poll& is_over);
 
 }  // namespace gong::sweeps

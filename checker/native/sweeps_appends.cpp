@@ -2,7 +2,7 @@
 //
 // The longest read says which item stands in each place. Places are filled as late as possible, each by the append
 // of its item that returns first: exchanged with an equal one that came before, both stay within their times.
-#include "sweeps.hpp"
+#include "sweeps_urgent.hpp"
 
 namespace gong::sweeps {
 
@@ -13,38 +13,34 @@ constexpr collections::Amount AMOUNT_MAX = 1 << 29;
 
 // `length_of` a read is how much of `longest` it showed.
 template <typename Length>
-Swept grow(const char* engine, const Object& object, const std::vector<Item>& longest,
-           Length length_of) {
+Swept grow(const char* engine, const Object& object, std::span<const Item> longest, Length length_of) {
   const auto is_read = [](const Op& op) { return op.role == Role::read || op.role == Role::look; };
-  std::vector<Heap<std::pair<Rank, Id>>> appends(object.words.size());
-  Heap<std::pair<std::size_t, Id>> reads;
+  // Appends by their item; behind those, reads by their length.
+  const std::size_t reads = object.words.size();
+  Urgent waiting(object, reads + std::max<std::size_t>(longest.size(), object.size()) + 1);
   std::vector<bool> is_done(object.size());
   std::size_t length = 0;
   Order order;
+  order.reserve(object.size());
   const auto place = [&](Id op) {
     is_done[op] = true;
     order.push_back(op);
-  };
-  const auto let_read = [&] {
-    for (; !reads.empty() && reads.top().first == length; reads.pop()) place(reads.top().second);
   };
   for (Rank now = 0; now < object.horizon(); ++now) {
     const Id number = object.events[now];
     const Op& op = object.ops[number];
     if (now == op.call && is_read(op)) {
-      if (length_of(op) < length) return stuck_at(number);
-      reads.emplace(length_of(op), number);
-      let_read();
+      if (length_of(op) < length || length_of(op) > longest.size()) return stuck_at(number);
+      length_of(op) == length ? place(number) : waiting.push(reads + length_of(op), number);
     } else if (now == op.call) {
-      appends[op.item].emplace(op.end, number);
+      waiting.push(op.item, number);
     }
     while (now == op.end && !is_done[number]) {
-      auto& equals = appends[length < longest.size() ? longest[length] : op.item];
-      if (equals.empty()) return stuck_at(number);
-      place(equals.top().second);
-      equals.pop();
+      const Id append = waiting.pop(length < longest.size() ? longest[length] : op.item);
+      if (append == NONE) return stuck_at(number);
+      place(append);
       ++length;
-      let_read();
+      for (Id read; (read = waiting.pop(reads + length)) != NONE;) place(read);
     }
   }
   return {engine, Status::found, std::move(order)};
@@ -68,13 +64,9 @@ Id beyond_bounds(const Object& object, const std::vector<collections::Amount>& n
 }  // namespace
 
 Swept sweep_list(const Object& object) {
-  std::vector<Item> longest;
-  for (const std::vector<Item>& list : object.lists) {
-    const auto [own, other] = std::mismatch(list.begin(), list.end(), longest.begin(), longest.end());
-    if (own != list.end() && other != longest.end()) return {"zones", Status::stuck};
-    longest.insert(longest.end(), own, list.end());
-  }
-  return grow("zones", object, longest, [&](const Op& op) { return object.lists[op.item].size(); });
+  const auto longest = object.lists.longest();
+  if (!longest) return {"zones", Status::stuck};
+  return grow("zones", object, *longest, [&](const Op& op) { return object.lists[op.item].size(); });
 }
 
 Swept sweep_counter(const Object& object, const Poll& is_over) {
@@ -97,7 +89,7 @@ Swept sweep_counter(const Object& object, const Poll& is_over) {
   }
   if (const Id read = beyond_bounds(object, numbers); read != NONE) return stuck_at(read);
   if (amounts.size() > 1)
-    return sweep_sums({ops, {}, object.events, {}, {}, object.may_search}, amounts, numbers, is_over);
+    return sweep_sums({ops, {}, object.events, {}, {}, object.way}, amounts, numbers, is_over);
   if (amounts.empty()) amounts.push_back(1);  // all have read zero
   for (const collections::Amount number : numbers)
     if (number % amounts[0] != 0) return {"counter", Status::stuck};

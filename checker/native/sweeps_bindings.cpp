@@ -17,30 +17,34 @@ using namespace gong::sweeps;
 
 // The memory stays that of the columns, which the caller holds.
 template <typename T>
-void view(std::span<const T>& into, const nb::object& column) {
-  if (column.is_none()) return;
-  const auto array = nb::cast<nb::ndarray<const T, nb::ndim<1>, nb::c_contig>>(column, false);
-  into = {array.data(), array.size()};
+std::span<const T> view(const gong::Column<T>& column) {
+  return {column.data(), column.size()};
+}
+
+std::span<const std::int32_t> view(const nb::object& points) {
+  const auto array = nb::cast<nb::ndarray<const std::int32_t, nb::ndim<1>, nb::c_contig>>(points, false);
+  return {array.data(), array.size()};
 }
 
 History history_of(const nb::object& columns, int model, const nb::bytes& verbs) {
+  auto& native = nb::cast<gong::Columns&>(columns.attr("native"));
+  const nb::object points = columns.attr("points");
   History history;
   history.model = static_cast<Model>(model);
   history.verbs = {verbs.c_str(), verbs.size()};
-  const nb::object native = columns.attr("native"), points = columns.attr("points");
-  const auto texts = nb::cast<nb::bytes>(columns.attr("text_bytes"));
-  history.text_bytes = {texts.c_str(), texts.size()};
-  view(history.calls, points[0]);
-  view(history.returns, points[1]);
-  view(history.outcomes, native.attr("outcome"));
-  view(history.names, native.attr("f"));
-  view(history.keys, native.attr("key"));
-  view(history.sessions, native.attr("session"));
-  view(history.values, native.attr("value"));
-  view(history.outputs, native.attr("output"));
-  view(history.pairs, native.attr("pairs"));
-  view(history.text_kinds, native.attr("text_kinds"));
-  view(history.text_ends, native.attr("text_ends"));
+  history.calls = view(points[0]);
+  history.returns = view(points[1]);
+  history.points = nb::cast<std::size_t>(points[2]);
+  history.outcomes = view(native.outcome);
+  history.names = view(native.f);
+  history.keys = view(native.key.column());
+  history.sessions = view(native.session.column());
+  history.values = view(native.value);
+  history.outputs = view(native.output);
+  history.pairs = view(native.values.pairs);
+  history.text_kinds = view(native.values.kinds);
+  history.text_ends = view(native.values.ends);
+  history.text_bytes = {native.values.bytes.data(), native.values.bytes.size()};
   return history;
 }
 
@@ -50,7 +54,7 @@ void bind_sweeps(nb::module_& m) {
   nb::class_<Findings>(m, "Swept")
       .def_prop_ro("order",
                    [](const Findings& found) {
-                     return nb::bytes(found.order.data(), found.order.size() * sizeof(std::int32_t));
+                     return nb::bytes(found.order.data(), found.order.size() * sizeof(Id));
                    })
       .def_ro("engines", &Findings::engines)
       .def_ro("left", &Findings::left)
@@ -61,11 +65,11 @@ void bind_sweeps(nb::module_& m) {
       .def_ro("items", &Findings::items)
       .def_ro("objects", &Findings::objects);
   m.def("sweep", [](const nb::object& columns, int model, const nb::bytes& verbs, Id narrow_above,
-                    bool may_search, const nb::callable& poll) {
+                    int way, const nb::callable& poll) {
     const History history = history_of(columns, model, verbs);
     const Poll is_over = gong::Polling(poll);
     const nb::gil_scoped_release without_lock;
-    return sweep(history, narrow_above, may_search, is_over);
+    return sweep(history, narrow_above, static_cast<Way>(way), is_over);
   });
   m.def("sweep_flaw", [](const nb::object& columns, int model, const nb::bytes& verbs,
                          const std::vector<Id>& order) {

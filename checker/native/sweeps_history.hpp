@@ -25,6 +25,7 @@ class History {
  public:
   Model model = Model::queue;
   std::span<const std::int32_t> calls, returns;
+  std::size_t points = 0;  // all of these differ, and are less
   std::span<const std::uint8_t> outcomes, names, text_kinds;
   std::span<const Word> keys, sessions, values, outputs, pairs;  // the first two may be empty
   std::span<const std::int64_t> text_ends;
@@ -38,6 +39,17 @@ class History {
   [[nodiscard]] Word session(std::size_t i) const { return at(sessions, i); }
   [[nodiscard]] Word value(std::size_t i) const { return at(values, i); }
   [[nodiscard]] Word output(std::size_t i) const { return at(outputs, i); }
+
+  // Where there are many keys, the operations of one are too far apart for the processor to foresee.
+  void prefetch(std::span<const std::uint32_t> coming) const {
+    constexpr std::size_t AHEAD = 4;
+    if (coming.size() <= 2 * AHEAD) return;
+    const std::uint32_t later = coming[2 * AHEAD];
+    __builtin_prefetch(&calls[later]), __builtin_prefetch(&returns[later]);
+    __builtin_prefetch(&values[later]), __builtin_prefetch(&outputs[later]);
+    if (const Word output = outputs[coming[AHEAD]]; tag_of(output) == Tag::text)
+      gong::prefetch(inside(payload_of(output)).data(), inside(payload_of(output)).size());
+  }
 
   [[nodiscard]] bool is_string(Word word) const { return is_text(word, TextKind::string); }
   // Such words are equal exactly when the values are.
@@ -83,6 +95,16 @@ class History {
   mutable std::size_t indexed_ = 0;
 };
 
+// Of what both begin with.
+inline std::size_t common_length(std::string_view one, std::string_view other) {
+  const std::size_t most = std::min(one.size(), other.size());
+  if (one.substr(0, most) == other.substr(0, most)) return most;  // as mostly
+  std::size_t same = 0;
+  for (const std::size_t step : {256, 16, 1})
+    while (same + step <= most && std::memcmp(one.data() + same, other.data() + same, step) == 0) same += step;
+  return same;
+}
+
 // Takes lists apart, one after the other. Most begin as the one before did, and that is not read again.
 class Lists {
  public:
@@ -92,7 +114,8 @@ class Lists {
   bool read(Word list) {
     if (tag_of(list) == Tag::pair) {
       begin({});
-      words = {history_.first(list), history_.second(list)};
+      words.push_back(history_.first(list));
+      words.push_back(history_.second(list));
       return history_.is_scalar(words[0]) && history_.is_scalar(words[1]);
     }
     const auto json = history_.elements(list);
@@ -115,11 +138,8 @@ class Lists {
  private:
   // Keeps the elements that are followed by a comma in both.
   void begin(std::string_view json) {
-    const std::size_t most = std::min(json.size(), json_.size());
-    std::size_t same = 0;
-    for (const std::size_t step : {256, 16, 1})
-      while (same + step <= most && std::memcmp(json.data() + same, json_.data() + same, step) == 0) same += step;
-    kept = std::ranges::lower_bound(ends_, same) - ends_.begin();
+    const std::size_t same = common_length(json, json_);
+    for (kept = ends_.size(); kept > 0 && ends_[kept - 1] >= same;) --kept;
     ends_.resize(kept);
     words.resize(kept);
     json_ = json;

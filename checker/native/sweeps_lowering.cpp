@@ -33,28 +33,41 @@ class Lowering {
   }
 
   Object finish() {
-    struct Event {
-      std::int32_t point;
-      Id twice;  // the operation, and one more for its return
-    };
-    std::vector<Event> events;
-    events.reserve(2 * object_.size());
-    for (Id op = 0; op < object_.size(); ++op) {
-      const Op& own = object_.ops[op];
-      events.push_back({static_cast<std::int32_t>(own.call), 2 * op});
-      if (own.end != NEVER) events.push_back({static_cast<std::int32_t>(own.end), 2 * op + 1});
-    }
-    radix_sort(events, [](const Event& event) { return event.point; });
-    object_.events.resize(events.size());
+    std::vector<Id>& events = object_.events = is_dense() ? by_scattering() : by_sorting();
     constexpr Rank Op::*times[] = {&Op::call, &Op::end};
     for (Rank now = 0; now < object_.horizon(); ++now) {
-      object_.events[now] = events[now].twice / 2;
-      object_.ops[events[now].twice / 2].*times[events[now].twice % 2] = now;
+      object_.ops[events[now] / 2].*times[events[now] % 2] = now;
+      events[now] /= 2;
     }
     return std::move(object_);
   }
 
  private:
+  // Tells of each call and return its point, and twice its operation: one more for a return.
+  template <typename Use>
+  void each_event(Use use) const {
+    for (Id op = 0; op < object_.size(); ++op) {
+      use(object_.ops[op].call, 2 * op);
+      if (object_.ops[op].end != NEVER) use(object_.ops[op].end, 2 * op + 1);
+    }
+  }
+
+  [[nodiscard]] bool is_dense() const { return history_.points / 4 <= object_.size(); }
+
+  [[nodiscard]] std::vector<Id> by_scattering() const {
+    std::vector<Id> events(history_.points, NONE);
+    each_event([&](Rank point, Id event) { events.at(point) = event; });
+    std::erase(events, NONE);
+    return events;
+  }
+
+  [[nodiscard]] std::vector<Id> by_sorting() const {
+    std::vector<std::pair<std::int32_t, Id>> timed;
+    timed.reserve(2 * object_.size());
+    each_event([&](Rank point, Id event) { timed.emplace_back(point, event); });
+    return by_moment(std::move(timed));
+  }
+
   bool of_collection() {
     const Word word = verb_ == Verb::insert ? value_ : output_;
     if (history_.model == Model::heap && word != kNull && tag_of(word) != Tag::number) return false;
@@ -125,13 +138,11 @@ class Lowering {
   bool add_word(Role role, Word word) { return history_.is_scalar(word) && add(role, item_of(word)); }
 
   bool add_list(Role role, Word list) {
-    if (list != kNull) {
-      if (!lists_.read(list)) return false;
-      shown_.resize(lists_.kept);
-      for (const Word word : std::span(lists_.words).subspan(lists_.kept)) shown_.push_back(item_of(word));
-    }
-    object_.lists.push_back(list == kNull ? std::vector<Item>() : shown_);
-    return add(role, static_cast<Item>(object_.lists.size() - 1));
+    if (list == kNull) return add(role, object_.lists.push({}));
+    if (!lists_.read(list)) return false;
+    shown_.resize(lists_.kept);
+    for (const Word word : std::span(lists_.words).subspan(lists_.kept)) shown_.push_back(item_of(word));
+    return add(role, object_.lists.push(shown_, lists_.kept));
   }
 
   const History& history_;
@@ -150,8 +161,11 @@ class Lowering {
 
 std::optional<Object> lower(const History& history, std::span<const Id> members, const Poll& is_over) {
   Lowering lowering(history, members.size());
-  for (const Id index : members)
-    if (is_over() || !lowering.take(index)) return std::nullopt;
+  constexpr std::size_t BETWEEN_LOOKS = 64;
+  for (std::size_t at = 0; at < members.size(); ++at) {
+    history.prefetch(members.subspan(at));
+    if ((at % BETWEEN_LOOKS == 0 && is_over()) || !lowering.take(members[at])) return std::nullopt;
+  }
   return lowering.finish();
 }
 

@@ -43,14 +43,15 @@ Object without(const Object& object, const Units& units, Id first, Id last) {
     rest.words.push_back(object.words[item]);
   }
   std::vector<Id> numbers(object.size(), NONE);
+  std::vector<Item> shown;
   for (Id number = 0; number < object.size(); ++number) {
     if (!stays(units.of_op[number])) continue;
     Op op = object.ops[number];
     if (op.role == Role::read) {
-      std::vector<Item>& shown = rest.lists.emplace_back();
+      shown.clear();
       for (const Item item : object.lists[op.item])
         if (items[item] != NOTHING) shown.push_back(items[item]);
-      op.item = static_cast<Item>(rest.lists.size() - 1);
+      op.item = rest.lists.push(shown);
     } else if (op.item >= 0) {
       op.item = items[op.item];
     }

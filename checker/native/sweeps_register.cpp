@@ -1,9 +1,10 @@
-// Registers of few values, for the beam: Jepsen's test of compare-and-set.
+// Registers whose values are written again and again, for the dive and the beam: Jepsen's test of compare-and-set.
 //
 // Observers take effect as soon as they can. A write that is under way while another one takes effect is *served*,
 // too: it can stand right before that one, unseen, and stays free to be used later. A configuration is the better
 // the more observers are served, and the fewer writes it has used up.
 #include "sweeps_beam.hpp"
+#include "sweeps_dive.hpp"
 
 namespace gong::sweeps {
 
@@ -166,10 +167,36 @@ class Register {
   Rank moment_ = 0, written_at_ = 0;  // while operations are placed
 };
 
+// The state is the item of the value.
+struct Diving {
+  std::vector<bool> is_swapped;  // by value: whether a cas of unknown outcome may have taken it away
+
+  static Value after(const Act& act, Value) { return act.effect; }
+  static bool leads_on(Value, Value, const Act&) { return false; }
+  [[nodiscard]] bool leads_on_to_lost(Value to) const { return is_swapped[to]; }
+};
+
+std::optional<Order> dive_register(const Object& object, const Poll& is_over) {
+  const auto act_of = [&](Id number) -> Act {
+    const Op& op = object.ops[number];
+    const auto item = static_cast<Value>(op.item);
+    if (op.role == Role::overwrite) return {Act::WRITE, 0, 0, item};
+    if (op.role != Role::take) return {op.role == Role::look ? Act::LOOK : Act::MISS, Act::ALL, item};
+    const std::span<const Item> pair = object.lists[op.item];
+    return {Act::SWAP, Act::ALL, static_cast<Value>(pair[0]), static_cast<Value>(pair[1])};
+  };
+  Diving rules{std::vector<bool>(object.words.size())};
+  for (const Op& op : object.ops)
+    if (op.end == NEVER && op.role == Role::take) rules.is_swapped[object.lists[op.item][0]] = true;
+  const auto null = static_cast<Value>(std::ranges::find(object.words, kNull) - object.words.begin());
+  return dive(object, null, std::move(rules), act_of, is_over);
+}
+
 }  // namespace
 
 Swept sweep_register(const Object& object, const Poll& is_over) {
-  if (!is_for_beam(object)) return {"", Status::declined};
+  if (auto order = dive_register(object, is_over)) return {"native", Status::found, std::move(*order)};
+  if (object.way == Way::dive || !is_for_beam(object)) return {"", Status::declined};
   Register rules(object);
   return Beam(rules, is_over).run("native");
 }

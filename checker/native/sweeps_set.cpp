@@ -5,7 +5,7 @@
 // somebody needs it who does. Who has a choice goes before the add if that takes no choice from anybody else.
 // Otherwise he waits for the remove; and if that comes too late, there is another round: without the choices that
 // turn out to be none, and when there are no more of those, with some who insist.
-#include "sweeps.hpp"
+#include "sweeps_dive.hpp"
 
 namespace gong::sweeps {
 
@@ -268,6 +268,29 @@ bool settle_choices(const Object& object, Precedences& known, const Order& order
   return settled > 0;
 }
 
+// The state has a bit for each element that is there.
+struct Diving {
+  static Value after(const Act& act, Value content) { return content ^ act.looked_at; }
+  static bool leads_on(Value from, Value to, const Act& due) { return (from ^ to) & (from ^ due.wanted) & due.looked_at; }
+  static bool leads_on_to_lost(Value) { return false; }
+};
+
+std::optional<Order> dive_set(const Object& object, const Poll& is_over) {
+  if (object.words.size() >= std::numeric_limits<Value>::digits) return std::nullopt;
+  const auto act_of = [&](Id number) -> Act {
+    const Op& op = object.ops[number];
+    if (op.role == Role::read) {
+      Value content = 0;
+      for (const Item item : object.lists[op.item]) content |= content >> item & 1 ? UNSEEN : Value{1} << item;
+      return {Act::LOOK, Act::ALL, content};
+    }
+    const Value bit = Value{1} << op.item;
+    const bool changes = op.role == Role::insert || op.role == Role::take;
+    return {changes ? Act::SWAP : Act::LOOK, bit, op.role == Role::look || op.role == Role::take ? bit : 0};
+  };
+  return dive(object, 0, Diving{}, act_of, is_over);
+}
+
 }  // namespace
 
 Swept sweep_few_elements(const Object& object, const Poll& is_over) {
@@ -296,7 +319,10 @@ Swept sweep_set(const Object& object, const Poll& is_over) {
   if (object.lists.empty()) return sweep_toggles("set", object);
   Precedences known(object);
   const Status status = known.gather();
-  if (status == Status::declined) return sweep_each_element(object);
+  if (status == Status::declined) {
+    auto order = dive_set(object, is_over);
+    return order ? Swept{"few-elements", Status::found, std::move(*order)} : sweep_each_element(object);
+  }
   if (status != Status::found) return {"set", status};
   std::uint64_t tosses = 0;
   bool is_settling = true;

@@ -1,6 +1,6 @@
 // Things that are there or not: elements of a set, and locks. The reasons are in `checker/engines/toggles.py`
 // and `mutex.py`.
-#include "sweeps.hpp"
+#include "sweeps_urgent.hpp"
 
 namespace gong::sweeps {
 
@@ -8,12 +8,6 @@ namespace {
 
 // Elements for which it is worth going through the history once each.
 constexpr std::size_t ALONE_MAX = 16;
-
-struct Toggle {
-  bool is_up = false;
-  Heap<std::pair<Rank, Id>> changes[2];  // by return: those that take it away, and those that put it there
-  std::vector<Id> waiting;               // who saw the other state
-};
 
 // An acquire and its release, which nothing interrupts.
 struct Block {
@@ -44,9 +38,12 @@ Swept in_blocks(const Object& object, const std::vector<Block>& blocks) {
 // `seen_as` an operation is what it does to which thing; NOTHING where it is passed over.
 template <typename Sight>
 Swept play(const char* engine, const Object& object, Sight seen_as) {
-  std::vector<Toggle> toggles(object.words.size());
-  std::vector<bool> is_done(object.size());
+  // For each thing: those that take it away, those that put it there, and who saw the other state.
+  constexpr std::size_t OBSERVERS = 2, HEAPS = 3;
+  Urgent waiting(object, HEAPS * object.words.size());
+  std::vector<bool> is_up(object.words.size()), is_done(object.size());
   Order order;
+  order.reserve(object.size());
   const auto place = [&](Id op) {
     is_done[op] = true;
     order.push_back(op);
@@ -55,24 +52,22 @@ Swept play(const char* engine, const Object& object, Sight seen_as) {
     const Id number = object.events[now];
     const Op op = seen_as(object.ops[number]);
     if (op.item == NOTHING) continue;
-    Toggle& toggle = toggles[op.item];
+    const std::size_t heaps = HEAPS * op.item;
     if (now == op.call) {
       if (op.role == Role::insert || op.role == Role::take)
-        toggle.changes[op.role == Role::insert].emplace(op.end, number);
-      else if (toggle.is_up == (op.role == Role::look))
+        waiting.push(heaps + (op.role == Role::insert), number);
+      else if (is_up[op.item] == (op.role == Role::look))
         place(number);
       else
-        toggle.waiting.push_back(number);
+        waiting.push(heaps + OBSERVERS, number);
       continue;
     }
     while (!is_done[number]) {
-      toggle.is_up = !toggle.is_up;
-      auto& changes = toggle.changes[toggle.is_up];
-      if (changes.empty()) return stuck_at(number);
-      place(changes.top().second);
-      changes.pop();
-      for (const Id observer : toggle.waiting) place(observer);
-      toggle.waiting.clear();
+      is_up[op.item].flip();
+      const Id change = waiting.pop(heaps + is_up[op.item]);
+      if (change == NONE) return stuck_at(number);
+      place(change);
+      for (Id observer; (observer = waiting.pop(heaps + OBSERVERS)) != NONE;) place(observer);
     }
   }
   return {engine, Status::found, std::move(order)};

@@ -5,6 +5,8 @@
 #include <nanobind/stl/unique_ptr.h>
 #include <nanobind/stl/vector.h>
 
+#include <array>
+#include <optional>
 #include <utility>
 
 #include "edn_events.hpp"
@@ -78,16 +80,25 @@ void each_of(const gong::Columns &columns, const Words &column, const nb::bytes 
     if (column.size() > columns.size() || names.size() != columns.names.size() || outcomes.size() != 3)
         throw nb::value_error("that is not of these columns");
     const char *is_named = names.c_str(), *has_ended = outcomes.c_str();
-    for (std::size_t i = 0; i < column.size(); ++i)
-        if (is_named[columns.f[i]] & has_ended[columns.outcome[i]]) use(i, column.data()[i]);
+    // A block is first sifted without a branch: which operation has which name cannot be foreseen.
+    std::array<std::size_t, 256> wanted;
+    for (std::size_t i = 0; i < column.size();) {
+        std::size_t count = 0;
+        for (const std::size_t end = std::min(column.size(), i + wanted.size()); i < end; ++i) {
+            wanted[count] = i;
+            count += (is_named[columns.f[i]] & has_ended[columns.outcome[i]]) != 0;
+        }
+        for (std::size_t at = 0; at < count; ++at) use(wanted[at], column.data()[wanted[at]]);
+    }
 }
 
 nb::set words(const gong::Columns &columns, const Words &column, const nb::bytes &names,
               const nb::bytes &outcomes) {
     gong::HashMap<gong::Word, bool, gong::HashWord> seen;
     nb::set found;
+    std::optional<gong::Word> last;
     each_of(columns, column, names, outcomes, [&](std::size_t, gong::Word word) {
-        if (!std::exchange(seen.at(word, false), true)) found.add(word);
+        if (std::exchange(last, word) != word && !std::exchange(seen.at(word, false), true)) found.add(word);
     });
     return found;
 }

@@ -29,6 +29,12 @@ inline void prefer_huge_pages([[maybe_unused]] void *data, [[maybe_unused]] std:
 #endif
 }
 
+// Sends for the beginning of what will soon be read; the processor sees by itself how that goes on.
+inline void prefetch(const void *data, std::size_t bytes) {
+    constexpr std::size_t kLine = 64, kMost = 512;
+    for (std::size_t at = 0; at < std::min(bytes, kMost); at += kLine) __builtin_prefetch(static_cast<const char *>(data) + at);
+}
+
 template <typename T>
 class Column {
     static_assert(std::is_trivially_copyable_v<T>);
@@ -45,7 +51,7 @@ public:
     ~Column() { std::free(data_); }
 
     void push(T value) {
-        if (size_ == capacity_) move_to(capacity_ < 16 ? 16 : capacity_ + capacity_ / 2);
+        if (size_ == capacity_) [[unlikely]] move_to(capacity_ < 16 ? 16 : capacity_ + capacity_ / 2);
         data_[size_++] = value;
     }
     void append(const T *values, std::size_t count) {
@@ -80,7 +86,7 @@ public:
     bool empty() const { return size_ == 0; }
 
 private:
-    void move_to(std::size_t capacity) {
+    [[gnu::noinline]] void move_to(std::size_t capacity) {
         void *moved = std::realloc(static_cast<void *>(data_), capacity * sizeof(T));
         if (moved == nullptr) throw std::bad_alloc();
         data_ = static_cast<T *>(moved);
@@ -108,7 +114,7 @@ public:
         if (i < column_.size()) {
             column_[i] = value;
         } else if (value != missing_) {
-            column_.resize(i, missing_);
+            if (i > column_.size()) column_.resize(i, missing_);
             column_.push(value);
         }
     }

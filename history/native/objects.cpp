@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <limits>
 #include <memory>
 #include <span>
@@ -17,6 +18,8 @@ namespace {
 
 constexpr int kDepthMax = 32;  // as in json.cpp
 constexpr std::int64_t kNumberEnd = 1'000'000'000'000'000'000;  // 18 digits, as json.cpp takes them
+constexpr std::size_t kAhead = 4;  // operations
+constexpr std::size_t kOperationBytes = 192;
 constexpr Word kMisfit = 16;  // no word of a history: the value has none
 
 // Of a whole number; kNoNumber where it has more than 64 bits. Not an optional: there are nine in an operation,
@@ -28,6 +31,7 @@ inline std::int64_t time_of(nb::handle object) {
 #else
     if (Py_SIZE(number) == 0) return 0;
     if (Py_SIZE(number) == 1) return number->ob_digit[0];
+    if (Py_SIZE(number) == 2) return std::int64_t{number->ob_digit[1]} << PyLong_SHIFT | number->ob_digit[0];
 #endif
     int overflow = 0;
     const long long value = PyLong_AsLongLongAndOverflow(object.ptr(), &overflow);
@@ -118,6 +122,19 @@ public:
         end_ = std::max<std::int64_t>(end_, call + 1);
         return values(operation, i) && outcome(operation) && times(operation) && rare(operation, i);
     }
+    // Objects lie all over the memory, and to wait for each takes longer than to read it. So they are sent for in
+    // three steps: an operation, then what it has, then what a list has.
+    void prefetch(std::span<PyObject *> coming) const {
+        if (coming.size() <= 3 * kAhead) return;
+        gong::prefetch(coming[3 * kAhead], kOperationBytes);
+        if (!fields_.type.is(nb::handle(coming[2 * kAhead]).type()) || !fields_.type.is(nb::handle(coming[kAhead]).type()))
+            return;
+        const Fields &f = fields_;
+        for (const Field *field : {&f.index, &f.key, &f.value, &f.output, &f.call, &f.return_, &f.call_time, &f.return_time})
+            __builtin_prefetch((*field)(coming[2 * kAhead]).ptr());
+        if (const nb::handle output = fields_.output(coming[kAhead]); PyList_CheckExact(output.ptr()))
+            gong::prefetch(items_of(output).data(), items_of(output).size_bytes());
+    }
     Columns *take() {
         if (!has_distinct_ranks()) return nullptr;
         found_->position_count = end_;
@@ -128,15 +145,16 @@ public:
 
 private:
     bool has_distinct_ranks() const {
-        std::vector<bool> is_taken(static_cast<std::size_t>(end_));
+        std::vector<std::uint64_t> taken(static_cast<std::size_t>(end_) / 64 + 1);
+        std::uint64_t twice = 0;
         for (const auto *ranks : {&found_->call_position, &found_->return_position})
-            for (std::size_t i = 0; i < ranks->size(); ++i) {
-                if ((*ranks)[i] == kNowhere) continue;
-                auto taken = is_taken[static_cast<std::size_t>((*ranks)[i])];
-                if (taken) return false;
-                taken = true;
+            for (const std::int32_t rank : std::span(ranks->data(), ranks->size())) {
+                if (rank == kNowhere) continue;
+                const auto point = static_cast<std::uint32_t>(rank);
+                const std::uint64_t bit = std::uint64_t{1} << point % 64;
+                twice |= std::exchange(taken[point / 64], taken[point / 64] | bit) & bit;
             }
-        return true;
+        return twice == 0;
     }
     // Names are mostly the very same few objects.
     int name_of(nb::handle f) {
@@ -146,13 +164,13 @@ private:
         known = nb::borrow(f);
         return number = found_->name_number(utf8_of(f));
     }
-    Word word_of(nb::handle object) {
+    [[gnu::always_inline]] Word word_of(nb::handle object) {
         if (object.is_none()) return kNull;
         if (!PyLong_CheckExact(object.ptr())) return other_word_of(object);
         const std::int64_t number = time_of(object);
         return number > -kNumberEnd && number < kNumberEnd ? tagged(number, Tag::number) : kMisfit;
     }
-    Word other_word_of(nb::handle object) {
+    [[gnu::noinline]] Word other_word_of(nb::handle object) {
         PyObject *p = object.ptr();
         if (PyBool_Check(p)) return p == Py_True ? kTrue : kFalse;
         if (PyUnicode_CheckExact(p)) return text_of(object);
@@ -170,7 +188,41 @@ private:
         const auto items = items_of(list);
         if (items.size() == 2 && !PyList_CheckExact(items[0]) && !PyList_CheckExact(items[1]))
             return pair_of(items[0], items[1]);
+        if (const Word word = numbers_of(list); word != kMisfit) return word;
         return is_plain(list) ? encoded(list, TextKind::list) : kMisfit;
+    }
+    // The most common list is one of whole numbers, and the last one of its key with some more at the end.
+    Word numbers_of(nb::handle list) {
+        auto &[last, word] = lists_.at(key_, {});
+        std::span<PyObject *> items = items_of(list);
+        const std::span<PyObject *> known = last ? items_of(last) : items.first(0);
+        std::string_view begun = "[";
+        if (!known.empty() && known.size() <= items.size() && std::equal(known.begin(), known.end(), items.begin())) {
+            if (known.size() == items.size()) return word;
+            begun = found_->values.content(payload_of(word));
+            items = items.subspan(known.size());
+        }
+        const std::string_view json = spelled(begun, items);
+        if (json.empty()) return kMisfit;
+        last = nb::borrow(list);
+        return word = found_->values.text(json, TextKind::list);
+    }
+    // A list with these items behind its own, as `encode` would have it. Nothing unless they are whole numbers.
+    std::string_view spelled(std::string_view begun, std::span<PyObject *> items) {
+        constexpr std::size_t kWidth = 21;  // of a number with its sign and its comma
+        const std::size_t most = begun.size() + kWidth * items.size() + 1;
+        if (digits_.size() < most) digits_.resize(2 * most);
+        char *at = std::copy(begun.begin(), begun.end(), digits_.data());
+        if (at[-1] == ']') at[-1] = ',';
+        for (PyObject *item : items) {
+            const std::int64_t number = PyLong_CheckExact(item) ? time_of(item) : kNoNumber;
+            if (number == kNoNumber) return {};
+            at = std::to_chars(at, at + kWidth, number).ptr;
+            *at++ = ',';
+        }
+        at -= !items.empty();
+        *at++ = ']';
+        return {digits_.data(), at};
     }
     Word pair_of(nb::handle one, nb::handle other) {
         const nb::object kept = nb::borrow(other);  // while `encode` runs
@@ -201,8 +253,8 @@ private:
 
     bool values(nb::handle operation, std::size_t i) {
         Columns &c = *found_;
+        const Word key = key_ = word_of(fields_.key(operation));
         const Word value = word_of(fields_.value(operation)), output = word_of(fields_.output(operation));
-        const Word key = word_of(fields_.key(operation));
         if (value == kMisfit || output == kMisfit || key == kMisfit || tag_of(key) == Tag::pair) return false;
         c.value.push(value);
         c.output.push(output);
@@ -253,7 +305,9 @@ private:
     const Fields fields_{};
     const nb::callable &encode_;
     std::unique_ptr<Columns> found_;
-    std::string scratch_;
+    std::string scratch_, digits_;
+    Word key_ = kNull;  // of the operation at hand
+    HashMap<Word, std::pair<nb::object, Word>, HashWord> lists_;  // by key: the last of whole numbers
     std::array<std::pair<nb::object, int>, 64> names_;
     std::int64_t end_ = 0;
 };
@@ -267,6 +321,7 @@ Columns *columns_of(const nb::list &operations, const nb::callable &encode,
     std::size_t count = 0;
     for (const nb::handle operation : operations) {
         if (count++ % kBetweenLooks == 0 && nb::cast<bool>(is_over())) return nullptr;
+        builder.prefetch(items_of(operations).subspan(std::min(count, operations.size())));
         if (!builder.add(operation)) return nullptr;
     }
     return builder.take();

@@ -18,6 +18,7 @@ from benchmarks.grid_histories import OBJECTS, Cell, history_of
 from gong.checker import Model, NotLinearizable, check, cut_down, find_model
 from gong.checker.budget import Budget, Meter
 from gong.checker.columnar import IS_NATIVE, sweeps, windows
+from gong.checker.columnar.sweeps import Way
 from gong.checker.evidence.certificate import certify
 from gong.checker.evidence.conditions import Rest
 from gong.checker.evidence.trying import has_order
@@ -41,6 +42,8 @@ OF_ITEMS = [f"{how} {name}" for how in ("tangled", "equal") for name in NAMES]
 OF_ELEMENTS = ["few elements", "set", "set-added-to", "set-read"]
 ALL = sorted({*KINDS, *SPECIAL, *OF_ITEMS, *OF_ELEMENTS} - {"priority-ties"})
 """Items with ties are pairs, which are not plain."""
+
+DIVED = ["register", "cas-register", "kv", "kv-text", "kv-text-deleted", "few elements"]
 
 
 def drawn(kind: str) -> Iterator[tuple[list[Operation], Model]]:
@@ -70,15 +73,19 @@ def plain(kind: str) -> list[tuple[list[Operation], Model, Columns]]:
 
 
 @pytest.mark.parametrize(
-    ("kind", "may_search"),
-    [*((kind, True) for kind in ALL), ("equal stack", False), ("counter-of-amounts", False)],
+    ("kind", "way"),
+    [
+        *((kind, Way.ANY) for kind in ALL),
+        *((kind, Way.DIVE) for kind in DIVED),
+        *((kind, Way.BEAM) for kind in ("cas-register", "equal stack", "counter-of-amounts")),
+    ],
 )
 def test_a_sweep_finds_an_order_only_where_there_is_one_and_mostly_there(
-    kind: str, *, may_search: bool
+    kind: str, way: Way
 ) -> None:
     answers: Counter[tuple[bool, bool]] = Counter()
     for part, model, columns in plain(kind):
-        found = swept_order(columns, model, may_search=may_search)
+        found = swept_order(columns, model, way)
         answers[exhaustive(part, model), found is not None] += 1
         assert found is None or flaw(part, model, found) is None, part
     assert not answers[False, True]
@@ -92,6 +99,23 @@ def test_a_sweep_finds_an_order_only_where_there_is_one_and_mostly_there(
         "list-of-few",
     ):
         assert not answers[True, False], "these do not guess"
+
+
+@pytest.mark.parametrize("unknown", [0.0, 0.1])
+@pytest.mark.parametrize(
+    ("name", "values"),
+    [
+        *((name, "few") for name in ("register", "cas-register", "kv", "kv append", "set all")),
+        *((name, "distinct") for name in ("kv", "kv append")),
+    ],
+)
+def test_a_dive_gets_through_a_long_history_of_five_clients(
+    name: str, values: str, unknown: float
+) -> None:
+    history = history_of(Cell(name, 5, 2_000, values, unknown, "valid"))
+    columns, model = columns_of(history), find_model(name.split(maxsplit=1)[0])
+    assert columns is not None
+    assert swept_order(columns, model, Way.DIVE) is not None
 
 
 @pytest.mark.parametrize("kind", ALL)

@@ -6,7 +6,9 @@ from gong.checker.columnar import sweeps
 from gong.history.columns import Columns
 
 
-def swept_order(columns: Columns, model: Model, *, may_search: bool = True) -> list[int] | None:
+def swept_order(
+    columns: Columns, model: Model, way: sweeps.Way = sweeps.Way.ANY
+) -> list[int] | None:
     """None where some object is left to others."""
-    swept = sweeps.sweep_all(columns, model, Meter(Budget()), may_search=may_search)
+    swept = sweeps.sweep_all(columns, model, Meter(Budget()), way=way)
     return None if swept is None or swept.left else list(memoryview(swept.order).cast("i"))

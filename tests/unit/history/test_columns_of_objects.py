@@ -134,3 +134,20 @@ def test_operations_are_made_one_by_one_and_kept_when_all_were_made() -> None:
     kept = list(view)
     assert all(one is other for one, other in zip(view, kept, strict=True))
     assert [first, *begun] == kept
+
+
+def test_lists_that_go_on_from_each_other_have_the_words_that_they_have_alone() -> None:
+    big = [-(2**63) + 1, 10**18, 2**40]
+    lists = [
+        [], [7], [7], [7, 8, 9], [7, 8, 9, *big], [7, 8, 9], [7, 8, 0], [7, 8, 0, True],
+        [7, 8, 0, 1], [7, 8, 0, 1, 2**64], [7, 8, 0, 1, "2"], [], [1],
+    ]  # fmt: skip
+    outputs = [(key, shown) for shown in lists for key in (None, "a", "a")]
+    history = [
+        operation(index=i, call=2 * i, return_=2 * i + 1, f="read", key=key, output=list(shown))
+        for i, (key, shown) in enumerate(outputs)
+    ]
+    columns = columns_of(history)
+    assert columns is not None
+    assert [repr(o) for o in columns.operations(0, len(history))] == [repr(o) for o in history]
+    assert len(set(columns.native.output)) == len(set(map(repr, lists)))
