@@ -123,10 +123,11 @@ class Pipeline(Caller):
         """Send and receive until there is nothing more to do here, or no help; raises NoHelp."""
         stream, timeouts = self._stream, self._attempt_timeout
         assert stream is not None
+        current_time = trio.lowlevel.current_clock().current_time
 
         def take(data: bytes) -> bool:
             if answers := self._read(data):
-                now = trio.current_time()
+                now = current_time()
                 if now - self._heard_at > QUICK_S or timeouts.seconds > ATTEMPT_TIMEOUT_S:
                     timeouts.answered(now - max(began, self._heard_at))
                 self._heard_at = now
@@ -161,8 +162,7 @@ class Pipeline(Caller):
 
     def _read(self, data: bytes) -> list[Executed]:
         answers: list[Executed] = []
-        self._decoder.receive_data(data)
-        while (payload := self._decoder.next_frame()) is not None:
+        for payload in self._decoder.frames(data):
             message = CLIENT_CODEC.decode(payload)
             match message:
                 case Executed():
@@ -208,5 +208,5 @@ class Pipeline(Caller):
 
     def _request(self, client: ClientId, number: RequestNumber, body: bytes) -> bytes:
         oldest = next(iter(self._outstanding), number)
-        answered = RequestNumber(max(oldest - 1, OPEN_SESSION))
+        answered = RequestNumber(oldest - 1) if oldest else OPEN_SESSION
         return frame(CLIENT_CODEC.encode(Request(client, number, answered, body)), FRAME_BYTES_MAX)

@@ -41,8 +41,8 @@ class Keys:
         if self._conflict_fraction and random.random() < self._conflict_fraction:
             return "hot".rjust(16)
         if self._shares is None:
-            return f"{int(random.random() * KEYS):016d}"
-        return f"{bisect(self._shares, random.random()):016d}"
+            return str(int(random.random() * KEYS)).zfill(16)
+        return str(bisect(self._shares, random.random())).zfill(16)
 
 
 ALIKE: Final = Keys()

@@ -7,6 +7,7 @@ ask again: the next one waits for those, too, for as long as the driver sees tha
 
 from collections import deque
 from collections.abc import Iterable
+from operator import attrgetter
 from typing import Final
 
 from gong.node.core.settings import Settings
@@ -14,6 +15,8 @@ from gong.node.types import ClientId, Command, RequestNumber
 
 BATCH_WAIT_MAX: Final = 64
 """Among so many commands a place costs each of them little: no more are waited for."""
+
+_BODY: Final = attrgetter("body")
 
 
 class Batching:
@@ -64,6 +67,10 @@ class Batching:
     def take(self, *, commands_max: int, bytes_max: int) -> tuple[Command, ...]:
         """Commands for one place, in their order; at least one."""
         assert self.pending
+        if len(self.pending) <= commands_max and sum(map(len, map(_BODY, self.pending))) <= bytes_max:
+            whole = tuple(self.pending)
+            self.pending.clear()
+            return whole
         commands: list[Command] = []
         size = 0
         while self.pending and len(commands) < commands_max:

@@ -176,6 +176,8 @@ class ClientPort:
             if connection.frames == share_ends:
                 connection.had_share = True
                 return False
+            if connection.is_drained:
+                break
         return True
 
     def _refuse(self, connection: ClientConnection, refusal: Overloaded | TooLarge) -> None:

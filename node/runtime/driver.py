@@ -18,6 +18,7 @@ from gong.node.core.interface import (
     Envelope,
     Input,
     LeaderHint,
+    Propose,
     Ready,
     Received,
     Role,
@@ -156,20 +157,24 @@ class Driver:
                 return
             has_space = self.storage.has_space
             for event in events:
-                if isinstance(event, Stop):
-                    self._is_stopping = True
-                elif not has_space and self._is_filling(event):
-                    continue  # its sender takes it for lost, and repeats it
-                else:
+                if type(event) is Propose:  # nearly all, and nothing below is about them
                     self._core.step(event)
-                if isinstance(event, _DEADLINES):
-                    self._send_what_waits()
+                else:
+                    self._step(event, has_space=has_space)
             ready = self._core.take_ready(more_comes=more_comes)
             while ready is not None:
                 self._carry_out(ready)
                 if not ready.looks_again:
                     break
                 ready = self._core.take_ready(more_comes=more_comes)
+
+    def _step(self, event: Event, *, has_space: bool) -> None:
+        if isinstance(event, Stop):
+            self._is_stopping = True
+        elif has_space or not self._is_filling(event):  # else its sender takes it for lost, and repeats it
+            self._core.step(event)
+        if isinstance(event, _DEADLINES):
+            self._send_what_waits()
 
     def _send_what_waits(self) -> None:
         for outbox in self._outboxes.values():

@@ -10,6 +10,7 @@ bytes are there, before anything is kept for that frame.
 """
 
 import struct
+from collections.abc import Iterable
 from typing import Final
 
 from gong.node.errors import FrameTooLarge
@@ -38,11 +39,8 @@ class FrameDecoder:
         # Where the next frame starts. Frames are taken by moving this, and the bytes before it
         # are dropped once per chunk, so that a thousand frames in a chunk are not a thousand moves.
         self._refusal: str | None = None
-
-    @property
-    def incomplete_bytes(self) -> int:
+        self.incomplete_bytes = 0
         """Bytes kept that are not yet a frame; at end of stream, more than 0 means it was cut short."""
-        return len(self._buffer) - self._start
 
     def allow(self, frame_bytes_max: int) -> None:
         """Another limit from the next frame on: who has said who it is may say more."""
@@ -52,13 +50,13 @@ class FrameDecoder:
     def clear(self) -> None:
         """Forget what arrived: nobody will ask for it."""
         self._buffer = b""
-        self._start = 0
+        self._start = self.incomplete_bytes = 0
 
     def receive_data(self, data: bytes) -> int:
         """Keep what arrived; `next_frame()` hands it out. Returns `incomplete_bytes`."""
         if self._refusal is not None:
             raise FrameTooLarge(self._refusal)
-        if self._start == len(self._buffer):
+        if not self.incomplete_bytes:
             self._buffer = data
         else:
             if isinstance(self._buffer, bytes):
@@ -67,16 +65,25 @@ class FrameDecoder:
                 del self._buffer[: self._start]
             self._buffer += data
         self._start = 0
-        return len(self._buffer)
+        self.incomplete_bytes += len(data)
+        return self.incomplete_bytes
+
+    def frames(self, data: bytes) -> Iterable[bytes]:
+        """Keep what arrived, and hand out the payloads of all complete frames; take them all."""
+        length = len(data) - HEADER_BYTES
+        is_clean = not self.incomplete_bytes and self._refusal is None
+        if is_clean and 0 <= length <= self._frame_bytes_max and _LENGTH.unpack_from(data)[0] == length:
+            return (data[HEADER_BYTES:],)  # as in any conversation of questions and answers
+        self.receive_data(data)
+        return iter(self.next_frame, None)
 
     def next_frame(self) -> bytes | None:
         """The payload of the next complete frame, or None until more data arrives."""
-        buffer = self._buffer
-        payload_start = self._start + HEADER_BYTES
-        if len(buffer) < payload_start:
+        if self.incomplete_bytes < HEADER_BYTES:
             if self._refusal is not None:  # which has left nothing here
                 raise FrameTooLarge(self._refusal)
             return None
+        buffer = self._buffer
         (length,) = _LENGTH.unpack_from(buffer, self._start)
         if length > self._frame_bytes_max:
             self._refusal = (
@@ -84,10 +91,10 @@ class FrameDecoder:
             )
             self.clear()
             raise FrameTooLarge(self._refusal)
-        payload_end = payload_start + length
-        if len(buffer) < payload_end:
+        rest = self.incomplete_bytes - HEADER_BYTES - length
+        if rest < 0:
             return None
-        self._start = payload_end
-        if isinstance(buffer, bytes):
-            return buffer[payload_start:payload_end]
-        return bytes(memoryview(buffer)[payload_start:payload_end])
+        self.incomplete_bytes = rest
+        start = self._start + HEADER_BYTES
+        end = self._start = start + length
+        return buffer[start:end] if type(buffer) is bytes else bytes(memoryview(buffer)[start:end])

@@ -72,10 +72,13 @@ _CODEC: Final[Codec[Any]] = Codec(
     {1: Get, 2: Put, 3: Cas, 4: Delete, 5: Append, 16: Done, 17: Mismatch, 18: Invalid}
 )
 
+_encode: Final = msgspec.msgpack.Encoder().encode
+"""All that the codec would do with these."""
+
 
 def encode_operation(operation: Operation) -> bytes:
     """The body of a request."""
-    return _CODEC.encode(operation)
+    return _encode(operation)
 
 
 _OPERATIONS: Final[msgspec.msgpack.Decoder[Operation]] = msgspec.msgpack.Decoder(Operation)
@@ -94,7 +97,7 @@ def decode_operation(body: bytes) -> Operation:
 
 def encode_result(result: Result) -> bytes:
     """The body of a reply."""
-    return _CODEC.encode(result)
+    return _encode(result)
 
 
 def decode_result(body: bytes) -> Result:
