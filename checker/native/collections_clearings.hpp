@@ -5,7 +5,6 @@
 #pragma once
 
 #include <algorithm>
-#include <unordered_map>
 #include <vector>
 
 #include "collections_timeline.hpp"
@@ -36,9 +35,7 @@ class Clearings {
 
   // Whether too much is inside for one of the next that find it empty.
   bool is_hopeless(const Moment& moment) {
-    auto next = std::lower_bound(
-        clearings_.begin(), clearings_.end(), moment.event,
-        [](const Clearing& clearing, Id event) { return clearing.number < event; });
+    auto next = std::ranges::lower_bound(clearings_, moment.event, {}, &Clearing::number);
     for (Id ahead = 0; ahead < AHEAD && next != clearings_.end(); ++next) {
       const Op& op = timeline_.op(next->number);
       if (op.call < timeline_.limit(moment) && timeline_.is_done(moment, next->number)) continue;
@@ -73,15 +70,15 @@ class Clearings {
   }
 
   std::int64_t excess(const Clearing& clearing, const Op& op, const Moment& moment) {
+    std::int64_t excess = clearing.excess;
     early_.clear();
     timeline_.each_early(moment, [&](const Op& done, Id count) {
-      if (done.role == Role::insert && done.end > op.call) early_[done.item] += count;
+      if (done.role != Role::insert || done.end <= op.call) return;
+      auto known = std::ranges::find(early_, done.item, &std::pair<Item, std::int64_t>::first);
+      if (known == early_.end()) known = early_.insert(known, {done.item, left_over(lives_[done.item], op)});
+      excess += std::max<std::int64_t>(0, known->second + count) - std::max<std::int64_t>(0, known->second);
+      known->second += count;
     });
-    std::int64_t excess = clearing.excess;
-    for (const auto& [item, count] : early_) {
-      const std::int64_t rest = left_over(lives_[item], op);
-      excess += std::max<std::int64_t>(0, rest + count) - std::max<std::int64_t>(0, rest);
-    }
     return excess;
   }
 
@@ -89,7 +86,7 @@ class Clearings {
   std::vector<Clearing> clearings_;  // by return
   std::vector<Life> lives_;          // by item
   std::vector<Rank> lost_takes_;
-  std::unordered_map<Item, std::int64_t> early_;
+  std::vector<std::pair<Item, std::int64_t>> early_;  // items that came early: how many are left over
   Id foreseen_ = 0;
 };
 

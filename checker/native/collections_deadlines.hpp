@@ -20,6 +20,8 @@ namespace gong::collections {
 struct Deadline {
   Id event = NONE;  // NONE: the item may stay for ever
   Id reason = 0;    // the return at which too many would have been popped
+
+  bool operator==(const Deadline&) const = default;
 };
 
 class Deadlines {

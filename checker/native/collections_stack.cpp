@@ -25,6 +25,7 @@
 // In a part of a history nobody knows what lay on the stack before. Below all that was pushed since there is then any
 // item, as often as somebody takes one, until somebody finds the stack empty.
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "collections_clearings.hpp"
@@ -47,29 +48,24 @@ constexpr Id EMPTY = 0, UNKNOWN = 1;
 struct Pushed {
   Id configuration;  // in which it was pushed
   Id op;
+  Id next = NONE;  // of the same level
 };
 
 struct Left {
   Id moment;         // after the pop
   Id configuration;  // on whose level it was popped
   Id op;
+  Id next = NONE;  // of the same level
 };
 
 struct Level {
   Item item;
   Id early;  // the event at which it was pushed before its return; NONE where it returned
   Deadline deadline;
-  std::vector<Pushed> below;
-  std::vector<Left> left;
-};
+  Id next = NONE;  // with the same moment after its push
+  Id first_push = NONE, last_push = NONE, first_left = NONE;  // of lists
 
-// The item and whether it came early, the moment after its push, and its deadline with the reason.
-using LevelName = std::array<Id, 4>;
-
-struct LevelHash {
-  std::size_t operator()(const LevelName& name) const {
-    return mix(mixed(pair_of(name[0], name[1])), pair_of(name[2], name[3]));
-  }
+  [[nodiscard]] auto name() const { return std::tie(item, early, deadline); }
 };
 
 // How it was first reached: by an operation that changed nothing, or by a push and the pop of the same item.
@@ -87,6 +83,16 @@ struct Reached {
   Id configuration;  // if it is one
 };
 
+// What is known of some returns in a row. Tables of all would be far larger than the cache, and so would each
+// step wait for memory.
+struct Stretch {
+  static constexpr Id RETURNS = 8;
+
+  HashMap<Moment, Id, MomentHash> moments;
+  ByPair pushed;        // by level and the one below, but for its first
+  ByPair seen, popped;  // by level and the rest of a moment: the first `Reached`
+};
+
 class StackSearch {
  public:
   StackSearch(const std::vector<Op>& ops, Extent extent, const Poll& is_over)
@@ -95,12 +101,13 @@ class StackSearch {
         deadlines_(timeline_),
         rivals_(timeline_.size(), PACE, std::bind_front(&StackSearch::pushes_below, this)),
         extent_(extent),
-        is_over_(is_over) {}
+        is_over_(is_over),
+        stretches_(timeline_.size() / Stretch::RETURNS + 1) {}
 
   Result run() {
     if (!timeline_.fits()) return {};
-    levels_.push_back({NOTHING, NONE, {}, {}, {}});
-    levels_.push_back({ANYTHING, NONE, {}, {}, {}});
+    levels_.push_back({NOTHING, NONE, {}});
+    levels_.push_back({ANYTHING, NONE, {}});
     reach({extent_.is_part ? UNKNOWN : EMPTY, number_of({})});
     while (goal_ == NONE) {
       if (is_over_()) return {Status::stopped, {}, NONE};
@@ -116,12 +123,18 @@ class StackSearch {
   }
 
  private:
+  Stretch& stretch_of(Id moment) { return stretches_[moments_[moment].event / Stretch::RETURNS]; }
+
   Id number_of(const Moment& moment) {
-    const Id number = moment_ids_.at(moment, static_cast<Id>(moments_.size()));
+    const Id number = stretches_[moment.event / Stretch::RETURNS].moments.at(moment, static_cast<Id>(moments_.size()));
     if (number == moments_.size()) {
       moments_.push_back(moment);
-      const Id rest = rest_ids_.at({moment.event, 0, moment.done}, static_cast<Id>(rest_ids_.size()));
-      rests_.push_back(clearings_.is_hopeless(moment) ? NONE : rest);
+      first_levels_.push_back(NONE);
+      rests_.push_back(clearings_.is_hopeless(moment) ? NONE : number);
+      if (moment.used != 0 && rests_[number] != NONE) {
+        const Id rest = number_of({moment.event, 0, moment.done});
+        rests_[number] = rest;
+      }
     }
     return number;
   }
@@ -155,8 +168,8 @@ class StackSearch {
     std::vector<Id> events;
     for (Id at = configuration; events.size() < count;) {
       const Level& level = levels_[configurations_[at].level];
-      if (level.below.empty()) break;
-      at = level.below[0].configuration;
+      if (level.first_push == NONE) break;
+      at = pushes_[level.first_push].configuration;
       events.push_back(moments_[configurations_[at].moment].event);
     }
     return events;
@@ -165,7 +178,7 @@ class StackSearch {
   void reach(const Configuration& found) {
     const auto number = static_cast<Id>(configurations_.size());
     if (deadlines_.is_missed(levels_[found.level].deadline, moments_[found.moment])) return;
-    if (goal_ != NONE || !is_first(seen_, found.level, found.moment, number)) return;
+    if (goal_ != NONE || !is_first(stretch_of(found.moment).seen, found.level, found.moment, number)) return;
     configurations_.push_back(found);
     const Moment& moment = moments_[found.moment];
     if (timeline_.is_over(moment)) {
@@ -181,36 +194,22 @@ class StackSearch {
     const Configuration found = configurations_[here];
     const Moment moment = moments_[found.moment];
     const Item top = levels_[found.level].item;
-    // What changes nothing goes as soon as it can.
-    Move look{NONE, NONE};
-    timeline_.moves(
-        moment, NEVER, NEVER,
-        [&](const Op& op) {
-          if (top == ANYTHING) return op.role == Role::look && op.item != NOTHING;
-          return op.item == top && (op.role == Role::look || top == NOTHING);
-        },
-        [&](Move move) { if (look.op == NONE) look = move; });
-    if (look.op != NONE) {
-      reach({found.level, number_of(timeline_.after(moment, look)), here, look.op});
-      return;
-    }
     moves_.clear();
-    const Op& due = timeline_.op(moment.event);
-    const bool is_new = levels_[found.level].early == moment.event;
+    timeline_.moves(moment, NEVER, NEVER, [](const Op&) { return true; }, [&](Move move) { moves_.push_back(move); });
     looks_.clear();
     is_wanted_ = false;
-    timeline_.moves(
-        moment, NEVER, NEVER,
-        [&](const Op& op) { return op.role != Role::insert && op.item != ANYTHING; },
-        [&](Move move) {
-          const Op& op = timeline_.op(move.op);
-          is_wanted_ = true;
-          if (op.role == Role::look) looks_.push_back(op.item);
-        });
-    timeline_.moves(
-        moment, NEVER, NEVER,
-        [&](const Op& op) { return is_needed(op, due, top, is_new); },
-        [&](Move move) { moves_.push_back(move); });
+    for (const Move move : moves_) {
+      const Op& op = timeline_.op(move.op);
+      // What changes nothing goes as soon as it can.
+      if (top == ANYTHING ? op.role == Role::look && op.item != NOTHING
+                          : op.item == top && (op.role == Role::look || top == NOTHING))
+        return reach({found.level, number_of(timeline_.after(moment, move)), here, move.op});
+      is_wanted_ |= op.role != Role::insert && op.item != ANYTHING;
+      if (op.role == Role::look) looks_.push_back(op.item);
+    }
+    const Op& due = timeline_.op(moment.event);
+    const bool is_new = levels_[found.level].early == moment.event;
+    std::erase_if(moves_, [&](Move move) { return !is_needed(timeline_.op(move.op), due, top, is_new); });
     drop_needless(moves_, timeline_);
     const auto promise = [&](const Move& move) {
       const Op& op = timeline_.op(move.op);
@@ -268,26 +267,38 @@ class StackSearch {
     const Id below = configurations_[here].level;
     const auto deadline = deadlines_.of(item, moments_[after], levels_[below].deadline);
     if (!deadline) return;
-    const Id kind = 2 * static_cast<Id>(item) + (early == NONE ? 0 : 1);
-    const Id level = level_ids_.at({kind, after, deadline->event, deadline->reason}, static_cast<Id>(levels_.size()));
-    const bool is_new = level == levels_.size();
-    if (is_new) levels_.push_back({item, early, *deadline, {}, {}});
-    if (pushed_.at(pair_of(level, below), 0)++ > 0) return;
-    levels_[level].below.push_back({here, op});
-    if (is_new) {
-      reach({level, after});
-    } else {
-      for (const Left left : levels_[level].left) leave({here, op}, left);
+    Id level = first_levels_[after];
+    while (level != NONE && std::tie(item, early, *deadline) != levels_[level].name()) level = levels_[level].next;
+    const auto number = static_cast<Id>(pushes_.size());
+    if (level == NONE) {
+      level = static_cast<Id>(levels_.size());
+      levels_.push_back({item, early, *deadline, std::exchange(first_levels_[after], level), number, number});
+      pushes_.push_back({here, op});
+      return reach({level, after});
     }
+    Level& known = levels_[level];
+    if (configurations_[pushes_[known.first_push].configuration].level == below) return;
+    if (std::exchange(stretch_of(after).pushed.at(pair_of(level, below), 0), 1)) return;
+    pushes_[std::exchange(known.last_push, number)].next = number;
+    pushes_.push_back({here, op});
+    for (Id at = known.first_left; at != NONE; at = lefts_[at].next) leave({here, op}, lefts_[at]);
   }
 
   void pop(Id here, Id op, Id after) {
     const Id level = configurations_[here].level;
-    if (!is_first(popped_, level, after)) return;
-    const Left left{after, here, op};
-    std::erase_if(levels_[level].left, [&](const Left& other) { return is_better(after, other.moment); });
-    levels_[level].left.push_back(left);
-    for (const Pushed below : levels_[level].below) leave(below, left);
+    if (!is_first(stretch_of(after).popped, level, after)) return;
+    Id* link = &levels_[level].first_left;
+    while (*link != NONE) {
+      Left& other = lefts_[*link];
+      if (is_better(after, other.moment)) {
+        *link = other.next;
+      } else {
+        link = &other.next;
+      }
+    }
+    *link = static_cast<Id>(lefts_.size());
+    const Left left = lefts_.emplace_back(Left{after, here, op});
+    for (Id at = levels_[level].first_push; at != NONE; at = pushes_[at].next) leave(pushes_[at], left);
   }
 
   void leave(Pushed below, Left left) {
@@ -321,9 +332,9 @@ class StackSearch {
         tasks.push_back({NONE, way.last});
       }
       const Level& level = levels_[configurations_[at].level];
-      if (level.below.empty()) break;
-      found.push_back(timeline_.name(level.below[0].op));
-      at = level.below[0].configuration;
+      if (level.first_push == NONE) break;
+      found.push_back(timeline_.name(pushes_[level.first_push].op));
+      at = pushes_[level.first_push].configuration;
     }
     std::reverse(found.begin(), found.end());
     return found;
@@ -335,14 +346,14 @@ class StackSearch {
   Rivals rivals_;
   const Extent extent_;
   const Poll& is_over_;
+  std::vector<Stretch> stretches_;
   std::vector<Moment> moments_;
   std::vector<Id> rests_;  // by moment: its number but for what never returned; NONE where it is hopeless
-  HashMap<Moment, Id, MomentHash> moment_ids_, rest_ids_;
+  std::vector<Id> first_levels_;  // by moment
   std::vector<Level> levels_;
+  std::vector<Pushed> pushes_;
+  std::vector<Left> lefts_;
   std::vector<Configuration> configurations_;
-  HashMap<LevelName, Id, LevelHash> level_ids_;
-  ByPair pushed_;
-  ByPair seen_, popped_;  // by level and the rest of a moment: the first of `reached_`
   std::vector<Reached> reached_;
   std::vector<Move> moves_;
   std::vector<Item> looks_;  // what those who look have not seen yet

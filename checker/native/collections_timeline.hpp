@@ -119,8 +119,7 @@ class Timeline {
       use(Move{number, group});
     };
     if (!is_over(moment))
-      for (Id at = first_[moment.event]; at < first_[moment.event + 1]; ++at)
-        if (!is_done(moment, pending_[at])) offer(pending_[at], NONE);
+      each_pending(moment, false, [&](Id number) { offer(number, NONE); });
     for (Id group = 0; group < groups_.size(); ++group) {
       const auto& members = groups_[group];
       if (ops_[members[0]].second.call > until) continue;
@@ -132,8 +131,7 @@ class Timeline {
   // Those that were called before the next return and have not taken effect, by return.
   template <typename Use>
   void pending(const Moment& moment, Use use) const {
-    for (Id at = first_[moment.event]; at < first_[moment.event + 1]; ++at)
-      if (!is_done(moment, pending_[at])) use(pending_[at]);
+    each_pending(moment, false, use);
   }
 
   // Of an operation that is pending at the moment: whether it has taken effect.
@@ -144,9 +142,7 @@ class Timeline {
   // Calls `use(op, count)` for those that have taken effect and would not have needed to.
   template <typename Use>
   void each_early(const Moment& moment, Use use) const {
-    if (!is_over(moment))
-      for (const Id number : pending(moment.event))
-        if (is_done(moment, number)) use(op(number), 1);
+    if (!is_over(moment)) each_pending(moment, true, [&](Id number) { use(op(number), 1); });
     for (const auto& [group, used] : sets_.counts(moment.used)) use(op(groups_[group][0]), used);
   }
 
@@ -160,6 +156,18 @@ class Timeline {
   [[nodiscard]] Rank latest_call(const Moment& moment) const;
 
  private:
+  // They are first sifted without a branch: which have taken effect cannot be foreseen.
+  template <typename Use>
+  void each_pending(const Moment& moment, bool are_done, Use use) const {
+    std::array<Id, PLACES + 1> sifted;
+    Id count = 0;
+    for (const Id number : pending(moment.event)) {
+      sifted[count] = number;
+      count += is_done(moment, number) == are_done;
+    }
+    for (Id at = 0; at < count; ++at) use(sifted[at]);
+  }
+
   std::vector<std::pair<Id, Op>> ops_;
   Id returned_ = 0;
   bool fits_ = true;

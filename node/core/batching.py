@@ -67,7 +67,10 @@ class Batching:
     def take(self, *, commands_max: int, bytes_max: int) -> tuple[Command, ...]:
         """Commands for one place, in their order; at least one."""
         assert self.pending
-        if len(self.pending) <= commands_max and sum(map(len, map(_BODY, self.pending))) <= bytes_max:
+        if (
+            len(self.pending) <= commands_max
+            and sum(map(len, map(_BODY, self.pending))) <= bytes_max
+        ):
             whole = tuple(self.pending)
             self.pending.clear()
             return whole

@@ -16,8 +16,9 @@ are no silence.
 
 import socket
 import struct
+from collections.abc import Awaitable, Callable
 from random import Random
-from typing import Final, Protocol, runtime_checkable
+from typing import Final, Protocol
 
 import trio
 
@@ -39,7 +40,8 @@ LOOK_EVERY_S: Final = 0.1
 """At a link on which something is not acknowledged yet."""
 
 LOOK_AT_IDLE_EVERY_S: Final = 1.0
-"""Most are idle whenever one looks, and a process with many shards has hundreds of them."""
+"""At one that was used, and had nothing under way when one looked. One that is not used is not looked at: a process
+with many shards has hundreds of those."""
 
 UNANSWERED_MAX: Final = 2
 """Times that the system has sent the same again, each time after a longer wait, which begins with
@@ -50,15 +52,9 @@ _WAITING: Final = struct.Struct("=2xB21xI")
 """Of Linux's `struct tcp_info`: `tcpi_retransmits`, since the last acknowledgement, and `tcpi_unacked`."""
 
 
-@runtime_checkable
-class _Connection(Protocol):
-    """A stream that can be asked, as Trio's can; so can those of the simulator."""
-
-    @property
-    def socket(self) -> "_Asked": ...
-
-
 class _Asked(Protocol):
+    """The `socket` of a stream that can be asked, as Trio's can; so can those of the simulator."""
+
     def getsockopt(self, level: int, option: int, size: int, /) -> bytes: ...
 
 
@@ -69,24 +65,32 @@ def is_unheard(stream: trio.abc.Stream) -> bool:
 
 def _look(stream: trio.abc.Stream) -> tuple[int, int]:
     """How often the system has sent the same again, and how many packets wait for an acknowledgement."""
-    if _TCP_INFO is None or not isinstance(stream, _Connection):
+    asked: _Asked | None = getattr(stream, "socket", None)
+    if _TCP_INFO is None or asked is None:
         return 0, 0
     try:
-        info = stream.socket.getsockopt(socket.IPPROTO_TCP, _TCP_INFO, _WAITING.size)
+        info = asked.getsockopt(socket.IPPROTO_TCP, _TCP_INFO, _WAITING.size)
     except OSError:
         return 0, 0  # it has ended, which whoever uses it is told
     unanswered, packets = _WAITING.unpack(info)
     return unanswered, packets
 
 
-async def wait_unheard(stream: trio.abc.Stream) -> None:
-    """Wait until the other end does not acknowledge what was sent; for ever where nobody tells."""
-    if _TCP_INFO is None or not isinstance(stream, _Connection):
+async def wait_unheard(
+    stream: trio.abc.Stream, wait_used: Callable[[], Awaitable[None]] = trio.lowlevel.checkpoint
+) -> None:
+    """Wait until the other end does not acknowledge what was sent; for ever where nobody tells.
+
+    `wait_used` returns when something was sent since it last did.
+    """
+    if _TCP_INFO is None or not hasattr(stream, "socket"):
         await trio.sleep_forever()
     while True:  # the system tells only who asks
         unanswered, packets = _look(stream)
         if unanswered >= UNANSWERED_MAX:
             return
+        if not packets:
+            await wait_used()
         await trio.sleep(LOOK_EVERY_S if packets else LOOK_AT_IDLE_EVERY_S)
 
 

@@ -105,6 +105,8 @@ class Driver:
         self._due = due
         self._hint: LeaderHint | None = None
         self._encoded: tuple[object, bytes] = (None, b"")
+        self._waiting: dict[ReplicaId, PeerOutbox] = {}
+        """Outboxes with messages that may wait."""
         self._is_stopping = False
         self._proposals = 0
         """That were counted at the end of the last round of reading."""
@@ -171,14 +173,17 @@ class Driver:
     def _step(self, event: Event, *, has_space: bool) -> None:
         if isinstance(event, Stop):
             self._is_stopping = True
-        elif has_space or not self._is_filling(event):  # else its sender takes it for lost, and repeats it
+        elif has_space or not self._is_filling(
+            event
+        ):  # else its sender takes it for lost, and repeats it
             self._core.step(event)
         if isinstance(event, _DEADLINES):
             self._send_what_waits()
 
     def _send_what_waits(self) -> None:
-        for outbox in self._outboxes.values():
+        for outbox in self._waiting.values():
             outbox.flush()
+        self._waiting.clear()
 
     def _is_filling(self, event: Event) -> bool:
         return isinstance(event, Received) and isinstance(event.message, self.filling.lost)
@@ -229,6 +234,8 @@ class Driver:
                 outbox.put(self._encode(envelope.message))
                 if not envelope.may_wait or outbox.queued_bytes > WAITING_BYTES_MAX:
                     written[envelope.to] = outbox
+                else:
+                    self._waiting[envelope.to] = outbox
         for outbox in written.values():
             outbox.flush()
         failpoint("after-send")

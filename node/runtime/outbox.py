@@ -26,6 +26,7 @@ class PeerOutbox:
         """Of what was sent in part: it has to be finished, and goes first."""
         self._send_now: Callable[[bytes], int] | None = None
         self._arrived = trio.Event()
+        self._used = trio.Event()
         self.dropped_count = 0
         """Frames dropped because the peer did not keep up or was away."""
 
@@ -38,6 +39,7 @@ class PeerOutbox:
         """Queue one frame, which leaves with the next `flush`; never waits."""
         self._frames.append(frame)
         self._bytes += len(frame)
+        self._used.set()
         while self._bytes > self._bytes_max and len(self._frames) > 1:
             self._bytes -= len(self._frames.popleft())
             self.dropped_count += 1
@@ -84,6 +86,11 @@ class PeerOutbox:
             await self._arrived.wait()
         rest, self._rest = self._rest, b""
         return rest + self._take()
+
+    async def wait_used(self) -> None:
+        """Wait until a frame was put since this last returned; for the one link."""
+        await self._used.wait()
+        self._used = trio.Event()
 
     def _take(self) -> bytes:
         data = b"".join(self._frames)

@@ -214,7 +214,7 @@ class PeerLink:
         """End this connection when nothing comes back of it, and another one is there."""
         began = trio.current_time()
         while self._fresh is None:
-            await wait_unheard(stream)
+            await wait_unheard(stream, self._outbox.wait_used)
             began = trio.current_time()
             self._silences.log(_log, "replica %s does not acknowledge what was sent", self._peer)
             self.is_connected = False

@@ -72,7 +72,11 @@ class FrameDecoder:
         """Keep what arrived, and hand out the payloads of all complete frames; take them all."""
         length = len(data) - HEADER_BYTES
         is_clean = not self.incomplete_bytes and self._refusal is None
-        if is_clean and 0 <= length <= self._frame_bytes_max and _LENGTH.unpack_from(data)[0] == length:
+        if (
+            is_clean
+            and 0 <= length <= self._frame_bytes_max
+            and _LENGTH.unpack_from(data)[0] == length
+        ):
             return (data[HEADER_BYTES:],)  # as in any conversation of questions and answers
         self.receive_data(data)
         return iter(self.next_frame, None)

@@ -90,7 +90,7 @@ class Heard:
         monkeypatch.setattr(peerlink, "wait_unheard", self.wait_unheard)
         monkeypatch.setattr(dialing, "wait_heard", self.wait_heard)
 
-    async def wait_unheard(self, stream: object) -> None:
+    async def wait_unheard(self, stream: object, _wait_used: object) -> None:
         self.first = self.first or stream
         while not (self.is_silent and stream is self.first):  # noqa: ASYNC110 - as the real one
             await trio.sleep(0.1)
@@ -132,6 +132,22 @@ async def test_a_link_is_looked_at_seldom_unless_something_is_not_acknowledged(
         link.unanswered = 2
         began = trio.current_time()
     assert trio.current_time() - began < 0.2
+
+
+@pytest.mark.skipif(not hasattr(socket, "TCP_INFO"), reason="the system does not tell")
+async def test_a_link_is_not_looked_at_until_it_is_used(autojump_clock: MockClock) -> None:
+    stream: Any = object.__new__(trio.SocketStream)
+    stream.socket = link = Socket()
+    outbox = PeerOutbox()
+    with trio.fail_after(100):
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(dialing.wait_unheard, stream, outbox.wait_used)
+            await trio.sleep(10)
+            assert link.looks == 1
+            put(outbox, Fetch(1))
+            link.packets, link.unanswered = 1, 2
+            began = trio.current_time()
+    assert trio.current_time() - began < 1.1
 
 
 def put(outbox: PeerOutbox, message: object) -> None:
