@@ -82,8 +82,8 @@ class Caller:
         """Send what can be sent at once; whether that was all."""
         if self._unsent:
             data = b"".join(self._unsent)
-            rest = data[send_now(stream, data) :]
-            self._unsent = [rest] if rest else []
+            sent = send_now(stream, data)
+            self._unsent = [data[sent:]] if sent < len(data) else []
         return not self._unsent
 
     async def _leave(self, leader_address: str | None) -> None:

@@ -164,28 +164,32 @@ class Pipeline(Caller):
         answers: list[Executed] = []
         for payload in self._decoder.frames(data):
             message = CLIENT_CODEC.decode(payload)
-            match message:
-                case Executed():
-                    # None: answered before, on another connection.
-                    if self._outstanding.pop(message.number, None) is not None:
-                        answers.append(message)
-                case Opened(_, session):
-                    self._session = session
-                case Expired():
-                    self._give_up()
-                    raise Indeterminate("the cluster has forgotten this session")
-                case NotExecuted() | Interrupted():
-                    self._trouble = NoHelp("the replica does not lead", message.leader_address)
-                case Overloaded():
-                    self._trouble = self._put_off(message)
-                case TooLarge():
-                    self._give_up()
-                    raise Indeterminate(f"one request had more than {message.bytes_max} bytes")
-                case Goodbye(reason):
-                    raise WireError(f"it said goodbye: {reason}")
-                case _:
-                    raise WireError(f"a replica does not send {type(message).__name__}")
+            if type(message) is not Executed:
+                self._hear(message)
+            # None: answered before, on another connection.
+            elif self._outstanding.pop(message.number, None) is not None:
+                answers.append(message)
         return answers
+
+    def _hear(self, message: object) -> None:
+        """All that is no result."""
+        match message:
+            case Opened(_, session):
+                self._session = session
+            case Expired():
+                self._give_up()
+                raise Indeterminate("the cluster has forgotten this session")
+            case NotExecuted() | Interrupted():
+                self._trouble = NoHelp("the replica does not lead", message.leader_address)
+            case Overloaded():
+                self._trouble = self._put_off(message)
+            case TooLarge():
+                self._give_up()
+                raise Indeterminate(f"one request had more than {message.bytes_max} bytes")
+            case Goodbye(reason):
+                raise WireError(f"it said goodbye: {reason}")
+            case _:
+                raise WireError(f"a replica does not send {type(message).__name__}")
 
     async def _connect(self) -> None:
         """Greet the next replica, open a session if there is none, ask again what is open."""

@@ -139,7 +139,8 @@ class Envelope(Struct, Generic[MessageT], frozen=True):
     to: ReplicaId
     message: MessageT
     may_wait: bool = False
-    """Nobody is expected to wait for it, so it may leave with the next message to the same peer, or the next tick."""
+    """Nobody is expected to wait for it, so it may leave with the next message to the same peer, or when a whole tick
+    has passed in which nothing was chosen."""
 
 
 class Chosen(Struct, frozen=True):

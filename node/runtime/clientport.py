@@ -150,27 +150,13 @@ class ClientPort:
             return False
         share_ends = connection.frames + SHARE
         while (message := connection.next_message()) is not None:
-            match message:
-                case Request():
-                    refusal = self._propose(message, connection)
-                    if refusal is not None:
-                        self._refuse(connection, refusal)
-                        return False
-                case Query():
-                    refusal = self._ask(message, connection)
-                    if refusal is not None:
-                        self._refuse(connection, refusal)
-                        return False
-                case StatusRequest():
-                    connection.post(self._status())
-                case TransferRequest() | AddRequest() | RemoveRequest():
-                    connection.post(self._operate(message))
-                case ClusterRequest() | CopyRequest() | CheckRequest() if (
-                    self.inquiries is not None
-                ):
-                    connection.post(self.inquiries.answer(message, connection))
-                case _:
-                    raise WireError(f"a client does not send {type(message).__name__}")
+            if type(message) is Request:
+                refusal = self._propose(message, connection)
+            else:
+                refusal = self._attend_to(message, connection)
+            if refusal is not None:
+                self._refuse(connection, refusal)
+                return False
             if not connection.has_credit or not self._inbox.has_room:
                 return False
             if connection.frames == share_ends:
@@ -179,6 +165,23 @@ class ClientPort:
             if connection.is_drained:
                 break
         return True
+
+    def _attend_to(
+        self, message: object, connection: ClientConnection
+    ) -> Overloaded | TooLarge | None:
+        """All that is no command."""
+        match message:
+            case Query():
+                return self._ask(message, connection)
+            case StatusRequest():
+                connection.post(self._status())
+            case TransferRequest() | AddRequest() | RemoveRequest():
+                connection.post(self._operate(message))
+            case ClusterRequest() | CopyRequest() | CheckRequest() if self.inquiries is not None:
+                connection.post(self.inquiries.answer(message, connection))
+            case _:
+                raise WireError(f"a client does not send {type(message).__name__}")
+        return None
 
     def _refuse(self, connection: ClientConnection, refusal: Overloaded | TooLarge) -> None:
         is_full = isinstance(refusal, Overloaded) and refusal.reason.startswith(NO_SPACE)

@@ -64,9 +64,6 @@ class Stop:
 
 Event = Received[Any] | Input | Stop
 
-_DEADLINES: Final = (Tick, Stop)
-"""No message waits beyond one of these."""
-
 
 class Driver:
     """Carries a core's work out. Owns core and state machine; not the disk, not connections."""
@@ -107,6 +104,7 @@ class Driver:
         self._encoded: tuple[object, bytes] = (None, b"")
         self._waiting: dict[ReplicaId, PeerOutbox] = {}
         """Outboxes with messages that may wait."""
+        self._slots_at_tick = 0
         self._is_stopping = False
         self._proposals = 0
         """That were counted at the end of the last round of reading."""
@@ -177,8 +175,13 @@ class Driver:
             event
         ):  # else its sender takes it for lost, and repeats it
             self._core.step(event)
-        if isinstance(event, _DEADLINES):
+        if isinstance(event, Stop) or (isinstance(event, Tick) and self._stands_still()):
             self._send_what_waits()
+
+    def _stands_still(self) -> bool:
+        """Whether nothing was executed since the tick before. Else what waits leaves with the next heartbeat."""
+        before, self._slots_at_tick = self._slots_at_tick, self._counters.slots
+        return before == self._counters.slots
 
     def _send_what_waits(self) -> None:
         for outbox in self._waiting.values():

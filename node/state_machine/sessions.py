@@ -128,8 +128,9 @@ class SessionedStateMachine:
         executes nothing: sessions and application do not see it. `name` is that of `Chosen`.
         """
         self._begin_slot(slot, commands, configuration)
+        name = slot if name is None else name
         for place, command in enumerate(commands):
-            tell(self._execute(slot if name is None else name, place, command))
+            tell(self._execute(name, place, command))
 
     def _begin_slot(
         self, slot: int, commands: tuple[Command, ...], configuration: Configuration | None
@@ -265,25 +266,25 @@ class SessionedStateMachine:
     # ── Commands ─────────────────────────────────────────────────────────────────────────────
 
     def _execute(self, name: int, place: int, command: Command) -> Opened | Executed | Expired:
-        if command.number == OPEN_SESSION:
-            return self._open(ClientId(name * PLACES_PER_SLOT + place), command.client)
-        session = self._sessions.pop(command.client, None)
+        client, number = command.client, command.number
+        if number == OPEN_SESSION:
+            return self._open(ClientId(name * PLACES_PER_SLOT + place), client)
+        session = self._sessions.pop(client, None)
         if session is None:
             _NO_SESSION.hit()
-            return Expired(command.client, command.number)
-        self._sessions[command.client] = session  # now the most recently used
-        self._used[command.client] = None
-        if command.number <= session.answered:
+            return Expired(client, number)
+        self._sessions[client] = session  # now the most recently used
+        self._used[client] = None
+        if number <= session.answered:
             _DELAYED_COPY.hit()
-            return Expired(command.client, command.number)
+            return Expired(client, number)
         self._forget_answered(session, command.answered)
-        result = session.results.get(command.number)
-        if result is None:
-            result = self._inner.execute(command.body)
-            self._keep(session, command.number, result)
-        else:
+        if number in session.results:
             _ASKED_TWICE.hit()
-        return Executed(command.client, command.number, result)
+            return Executed(client, number, session.results[number])
+        result = self._inner.execute(command.body)
+        self._keep(session, number, result)
+        return Executed(client, number, result)
 
     def _open(self, name: ClientId, nonce: ClientId) -> Opened | Expired:
         while len(self._sessions) >= self._sessions_max:
@@ -298,8 +299,9 @@ class SessionedStateMachine:
 
     def _keep(self, session: Session, number: RequestNumber, result: bytes) -> None:
         session.results[number] = result
-        session.result_bytes += len(result)
-        self._result_bytes += len(result)
+        size = len(result)
+        session.result_bytes += size
+        self._result_bytes += size
         if self._result_bytes > self._result_bytes_max:
             self._make_room_for_results()
 

@@ -29,3 +29,6 @@ def test_frames_do_not_depend_on_chunks(
             seen.append(payload)
     assert seen == payloads
     assert decoder.incomplete_bytes == len(trailing)
+    other = FrameDecoder(LIMIT)
+    assert [p for a, b in pairwise(edges) for p in other.frames(stream[a:b])] == payloads
+    assert other.incomplete_bytes == len(trailing)

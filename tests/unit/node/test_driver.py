@@ -263,6 +263,21 @@ async def test_a_message_that_may_wait_leaves_in_its_turn_for(cause: str) -> Non
     assert not outbox.queued_bytes
 
 
+async def test_a_message_that_may_wait_stays_for_as_long_as_each_tick_sees_something_chosen() -> (
+    None
+):
+    waits = (Envelope(TWO, Fetch(1), may_wait=True),)
+    stage = Stage(ready(messages=waits, chosen=(Chosen(1, ()),)), ready(chosen=(Chosen(2, ()),)))
+    outbox, sent = PeerOutbox(), FrameDecoder(FRAME_BYTES_MAX)
+    stage.outboxes[TWO] = outbox  # type: ignore[assignment]
+    with outbox.direct(sent.receive_data):
+        for event in (Propose(command(1)), Tick(), Tick(), Tick()):
+            assert sent.next_frame() is None
+            stage.inbox.post(event)
+            stage.driver.turn()
+    assert sent.next_frame() == PEER_CODEC.encode(Fetch(1))
+
+
 async def test_a_tick_whose_time_has_come_is_stepped_behind_what_has_arrived() -> None:
     stage = Stage()
     stage.ticks = [Tick(5)]

@@ -64,6 +64,21 @@ def test_after_a_refusal_nothing_is_kept_and_nothing_comes_out() -> None:
     assert decoder.incomplete_bytes == 0
 
 
+def test_a_chunk_that_is_one_frame_is_refused_like_any_other() -> None:
+    decoder = FrameDecoder(4)
+    assert list(decoder.frames(frame(b"four", limit=9))) == [b"four"]
+    for payload in (b"five!", b"one"):
+        with pytest.raises(FrameTooLarge, match="announces 5 bytes"):
+            list(decoder.frames(frame(payload, limit=9)))
+
+
+def test_a_chunk_within_a_frame_is_no_frame_however_it_looks() -> None:
+    inner = frame(b"inner", limit=99)
+    decoder = FrameDecoder(99)
+    assert not list(decoder.frames(frame(inner, limit=99)[:4]))
+    assert list(decoder.frames(inner)) == [inner]
+
+
 def test_many_small_frames_in_one_chunk_are_not_copied_again_and_again() -> None:
     # Dropping each frame from the front of the chunk would move 10 GB here.
     count = 100_000

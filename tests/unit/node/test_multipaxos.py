@@ -3,7 +3,17 @@
 from random import Random
 
 from gong.node.core.ballot import Ballot
-from gong.node.core.interface import Chosen, Propose, Received, Refusal, Role, Tick, Withdraw
+from gong.node.core.interface import (
+    Chosen,
+    Propose,
+    Received,
+    Reconfigure,
+    Refusal,
+    Remove,
+    Role,
+    Tick,
+    Withdraw,
+)
 from gong.node.core.log import Batch, Entry
 from gong.node.core.multipaxos import MultiPaxos, Settings
 from gong.node.core.multipaxos.messages import (
@@ -102,6 +112,16 @@ def put_off(it: MultiPaxos, *voters: ReplicaId, commands: int = 2) -> list[Repli
     for voter in voters:
         it.step(Received(voter, Accepted(accept.ballot, accept.slot)))
     return [envelope.to for envelope in accepts if envelope.may_wait]
+
+
+def test_nothing_waits_while_members_change() -> None:
+    it = leader(Settings())
+    put_off(it, ONE, TWO)
+    assert put_off(it, ONE, TWO) == [THREE]
+    it.step(Reconfigure(Remove(THREE)))
+    accepts = [e for e in take(it).messages if isinstance(e.message, Accept)]
+    assert accepts
+    assert not any(envelope.may_wait for envelope in accepts)
 
 
 def test_who_was_not_needed_for_the_last_slot_may_hear_of_the_next_one_later() -> None:
