@@ -19,7 +19,7 @@ from gong.checker.limits import limited
 from gong.checker.model import Model
 from gong.checker.values import value_of
 from gong.checker.verdict import NotLinearizable, Verdict
-from gong.history import History, Operation
+from gong.history import History, Operation, Outcome
 from gong.history.columns import Columns
 
 if TYPE_CHECKING:
@@ -58,7 +58,8 @@ def judge(
         return None
     if not isinstance(history, History):
         history = History(operations=history, columns=columns)
-    verdict = _of_registers(history, model, meter) if is_known(model) else None
+    has_registers = is_known(model) and not _has_only_texts(columns)
+    verdict = _of_registers(history, model, meter) if has_registers else None
     if verdict is None and not _has_only_registers(columns, model):
         return sweeps.judge(history, model, meter=meter, shrink=shrink, executor=executor)
     if isinstance(verdict, NotLinearizable):
@@ -73,6 +74,15 @@ def judge(
 
 def _has_only_registers(columns: Columns, model: Model) -> bool:
     return is_known(model) and "append" not in columns.native.names
+
+
+def _has_only_texts(columns: Columns) -> bool:
+    """Whether something was appended to each key; zones say nothing of those."""
+    native = columns.native
+    if "append" not in native.names or native.key is None:
+        return False
+    appended = columns.words(native.key, {"append"}, Outcome.OK)
+    return appended == columns.words(native.key, native.names)
 
 
 def _of_registers(history: History, model: Model, meter: Meter) -> Verdict | None:

@@ -6,6 +6,7 @@ be found guilty by itself.
 
 from collections.abc import Iterable
 from dataclasses import replace
+from itertools import compress
 from typing import TYPE_CHECKING, Final
 
 from msgspec import structs
@@ -128,19 +129,20 @@ def _narrowed(
     return few, (observers, Step(rule=Rule.ELEMENTS, elements=tuple(items.values())))
 
 
-def _on_key_of(one: int, columns: Columns, indices: Iterable[int]) -> Iterable[int]:
+def _on_key_of(one: int, columns: Columns, indices: list[int]) -> Iterable[int]:
     """Without making an object of any. Keys that are swept are equal where their words are, or both are none."""
     keys = columns.native.key
     if keys is None or (own := keys[one]) in (NULL, ABSENT):
         return indices
-    return [index for index in indices if keys[index] == own]
+    return compress(indices, map(own.__eq__, map(keys.__getitem__, indices)))
 
 
-def _candidates(columns: Columns, model: Model, words: list[int]) -> Iterable[int]:
+def _candidates(columns: Columns, model: Model, words: list[int]) -> list[int]:
     """Operations of any object that have one of these words, and takes of unknown outcome."""
     native = columns.native
+    lost = columns.words(native.value, REMOVALS, Outcome.UNKNOWN)
+    found = columns.find(lost, native.value, REMOVALS, Outcome.UNKNOWN) if lost else []
     for column in (native.session,) if model.name == "mutex" else (native.value, native.output):
         if column is not None:
-            yield from columns.find(words, column, native.names)
-    lost = columns.words(native.value, REMOVALS, Outcome.UNKNOWN)
-    yield from columns.find(lost, native.value, REMOVALS, Outcome.UNKNOWN)
+            found += columns.find(words, column, native.names)
+    return found

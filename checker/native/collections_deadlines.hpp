@@ -63,7 +63,7 @@ class Deadlines {
   std::optional<Deadline> of(Item item, const Moment& after, Deadline below) {
     if (values_ > VALUES_MAX || timeline_.is_over(after)) return below;
     Counts high{}, low{};
-    std::copy_n(net_.begin() + at(after.event), values_, high.begin());
+    for (Item value = 0; value < values_; ++value) high[value] = net_[at(after.event) + value];
     low = high;
     Count takers = 0;
     timeline_.each_early(after, [&](const Op& op, Id count) {
@@ -75,7 +75,7 @@ class Deadlines {
     --low[item];
     Deadline due = below;
     for (Item value = 0; value < values_; ++value)
-      if (const Id lack = first_lack(value, high[value], after.event); lack < due.event) due = {lack, lack};
+      if (const Id lack = first_lack(value, high[value], after.event, due.event); lack != NONE) due = {lack, lack};
     if (due.event == NONE) return due;
     // From one return to the one before, one push less has returned at most.
     for (std::int64_t event = due.event; event >= after.event;) {
@@ -107,10 +107,11 @@ class Deadlines {
 
   [[nodiscard]] std::size_t at(std::size_t event) const { return event * values_; }
 
-  // The first return from `event` on after which there are fewer of a value than `count`, or NONE.
-  [[nodiscard]] Id first_lack(Item value, Count count, Id event) const {
-    while (event < timeline_.size() && most_[at(event) + value] >= count) event = fewer_[at(event) + value];
-    return event < timeline_.size() ? event : NONE;
+  // The first return from `event` on, and before `end`, after which there are fewer of a value than `count`; or NONE.
+  [[nodiscard]] Id first_lack(Item value, Count count, Id event, Id end = NONE) const {
+    end = std::min(end, timeline_.size());
+    while (event < end && most_[at(event) + value] >= count) event = fewer_[at(event) + value];
+    return event < end ? event : NONE;
   }
 
   const Timeline& timeline_;

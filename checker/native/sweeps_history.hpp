@@ -47,8 +47,8 @@ class History {
     const std::uint32_t later = coming[2 * AHEAD];
     __builtin_prefetch(&calls[later]), __builtin_prefetch(&returns[later]);
     __builtin_prefetch(&values[later]), __builtin_prefetch(&outputs[later]);
-    if (const Word output = outputs[coming[AHEAD]]; tag_of(output) == Tag::text)
-      gong::prefetch(inside(payload_of(output)).data(), inside(payload_of(output)).size());
+    for (const Word word : {values[coming[AHEAD]], outputs[coming[AHEAD]]})
+      if (tag_of(word) == Tag::text) gong::prefetch(inside(payload_of(word)).data(), inside(payload_of(word)).size());
   }
 
   [[nodiscard]] bool is_string(Word word) const { return is_text(word, TextKind::string); }

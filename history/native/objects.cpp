@@ -46,6 +46,8 @@ inline std::int32_t place_of(nb::handle object) {
 }
 
 std::string_view utf8_of(nb::handle object) {
+    if (PyUnicode_IS_COMPACT_ASCII(object.ptr()))
+        return {static_cast<const char *>(PyUnicode_DATA(object.ptr())), static_cast<std::size_t>(PyUnicode_GET_LENGTH(object.ptr()))};
     Py_ssize_t size = 0;
     const char *bytes = PyUnicode_AsUTF8AndSize(object.ptr(), &size);
     if (bytes == nullptr) {  // a lone surrogate, which no UTF-8 file holds
