@@ -189,7 +189,7 @@ class Replies:
         """
         if not self._waiting:
             return
-        number = OPEN_SESSION if type(answer) is Opened else answer.number
+        number = OPEN_SESSION if isinstance(answer, Opened) else answer.number
         request = (answer.client, number)
         waiting = self._waiting.pop(request, None)
         if waiting is None:

@@ -138,7 +138,7 @@ def test_operations_are_made_one_by_one_and_kept_when_all_were_made() -> None:
 
 def test_lists_that_go_on_from_each_other_have_the_words_that_they_have_alone() -> None:
     big = [-(2**63) + 1, 10**18, 2**40]
-    lists = [
+    lists: list[list[Any]] = [
         [], [7], [7], [7, 8, 9], [7, 8, 9, *big], [7, 8, 9], [7, 8, 0], [7, 8, 0, True],
         [7, 8, 0, 1], [7, 8, 0, 1, 2**64], [7, 8, 0, 1, "2"], [], [1],
     ]  # fmt: skip
