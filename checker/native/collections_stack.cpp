@@ -106,9 +106,6 @@ class StackSearch {
 
   Result run() {
     if (!timeline_.fits()) return {};
-    // What an easy history takes: to grow would copy all of it, into memory that was never touched.
-    const std::size_t room = std::min(extent_.most, 10 * std::size_t{timeline_.size()});
-    configurations_.reserve(room), reached_.reserve(room), levels_.reserve(room), moments_.reserve(room);
     levels_.push_back({NOTHING, NONE, {}});
     levels_.push_back({ANYTHING, NONE, {}});
     reach({extent_.is_part ? UNKNOWN : EMPTY, number_of({})});
@@ -222,16 +219,14 @@ class StackSearch {
       return due.role != Role::insert && op.item == due.item ? 2 : 5;
     };
     if (moves_.empty()) return;
-    ranking_.clear();
-    for (Id at = 0; at < moves_.size(); ++at) ranking_.emplace_back(pair_of(promise(moves_[at]), moves_[at].op), at);
-    std::ranges::sort(ranking_);
+    std::ranges::sort(moves_, {}, [&](const Move& move) { return std::pair(promise(move), move.op); });
     // One at a time: mostly the others are never needed.
     const Id tried = configurations_[here].tried++;
     if (tried + 1 < moves_.size()) {
-      const Id next = moves_[ranking_[tried + 1].second].op;
+      const Id next = moves_[tried + 1].op;
       rivals_.add(here, moment.event, found.cost + (next == moment.event ? 0 : cost_of(timeline_.op(next))));
     }
-    make(here, moves_[ranking_[tried].second]);
+    make(here, moves_[tried]);
   }
 
   void make(Id here, Move move) {
@@ -361,7 +356,6 @@ class StackSearch {
   std::vector<Configuration> configurations_;
   std::vector<Reached> reached_;
   std::vector<Move> moves_;
-  std::vector<std::pair<std::int64_t, Id>> ranking_;  // of these
   std::vector<Item> looks_;  // what those who look have not seen yet
   bool is_wanted_ = false;   // whether somebody has not seen or taken what he must
   Id goal_ = NONE;

@@ -14,9 +14,9 @@ def welcomes_anybody(replica: int, sender: int, to: int) -> str | None:
     return None
 
 
-async def never_doubts(stream: trio.abc.Stream, wait_used: object = None) -> None:
+async def never_doubts(stream: trio.abc.Stream) -> None:
     """Whatever becomes of what was sent: there is a connection, and so it leads somewhere."""
-    del stream, wait_used
+    del stream
     await trio.sleep_forever()
 
 

@@ -62,7 +62,7 @@ class Mutant:
     """Where the files of two replicas must not differ, and do."""
     dial: Callable[[Address, Random], Awaitable[trio.SocketStream]] = dialing.dial
     """Connects a link, however long that takes."""
-    wait_unheard: Callable[..., Awaitable[None]] = dialing.wait_unheard
+    wait_unheard: Callable[[trio.abc.Stream], Awaitable[None]] = dialing.wait_unheard
     """Notices that a link leads nowhere."""
     misdirected: Callable[[int, int, int], str | None] = misdirected
     """Whether somebody has come to the wrong replica, and why that is no use."""

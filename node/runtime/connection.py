@@ -127,28 +127,13 @@ class Connection:
 
     def queue(self, message: object) -> None:
         """Queue one message, which leaves with the next `flush` or `post`; never waits."""
-        if not self._is_closing:
-            self._hold(frame(self._codec.encode(message), FRAME_BYTES_MAX))
-
-    def _hold(self, data: bytes) -> None:
+        if self._is_closing:
+            return
+        data = frame(self._codec.encode(message), FRAME_BYTES_MAX)
         self._output.append(data)
         self.unsent_bytes += len(data)
         if self.unsent_bytes > FREE_BYTES:
             self._bound_output()
-
-    def send(self, message: object) -> None:
-        """As `queue` and `flush`, in fewer steps where nothing else waits."""
-        if self.unsent_bytes or self._is_closing:
-            self.queue(message)
-            self.flush()
-            return
-        data = frame(self._codec.encode(message), FRAME_BYTES_MAX)
-        sent = send_now(self._stream, data)
-        self.sent_bytes += sent
-        if sent < len(data):
-            self._hold(data[sent:])
-            self._is_sending = sent > 0  # then the writer has to finish a frame
-            self._posted.set()
 
     def flush(self) -> None:
         """Send what is queued: at once as far as possible, the rest soon; never waits."""

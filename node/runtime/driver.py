@@ -157,7 +157,7 @@ class Driver:
                 return
             has_space = self.storage.has_space
             for event in events:
-                if type(event) is Propose:  # nearly all, and nothing below is about them
+                if type(event) is Propose:  # nearly all, and `_step` has nothing to add
                     self._core.step(event)
                 else:
                     self._step(event, has_space=has_space)
@@ -171,11 +171,12 @@ class Driver:
     def _step(self, event: Event, *, has_space: bool) -> None:
         if isinstance(event, Stop):
             self._is_stopping = True
-        elif has_space or not self._is_filling(
-            event
-        ):  # else its sender takes it for lost, and repeats it
-            self._core.step(event)
-        if isinstance(event, Stop) or (isinstance(event, Tick) and self._stands_still()):
+            self._send_what_waits()
+            return
+        if not has_space and self._is_filling(event):
+            return  # its sender takes it for lost, and repeats it
+        self._core.step(event)
+        if isinstance(event, Tick) and self._stands_still():
             self._send_what_waits()
 
     def _stands_still(self) -> bool:

@@ -70,22 +70,15 @@ class ClientConnection(Connection):
             self._waiting_bytes += size
 
     def answer(self, request: RequestId, answer: Answer) -> None:
-        """Queue the answer to one request, for the next `flush`; never waits.
-
-        The last that this client waits for leaves at once, so that he can ask again while the rest of a slot is
-        executed.
-        """
-        self.release(request)
-        if self.waiting:
-            self.queue(answer)
-        else:
-            self.send(answer)
+        """Queue the answer to one request, for the next `flush`; never waits."""
+        self.queue(answer)
         if (
             self._credit < self._requests_max
             and self.unsent_bytes <= FREE_BYTES
             and not self.was_refused
         ):
             self._credit += 1
+        self.release(request)
 
     def refused(self) -> None:
         """One request was taken, and came to nothing: no more for a while, and then one by one."""
@@ -185,7 +178,8 @@ class Replies:
     def answer(self, answer: Answer) -> None:
         """Give an answer to whoever waits for it; most replicas have nobody who does.
 
-        It leaves with the next `flush` at the latest.
+        It leaves with the next `flush`, together with others. But the last that a client waits for leaves at
+        once, so that he can ask again while the rest of a slot is executed.
         """
         if not self._waiting:
             return
@@ -205,6 +199,8 @@ class Replies:
             connection.answer(request, answer)
             if connection.waiting:
                 self._answered[connection] = None
+            else:
+                connection.flush()
 
     def flush(self) -> None:
         """Send all answers; never waits."""

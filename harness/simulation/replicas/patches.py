@@ -1,16 +1,23 @@
 """What is replaced in the code under test, for one run: planted bugs, and where its log goes."""
 
 import logging
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, Final
 
 from gong.harness.mutants import Mutant
 from gong.harness.simulation.programs.hosts import CURRENT
 from gong.node import failpoints
-from gong.node.runtime import clientport, founding, peerlink, recovery
+from gong.node.runtime import clientport, dialing, founding, peerlink, recovery
 
 _LOGGERS: Final = ("gong", "trio")
+
+
+def _wait_unheard_of(mutant: Mutant) -> Callable[..., Awaitable[None]]:
+    """A planted one is told of the stream alone."""
+    if mutant.wait_unheard is dialing.wait_unheard:
+        return dialing.wait_unheard
+    return lambda stream, _wait_used: mutant.wait_unheard(stream)
 
 
 @contextmanager
@@ -27,7 +34,7 @@ def planted(mutant: Mutant | None) -> Iterator[None]:
         (peerlink, "HeardStates", mutant.heard_states),
         (peerlink, "misdirected", mutant.misdirected),
         (peerlink, "dial", mutant.dial),
-        (peerlink, "wait_unheard", mutant.wait_unheard),
+        (peerlink, "wait_unheard", _wait_unheard_of(mutant)),
         (clientport, "forward", mutant.forward),
     )
     before = [getattr(place, name) for place, name, _ in replaced]

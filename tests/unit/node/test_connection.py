@@ -77,30 +77,6 @@ async def test_messages_go_in_and_out() -> None:
     assert await talker.hear() is None
 
 
-@pytest.mark.parametrize("at_once", [0, 3, 1000])
-async def test_what_is_sent_arrives_whole_and_in_order_however_little_leaves_at_once(
-    at_once: int,
-) -> None:
-    near, far = memory_stream_pair()
-
-    def send_now(data: bytes) -> int:
-        near.receive_stream.put_data(data[:at_once])
-        return len(data[:at_once])
-
-    far.send_now = send_now  # type: ignore[attr-defined]
-    connection, talker = connection_over(far), Talker(near)
-    messages = [Goodbye(word) for word in ("one", "two", "three")]
-    async with connection.open():
-        for message in messages:
-            connection.send(message)
-        assert [await talker.hear() for _ in messages] == messages
-        await wait_all_tasks_blocked()
-        assert connection.unsent_bytes == 0
-        assert connection.sent_bytes == sum(
-            len(frame(CLIENT_CODEC.encode(m), 99)) for m in messages
-        )
-
-
 async def test_an_empty_cluster_name_means_any() -> None:
     near, far = memory_stream_pair()
     connection = connection_over(far)
