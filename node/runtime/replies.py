@@ -5,6 +5,7 @@ answer. A request whose connection is gone still counts until the replica is don
 memory that it takes does not go with the connection.
 """
 
+import os
 from collections.abc import Mapping
 from typing import Final
 
@@ -35,6 +36,10 @@ RequestId = tuple[ClientId, RequestNumber]
 FIRST_CREDIT: Final = 64
 """Requests in flight of one that has not shown yet that it reads answers. To ask costs a client
 some bytes, and each replica perhaps a megabyte's work: whoever takes his answers may ask for more."""
+
+GIVES_WAY_EVERY: Final = 12
+"""Answers that nobody waits for: some 50 µs of a follower's work, which is in no hurry. It has just sent its vote, and
+Linux likes to wake a process on the processor of whoever wrote to it: a leader there would wait for the whole slot."""
 
 _SHARES: Final = 16
 """One connection may have this part of `request_bytes_max` in flight, and one command more."""
@@ -115,6 +120,7 @@ class Replies:
         self._by_session: dict[ClientId, int] = {}
         self._answered: dict[ClientConnection, None] = {}
         """Connections with answers that have not left."""
+        self._unheard = 0
         self.bytes = 0
         """Of all commands in flight."""
 
@@ -182,6 +188,9 @@ class Replies:
         once, so that he can ask again while the rest of a slot is executed.
         """
         if not self._waiting:
+            self._unheard += 1
+            if not self._unheard % GIVES_WAY_EVERY:
+                os.sched_yield()
             return
         number = OPEN_SESSION if isinstance(answer, Opened) else answer.number
         request = (answer.client, number)
