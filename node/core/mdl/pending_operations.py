@@ -39,9 +39,8 @@ class Operation:
         "unsettled",
     )
 
-    def __init__(
+    def __init__(  # noqa: PLR0917  # one is made for each operation, and keywords are slow
         self,
-        *,
         client: ClientId,
         seq: RequestNumber,
         token: Token,
