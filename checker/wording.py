@@ -24,7 +24,9 @@ def tell(finding: Finding, key: Value = None, scope: Scope = WHOLE) -> str:
     words = _sentence(finding, scope)
     if key is not None:
         # What begins with the culprit goes on behind a comma.
-        is_one = isinstance(finding, findings.NoPlace | findings.TooLate)
+        is_one = isinstance(finding, findings.NoPlace) or (
+            isinstance(finding, findings.TooLate) and not _beginning(scope)
+        )
         words = f"On key {show(key)}{',' if is_one else ':'} {words}"
     elif isinstance(finding, findings.TooLate):
         words = f"{words[0].upper()}{words[1:]}"

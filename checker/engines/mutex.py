@@ -39,11 +39,11 @@ class UnownedMutex:
 
     def judge(self, part: list[Operation], model: Model) -> Accepted | Refuted | Declined:
         """Decide all of them."""
+        if any(operation.session is not None for operation in part):
+            return Declined("there are sessions")
         declined = misfit(part, model)
         if declined is not None:
             return declined
-        if any(operation.session is not None for operation in part):
-            return Declined("there are sessions")
         uses = [Use(operation, _kind(operation)) for operation in watched(part)]
         found = decide(uses, is_up=model.initial == HELD, model=model, thing=Lock())
         if isinstance(found, Refuted):

@@ -43,10 +43,13 @@ class History {
   // Where there are many keys, the operations of one are too far apart for the processor to foresee.
   void prefetch(std::span<const std::uint32_t> coming) const {
     constexpr std::size_t AHEAD = 4;
-    if (coming.size() <= 2 * AHEAD) return;
-    const std::uint32_t later = coming[2 * AHEAD];
+    if (coming.size() <= 3 * AHEAD) return;
+    const std::uint32_t later = coming[3 * AHEAD];
     __builtin_prefetch(&calls[later]), __builtin_prefetch(&returns[later]);
     __builtin_prefetch(&values[later]), __builtin_prefetch(&outputs[later]);
+    __builtin_prefetch(&names[later]), __builtin_prefetch(&outcomes[later]);
+    if (const Word word = outputs[coming[2 * AHEAD]]; tag_of(word) == Tag::text)
+      __builtin_prefetch(&text_ends[payload_of(word)]), __builtin_prefetch(&text_kinds[payload_of(word)]);
     for (const Word word : {values[coming[AHEAD]], outputs[coming[AHEAD]]})
       if (tag_of(word) == Tag::text) gong::prefetch(inside(payload_of(word)).data(), inside(payload_of(word)).size());
   }

@@ -158,6 +158,25 @@ def test_what_grows_while_it_is_watched_is_watched_to_its_end() -> None:
     assert len(todo) == 10_001
 
 
+@pytest.mark.parametrize("item_s", [1e-6, 1e-4, 1e-3, 0.01, 0.5])
+@pytest.mark.parametrize("limit_s", [0.001, 0.03, 0.3])
+def test_a_loop_ends_soon_after_its_limit_however_long_an_item_takes(
+    monkeypatch: pytest.MonkeyPatch, item_s: float, limit_s: float
+) -> None:
+    clock = SimpleNamespace(now=0.0)
+    clock.monotonic = lambda: clock.now
+    monkeypatch.setattr("gong.checker.budget.time", clock)
+    monkeypatch.setattr("gong.checker.limits.monotonic", clock.monotonic)
+
+    def work() -> None:
+        for _ in watched(range(10**6)):
+            clock.now += item_s
+
+    with limited(Meter(Budget(time_limit_s=limit_s))), pytest.raises(LimitReached):
+        work()
+    assert clock.now <= limit_s + max(item_s, 0.04)
+
+
 def test_the_meter_inside_watches_instead_of_the_one_outside() -> None:
     with limited(Meter(Budget(time_limit_s=1e-9))):
         with limited(Meter(Budget())):

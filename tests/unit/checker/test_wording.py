@@ -38,6 +38,12 @@ def test_what_nobody_did_is_said_of_those_who_were_looked_at() -> None:
     assert tell(found, scope=settled) == f"With what was added before them: {words}"
 
 
+def test_no_sentence_begins_behind_a_comma() -> None:
+    found = TooLate(READ)
+    assert tell(found, 9).startswith("On key 9, no order explains")
+    assert tell(found, 9, Scope(is_part=True)).startswith("On key 9: By these operations alone")
+
+
 def test_what_was_possible_is_told_with_when() -> None:
     found = NoPlace(READ, (1,), origin=Never())
     no_order = "read returned 7 (process 1, operation 1), but no order of the operations allows it."
