@@ -11,6 +11,7 @@ without imports; with `--shrink` to the core of a violation. `--only` takes cell
 them without running any.
 
 `--porcupine` judges the same cells by Porcupine, whose source is in DIR: see `benchmarks.grid_porcupine`.
+Where it takes only milliseconds, both judge five times, each time in a new process, and the medians count.
 """
 
 import argparse
@@ -30,6 +31,7 @@ from itertools import product
 from multiprocessing.connection import Connection, wait
 from multiprocessing.process import BaseProcess
 from pathlib import Path
+from statistics import median
 from typing import Any, Final
 
 import gong.checker
@@ -51,6 +53,10 @@ SLOW_S: Final = 1.0
 TENFOLD: Final = 10
 PEER_MIN_S: Final = 0.1
 """Porcupine has so long, or over ten times what gong took. With the whole limit it would use that in most cells."""
+
+BRIEF_S: Final = 0.02
+ROUNDS: Final = 5
+"""Of cells that Porcupine does so quickly. It takes keys in a random order, and ends with the first violation."""
 
 WARM_UP: Final = 60
 """Operations of another history, which is judged first."""
@@ -135,6 +141,21 @@ def judge_apart(
         over: list[Any] = wait(running, HANGS_S) or list(running)
         for ready in over:
             yield _result(ready, *running.pop(ready))
+
+
+def steadied(first: Result, how: Callable[[Cell], Result]) -> Result:
+    """With the medians of several rounds, where the times of a single one say little."""
+    if "porcupine" not in first or first["porcupine"][1] >= BRIEF_S:
+        return first
+    rounds = [first, *judge_apart([cell_of(first)] * (ROUNDS - 1), how)]
+    for result in rounds:
+        if result["verdict"] != first["verdict"]:
+            return result  # no median may hide that
+    return {
+        **first,
+        "seconds": median(result["seconds"] for result in rounds),
+        "porcupine": (first["porcupine"][0], median(result["porcupine"][1] for result in rounds)),
+    }
 
 
 def _send(sender: Connection, how: Callable[[Cell], Result], cell: Cell) -> None:
@@ -253,8 +274,8 @@ def main() -> None:
             how = partial(
                 judge, limit_s=arguments.limit, porcupine=porcupine, shrink=arguments.shrink
             )
-            for result in judge_apart(wanted, how, arguments.jobs):
-                results[cell_of(result)] = result
+            for first in judge_apart(wanted, how, arguments.jobs):
+                result = results[cell_of(first)] = steadied(first, how)
                 print(line_of(result), flush=True)
                 save(arguments.json, results)
     print(summary([results[cell] for cell in wanted]))

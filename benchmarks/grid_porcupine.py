@@ -1,6 +1,7 @@
 """The cells of the grid judged by Porcupine: its source is the caller's, and so is Go.
 
-`benchmarks/porcupine/main.go` has the models. It is built in a temporary directory, against the source.
+`benchmarks/porcupine/main.go` has the models. It is built in a temporary directory, against the source;
+it needs Linux, for the clocks of its threads.
 """
 
 import json

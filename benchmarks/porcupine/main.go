@@ -17,6 +17,7 @@ import (
 	"strings"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"github.com/anishathalye/porcupine"
 )
@@ -157,6 +158,19 @@ func used() float64 {
 	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e9
 }
 
+// Of a thread that runs on another processor just now Linux knows only what it had used at its last
+// tick, which is milliseconds ago, unless somebody asks for the clock of that very thread.
+func usedExactly() float64 {
+	threads, _ := os.ReadDir("/proc/self/task") // where there is none, nothing is gained
+	for _, thread := range threads {
+		id, _ := strconv.Atoi(thread.Name())
+		clock := ^id<<3 | 6 // as pthread_getcpuclockid makes it
+		var now syscall.Timespec
+		_, _, _ = syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, uintptr(clock), uintptr(unsafe.Pointer(&now)), 0)
+	}
+	return used()
+}
+
 func main() {
 	first := func([]string) int { return 0 }
 	last := func(items []string) int { return len(items) - 1 }
@@ -202,7 +216,7 @@ func main() {
 			return all
 		},
 	}
-	started := used()
+	started := usedExactly()
 	verdicts := make(chan string)
 	go func() {
 		for used()-started < limit {
@@ -218,5 +232,5 @@ func main() {
 		}
 	}()
 	verdict := <-verdicts
-	fmt.Println(verdict, used()-started)
+	fmt.Println(verdict, usedExactly()-started)
 }

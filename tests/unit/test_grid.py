@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from benchmarks.grid import cells, judge, judge_apart, summary
+from benchmarks.grid import BRIEF_S, Result, cells, judge, judge_apart, steadied, summary
 from benchmarks.grid_figure import figure
 from benchmarks.grid_histories import OBJECTS, Cell, history_of
 from gong.checker import VerdictKind, check, find_model
@@ -32,3 +32,16 @@ def test_a_stale_read_is_found_and_shown() -> None:
     ]
     assert "Porcupine decides 2 of 3 cells, 1 of them otherwise" in summary(beside)
     assert "ten times as fast or more in 1, and slower in 1" in summary(beside)
+
+
+def test_brief_times_are_medians_and_no_other_verdict_is_lost_among_them() -> None:
+    cell = Cell("register", 5, 1_000, "distinct", 0.0, "valid")
+
+    def result(seconds: float, theirs: float, verdict: str = "linearizable") -> Result:
+        times = {"seconds": seconds, "porcupine": ("linearizable", theirs)}
+        return {**cell._asdict(), "verdict": verdict, **times}
+
+    usual, odd = result(0.001, 0.004), result(0.001, 0.004, "undecided")
+    assert steadied(result(0.003, 0.002), lambda _: usual) == usual
+    assert steadied(result(0.003, BRIEF_S), lambda _: usual) == result(0.003, BRIEF_S)
+    assert steadied(usual, lambda _: odd) == odd
