@@ -82,7 +82,9 @@ class Share(Meter):
 
     def __init__(self, meter: Meter, seconds: float) -> None:
         self._meter = meter
-        self._until = time.monotonic() + seconds
+        self._looked_at = time.monotonic()
+        self._until = self._looked_at + seconds
+        self._was_extended = False
 
     @property
     def has_limits(self) -> bool:
@@ -91,13 +93,24 @@ class Share(Meter):
 
     def is_late(self) -> bool:
         """As of any meter, or when its own time is over."""
-        return time.monotonic() > self._until or self._meter.is_late()
+        return self._is_used_up() or self._meter.is_late()
 
     def exhausted(self) -> str | None:
         """The limit that was reached; that of its own time is nobody's verdict."""
-        if time.monotonic() > self._until:
+        if self._is_used_up():
             return "a short time is over"
         return self._meter.exhausted()
+
+    def _is_used_up(self) -> bool:
+        """Once, the time since the last look does not count.
+
+        It may have been a pause of the whole process, and a short history is to be told alike every time.
+        """
+        before, self._looked_at = self._looked_at, time.monotonic()
+        if self._looked_at > self._until and not self._was_extended:
+            self._until += self._looked_at - before
+            self._was_extended = True
+        return self._looked_at > self._until
 
 
 def _first_failure(

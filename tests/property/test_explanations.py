@@ -10,7 +10,9 @@ import re
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import count
 from math import inf
+from types import SimpleNamespace
 from typing import get_args
 
 import pytest
@@ -115,6 +117,27 @@ def test_what_the_search_says_of_a_history_is_true(name: str, engine: str) -> No
     assert len(claims) > 1
 
 
+def test_a_pause_of_the_process_changes_no_explanation(monkeypatch: pytest.MonkeyPatch) -> None:
+    model = KINDS["fifo-queue"].model
+
+    def told(part: list[Operation], *, pause_at: float) -> tuple[str, int]:
+        """Where a second passes before that look at the clock, and none before all others."""
+        looks = count()
+        clock = SimpleNamespace(monotonic=lambda: float(next(looks) >= pause_at))
+        monkeypatch.setattr(culprit, "time", clock)
+        verdict = check(part, model, engine="native", shrink=False)
+        is_guilty = isinstance(verdict, NotLinearizable)
+        return verdict.counterexample.explanation if is_guilty else "", next(looks)
+
+    paused = 0
+    for part in histories("fifo-queue", 20, seed=21):
+        words, looks = told(part, pause_at=inf)
+        paused += looks
+        for look in range(looks):
+            assert told(part, pause_at=look)[0] == words
+    assert paused
+
+
 @pytest.mark.parametrize("name", KINDS)
 def test_what_is_said_of_a_core_is_true(name: str) -> None:
     """The words of the search again, about the few operations that were left."""
@@ -203,10 +226,10 @@ def test_what_engines_find_is_true() -> None:
 
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
-@pytest.mark.parametrize("timeout_s", [0.3, 0.0])
+@pytest.mark.parametrize("timeout_s", [0.3, -1.0])
 def test_what_the_search_finds_is_true(timeout_s: float, monkeypatch: pytest.MonkeyPatch) -> None:
     """Also where it has no time to look for the first operation without a place."""
-    monkeypatch.setattr(culprit, "_PLAIN_S", 0.0)
+    monkeypatch.setattr(culprit, "_PLAIN_S", -1.0)
     monkeypatch.setattr(culprit, "_EXTRA_S", timeout_s)
     found = Counter[type]()
     for name, kind in KINDS.items():
@@ -215,7 +238,7 @@ def test_what_the_search_finds_is_true(timeout_s: float, monkeypatch: pytest.Mon
             if isinstance(answer, Refuted) and answer.finding is not None:
                 hold(answer.finding, part, kind.model, answer.counterexample.operations)
                 found[type(answer.finding)] += 1
-    assert set(found) == ({NoPlace} if timeout_s else {NoPlace, TooLate})
+    assert set(found) == ({NoPlace} if timeout_s > 0 else {NoPlace, TooLate})
 
 
 def after_writing_nothing(history: Sequence[Operation]) -> list[Operation]:
