@@ -105,16 +105,20 @@ def _narrowed(
     columns = history.columns
     assert columns is not None
     suspects, words = swept.suspects, swept.items
-    name = model.partition(history.operations[suspects[0]])
+    one = history.operations[suspects[0]]
+    name = model.partition(one)
     items = {token(value): value for value in map(columns.value, words)}
     named = frozenset(suspects)
     few, keep = [], []
     candidates = _on_key_of(suspects[0], columns, _candidates(columns, model, words))
+    failed, unknown, is_lock = Outcome.FAILED, Outcome.UNKNOWN, model.name == "mutex"
     for operation in picked(history, sorted(named.union(candidates))):
-        if operation.outcome is Outcome.FAILED or model.partition(operation) != name:
+        is_apart = operation.key is not one.key and model.partition(operation) != name
+        if operation.outcome is failed or is_apart:
             continue
-        about = element(model.action(operation))
-        if operation.f in REMOVALS and operation.outcome is Outcome.UNKNOWN:
+        # All operations of a lock have a session here; to make an action of each would take most of the time.
+        about = (token(operation.session),) if is_lock else element(model.action(operation))
+        if operation.outcome is unknown and operation.f in REMOVALS:
             few.append(operation)
         elif (about[0] in items) if about else (operation.index in named):
             few.append(operation)
