@@ -126,8 +126,8 @@ def test_a_pause_of_the_process_changes_no_explanation(monkeypatch: pytest.Monke
         clock = SimpleNamespace(monotonic=lambda: float(next(looks) >= pause_at))
         monkeypatch.setattr(culprit, "time", clock)
         verdict = check(part, model, engine="native", shrink=False)
-        is_guilty = isinstance(verdict, NotLinearizable)
-        return verdict.counterexample.explanation if is_guilty else "", next(looks)
+        words = verdict.counterexample.explanation if isinstance(verdict, NotLinearizable) else ""
+        return words, next(looks)
 
     paused = 0
     for part in histories("fifo-queue", 20, seed=21):
