@@ -143,6 +143,20 @@ async def test_an_old_copy_of_a_directory_is_noticed(
     assert await answers(machines, 1, 2, 3) == {"yes"}
 
 
+async def vote_until_remembered(machines: Machines, number: int, other: int) -> None:
+    """The file beside its directory is written a while after a vote. The first change may have been under way before."""
+    file = machines.data(number).with_name(f"heard-{number}")
+
+    def content() -> bytes:
+        return file.read_bytes() if file.exists() else b""
+
+    with trio.fail_after(TIMEOUT_S):
+        for _ in range(2):
+            before = content()
+            while content() == before:
+                await machines.put("fill", "more", number, other)
+
+
 @pytest.mark.parametrize("protocol", ["multipaxos", "epaxos", "spaxos"])
 async def test_an_old_copy_is_noticed_when_nobody_runs_who_knows_better(
     machines: Machines, tmp_path: Path, protocol: str
@@ -157,6 +171,7 @@ async def test_an_old_copy_is_noticed_when_nobody_runs_who_knows_better(
     await machines.start(2)
     await machines.kill(3)
     await machines.put("paid", "yes", 1, 2)
+    await vote_until_remembered(machines, 2, 1)
     await machines.kill(1, 2)
     shutil.move(machines.data(2), tmp_path / "newest")
     shutil.copytree(tmp_path / "copy", machines.data(2))
