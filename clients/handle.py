@@ -47,9 +47,10 @@ class Handle(Awaitable[ResultT], Generic[ResultT]):
         "was_sent",
     )
 
-    def __init__(  # noqa: PLR0917  # one is made for each operation, and keywords are slow
+    def __init__(
         self,
         session: Asker,
+        *,
         seq: RequestNumber,
         shard: int,
         body: bytes,

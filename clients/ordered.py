@@ -61,7 +61,6 @@ class OrderedSession:
     ) -> None:
         assert 1 <= window <= WINDOW_MAX, window
         self._timeout_s = timeout_s
-        self._now = trio.lowlevel.current_clock().current_time
         self._window = window
         self._tasks = connections
         self._in_flight: deque[Handle[Any]] = deque()
@@ -127,8 +126,16 @@ class OrderedSession:
         if len(body) > COMMAND_BYTES_MAX - ENVELOPE_BYTES:
             raise Rejected(f"an operation of {len(body)} bytes; a dispatch has less than a command")
         shard = shard_of(key, len(self._connections))
-        seq = self._last = self.next_seq
-        handle = Handle(self, seq, shard, body, self._now() + self._timeout_s, decode, told)
+        self._last = self.next_seq
+        handle = Handle(
+            self,
+            seq=self._last,
+            shard=shard,
+            body=body,
+            deadline=trio.current_time() + self._timeout_s,
+            decode=decode,
+            told=told,
+        )
         self._in_flight.append(handle)
         if len(self._in_flight) == 1:
             self._wake()
@@ -136,9 +143,8 @@ class OrderedSession:
             self._running[shard] = None
             self._tasks.start_soon(self._connections[shard].run)
         self._connections[shard].ask(handle)
-        if not self._unflushed:
-            self._issued.set()
         self._unflushed[shard] = None
+        self._issued.set()
         return handle
 
     def check_may_issue(self) -> None:
@@ -213,8 +219,8 @@ class OrderedSession:
                 continue
             handle = self._in_flight[place]
             match message:
-                case Executed():  # without a pattern for its fields, which is slow
-                    handle.settle(message.body, message.stamp)
+                case Executed(_, _, body, stamp):
+                    handle.settle(body, stamp)
                 case Failed(_, _, reason):
                     self._fail(place, reason)
                 case Expired():

@@ -96,10 +96,10 @@ class ShardConnection(Caller):
         """Have one more operation executed; it leaves with the next `flush`."""
         if not self._open:
             self._asked_at = trio.current_time()
-            self._wanted.set()
         self._open[operation.seq] = operation
         if self._stream is not None and self._name is not None:
             self._unsent.append(self._request(operation))
+        self._wanted.set()
 
     def drop(self, seq: RequestNumber) -> None:
         """Nobody waits for this operation any more."""
@@ -183,7 +183,8 @@ class ShardConnection(Caller):
 
     def _read(self, data: bytes) -> None:
         settled: list[Settled] = []
-        for payload in self._decoder.frames(data):
+        self._decoder.receive_data(data)
+        while (payload := self._decoder.next_frame()) is not None:
             message = CLIENT_CODEC.decode(payload)
             match message:
                 case Executed() | Failed() | Expired() | TooLarge():

@@ -107,13 +107,19 @@ class Orderer:
     def _take(self, command: Command, dispatch: Dispatch) -> None:
         token = self._machine.token(command.client)
         assert token is not None, "its session is open"
-        client, seq, answered = command.client, command.number, command.answered
-        after = NO_PREDECESSOR if answered >= seq - 1 else dispatch.after
-        operation = Operation(client, seq, token, after, dispatch.body, answered, self._clock.now)
+        is_answered = command.answered >= command.number - 1
+        operation = Operation(
+            client=command.client,
+            seq=command.number,
+            token=token,
+            after=NO_PREDECESSOR if is_answered else dispatch.after,
+            body=dispatch.body,
+            answered=command.answered,
+            now=self._clock.now,
+        )
         self._pending.add(operation)
         self.consider(operation)
-        if operation.stamps is None:  # else `place` has
-            self._consider_next(operation)
+        self._consider_next(operation)
 
     def withdraw(self, requests: tuple[tuple[ClientId, RequestNumber], ...]) -> None:
         """Drop those of which nothing is in the log.
@@ -161,14 +167,14 @@ class Orderer:
         client, seq = operation.client, RequestNumber(operation.seq - 1)
         before = self._pending.get(client, seq)
         match self._machine.standing(client, seq):
-            case Standing.UNKNOWN | Standing.ANNOUNCED | Standing.NO_SESSION:
-                pass  # it may be in hand
             case Standing.PLACED | Standing.ANSWERED:
                 operation.chain = ()
                 return False
             case Standing.FAILED:
                 operation.is_doomed = True
                 return False
+            case Standing.ANNOUNCED | Standing.UNKNOWN | Standing.NO_SESSION:
+                pass  # it may be in hand
         if before is None:
             _PARKED.hit()
             return False
@@ -215,12 +221,12 @@ class Orderer:
 
     def place(self, operation: Operation, stamps: tuple[Stamp, ...]) -> None:
         """Give it the place that `stamps` end with: a decision."""
-        pending = self._pending
         operation.stamps = stamps
-        pending.clock = max(pending.clock, stamps[-1])
-        operation.decision = pending.decisions = pending.decisions + 1
+        self._pending.clock = max(self._pending.clock, stamps[-1])
+        self._pending.decisions += 1
+        operation.decision = self._pending.decisions
         body = None if operation.is_announced else operation.body
-        self._log.enter(Place(pending.term, pending.decisions, stamps, body), operation)
+        self._log.enter(Place(self._pending.term, self._pending.decisions, stamps, body), operation)
         self._tell_askers(operation.client, operation.seq)
         self._consider_next(operation)
 

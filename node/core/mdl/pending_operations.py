@@ -39,8 +39,9 @@ class Operation:
         "unsettled",
     )
 
-    def __init__(  # noqa: PLR0917  # one is made for each operation, and keywords are slow
+    def __init__(
         self,
+        *,
         client: ClientId,
         seq: RequestNumber,
         token: Token,
