@@ -138,6 +138,12 @@ def test_a_pause_of_the_process_changes_no_explanation(monkeypatch: pytest.Monke
     assert paused
 
 
+def test_only_one_pause_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(culprit, "time", SimpleNamespace(monotonic=count().__next__))
+    share = culprit.Share(Meter(Budget()), 0.5)
+    assert [share.is_late(), share.is_late()] == [False, True]
+
+
 @pytest.mark.parametrize("name", KINDS)
 def test_what_is_said_of_a_core_is_true(name: str) -> None:
     """The words of the search again, about the few operations that were left."""
