@@ -1,11 +1,11 @@
 """Latency of application requests of n operations: multi-dispatch against one after the other.
 
-    python -m benchmarks.fanout [--shards 1,3,9] [--fan-outs 1,2,4,8,16,32] [--delay 2] [--seconds 4]
+    python -m benchmarks.fanout [--shards 1,3,9] [--fan-outs 1,2,4,8,16,32] [--delay 2] [--seconds 8]
                                 [--rounds 1] [--coordination fast] [--directory D] [--json FILE] [--svg FILE]
     python -m benchmarks.fanout --wide edge|spread [--seconds 20] ...
 
-For each cell both protocols run one after the other, `--rounds` times, on fresh clusters of three
-processes with the leaders spread; one client, so that nothing queues. The ratio of median latencies
+For each cell both protocols get a fresh cluster of three processes with the leaders spread, `--rounds`
+times, and are measured in short turns (`benchmarks.turns`); one client, so that nothing queues. The ratio of median latencies
 stands beside that of the model and the published one (medians of their runs, T = 0.05 to 0.1 ms):
 
     one after the other   4 n T           request, accept, accepted, answer, n times
@@ -21,7 +21,8 @@ leaders. `--coordination durable` is not in the model: there a hop takes a round
 
 import argparse
 import json
-import tempfile
+import os
+import signal
 from pathlib import Path
 from statistics import median
 from typing import Any, Final
@@ -30,8 +31,10 @@ import msgspec
 import trio
 
 from benchmarks.fanout_figure import Line, figure
+from benchmarks.turns import in_turns
 from gong.harness.bench.delays import read_delays
-from gong.harness.bench.runner import BenchOptions, BenchResult, measure
+from gong.harness.bench.meter import fsync_ms
+from gong.harness.bench.runner import BenchOptions
 from gong.node.delays import Delay, delay_s
 
 PUBLISHED: Final = {
@@ -127,32 +130,29 @@ def model(fan_out: int, shards: int, where: Setting) -> float:
     return (one + 2 * where.follower + hops) / (fan_out * one)
 
 
-def run(options: BenchOptions, directory: Path) -> BenchResult:
-    """One measurement in a directory of its own."""
-    with tempfile.TemporaryDirectory(prefix="fanout-", dir=directory) as below:
-        return trio.run(measure, options, Path(below))
-
-
 def cell(args: argparse.Namespace, shards: int, fan_out: int) -> Cell:
     """Both protocols, in turns."""
     where = setting(args, shards)
-    found: dict[str, list[BenchResult]] = {"multipaxos": [], "mdl": []}
-    for _ in range(args.rounds):
-        for protocol, results in found.items():
-            options = BenchOptions(
-                protocol=protocol,
-                replicas=REPLICAS,
-                shards=shards,
-                coordination=args.coordination if protocol == "mdl" else None,
-                clients=1,
-                fan_out=fan_out,
-                time_limit_s=args.seconds,
-                waits_for_a_batch=False,
-                **where.options(),
-            )
-            results.append(run(options, args.directory))
-    one_by_one = median(result.latency_ms.p50 for result in found["multipaxos"])
-    at_once = median(result.latency_ms.p50 for result in found["mdl"])
+    rivals = [
+        BenchOptions(
+            protocol=protocol,
+            replicas=REPLICAS,
+            shards=shards,
+            coordination=args.coordination if protocol == "mdl" else None,
+            clients=1,
+            fan_out=fan_out,
+            time_limit_s=args.seconds,
+            waits_for_a_batch=False,
+            **where.options(),
+        )
+        for protocol in ("multipaxos", "mdl")
+    ]
+    load_average, sync_ms = os.getloadavg()[0], fsync_ms(args.directory)
+    rounds = [trio.run(in_turns, rivals, args.directory) for _ in range(args.rounds)]
+    one_by_one, at_once = (
+        median(ns for measured in own for ns in measured.latencies_ns) / 1e6
+        for own in zip(*rounds, strict=True)
+    )
     return Cell(
         shards=shards,
         fan_out=fan_out,
@@ -161,9 +161,9 @@ def cell(args: argparse.Namespace, shards: int, fan_out: int) -> Cell:
         ratio=round(at_once / one_by_one, 5),
         model=round(model(fan_out, shards, where), 5),
         published=where.published.get(shards, {}).get(fan_out),
-        placement=found["mdl"][-1].leaders,
-        load_average=found["mdl"][-1].load_average,
-        fsync_ms=found["mdl"][-1].fsync_ms,
+        placement=rounds[-1][-1].leaders,
+        load_average=round(load_average, 2),
+        fsync_ms=round(sync_ms, 3),
     )
 
 
@@ -205,12 +205,15 @@ def main() -> None:
     parser.add_argument("--fan-outs")
     parser.add_argument("--coordination", default="fast", choices=["fast", "durable"])
     parser.add_argument("--delay", type=float, default=2.0)
-    parser.add_argument("--seconds", type=float, default=4.0)
+    parser.add_argument("--seconds", type=float, default=8.0)
     parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--directory", type=Path, default=Path("/var/tmp"))  # noqa: S108
     parser.add_argument("--json", type=Path)
     parser.add_argument("--svg", type=Path)
     args = parser.parse_args()
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        # As Ctrl-C: a cluster that is stopped would not notice that this process is gone.
+        signal.signal(number, lambda *_: signal.raise_signal(signal.SIGINT))
     is_wide = args.wide is not None
     shards = _numbers(args.shards or ("3" if is_wide else "1,3,9"))
     fan_outs = _numbers(args.fan_outs or ("1,2,10,32" if is_wide else "1,2,4,8,16,32"))

@@ -141,7 +141,7 @@ async def serving(
         await cluster.start_all()
         yield (
             cluster,
-            await _placed(cluster, is_spread=options.shards > 1 or bool(options.delays)),
+            await leaders_of(cluster, is_spread=options.shards > 1 or bool(options.delays)),
         )
 
 
@@ -203,7 +203,7 @@ def _timing(options: BenchOptions) -> Timing:
     )
 
 
-async def _placed(cluster: LocalCluster, *, is_spread: bool) -> dict[str, int]:
+async def leaders_of(cluster: LocalCluster, *, is_spread: bool = False) -> dict[str, int]:
     """Wait until every shard is led, if `is_spread` by whoever should; where each leader is."""
     observer = Observer(cluster.config)
     async with trio.open_nursery() as observing:
