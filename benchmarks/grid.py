@@ -11,7 +11,8 @@ without imports; with `--shrink` to the core of a violation. `--only` takes cell
 them without running any.
 
 `--porcupine` judges the same cells by Porcupine, whose source is in DIR: see `benchmarks.grid_porcupine`.
-Where it takes only milliseconds, both judge five times, each time in a new process, and the medians count.
+Where it takes only milliseconds, or its time is a matter of luck, both judge five times, each time in a new
+process, and the medians count.
 """
 
 import argparse
@@ -30,13 +31,14 @@ from importlib import import_module
 from itertools import product
 from multiprocessing.connection import Connection, wait
 from multiprocessing.process import BaseProcess
+from operator import itemgetter
 from pathlib import Path
 from statistics import median
 from typing import Any, Final
 
 import gong.checker
 from benchmarks import grid_porcupine
-from benchmarks.grid_histories import OBJECTS, WITHOUT_VALUES, Cell, history_of
+from benchmarks.grid_histories import OBJECTS, PER_KEY, WITHOUT_VALUES, Cell, history_of
 from gong.checker import Budget, Verdict, check, find_model, peak_resident_mb
 from gong.checker.verdict import Linearizable, Undecided
 
@@ -56,7 +58,8 @@ PEER_MIN_S: Final = 0.1
 
 BRIEF_S: Final = 0.02
 ROUNDS: Final = 5
-"""Of cells that Porcupine does so quickly. It takes keys in a random order, and ends with the first violation."""
+"""Of cells that Porcupine does so quickly, and of violations among many keys: it takes those in a random order,
+and ends with the first that is guilty."""
 
 WARM_UP: Final = 60
 """Operations of another history, which is judged first."""
@@ -145,17 +148,27 @@ def judge_apart(
 
 def steadied(first: Result, how: Callable[[Cell], Result]) -> Result:
     """With the medians of several rounds, where the times of a single one say little."""
-    if "porcupine" not in first or first["porcupine"][1] >= BRIEF_S:
+    if "porcupine" not in first:
         return first
-    rounds = [first, *judge_apart([cell_of(first)] * (ROUNDS - 1), how)]
+    cell = cell_of(first)
+    is_luck = cell.flaw != "valid" and cell.operations > PER_KEY.get(cell.model, cell.operations)
+    if first["porcupine"][1] >= BRIEF_S and not is_luck:
+        return first
+    rounds = [first, *judge_apart([cell] * (ROUNDS - 1), how)]
     for result in rounds:
-        if result["verdict"] != first["verdict"]:
+        if result["verdict"] != first["verdict"] or _is_disputed(result):
             return result  # no median may hide that
+    theirs = sorted((result["porcupine"] for result in rounds), key=itemgetter(1))
     return {
         **first,
         "seconds": median(result["seconds"] for result in rounds),
-        "porcupine": (first["porcupine"][0], median(result["porcupine"][1] for result in rounds)),
+        "porcupine": theirs[ROUNDS // 2],
     }
+
+
+def _is_disputed(result: Result) -> bool:
+    """Whether both have a verdict, and not the same."""
+    return is_decided(result) and result["porcupine"][0] not in ("undecided", result["verdict"])
 
 
 def _send(sender: Connection, how: Callable[[Cell], Result], cell: Cell) -> None:
@@ -220,7 +233,7 @@ def _beside_porcupine(results: Sequence[Result]) -> list[str]:
     if not results:
         return []
     theirs = [r for r in results if r["porcupine"][0] != "undecided"]
-    differ = [r for r in theirs if is_decided(r) and r["porcupine"][0] != r["verdict"]]
+    differ = [r for r in results if _is_disputed(r)]
     slower = [r for r in theirs if not is_decided(r) or r["seconds"] > r["porcupine"][1]]
     slower.sort(key=lambda r: r["porcupine"][1] - r["seconds"])
     tenfold = sum(is_decided(r) and TENFOLD * r["seconds"] <= r["porcupine"][1] for r in results)

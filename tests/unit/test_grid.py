@@ -45,3 +45,12 @@ def test_brief_times_are_medians_and_no_other_verdict_is_lost_among_them() -> No
     assert steadied(result(0.003, 0.002), lambda _: usual) == usual
     assert steadied(result(0.003, BRIEF_S), lambda _: usual) == result(0.003, BRIEF_S)
     assert steadied(usual, lambda _: odd) == odd
+    disputed = usual | {"porcupine": ("not-linearizable", 0.004)}
+    assert steadied(usual, lambda _: disputed) == disputed
+
+
+def test_one_unlucky_run_of_porcupine_over_many_keys_does_not_count() -> None:
+    cell = Cell("append-list", 5, 1_000, "distinct", 0.0, "anomaly")
+    ours = {**cell._asdict(), "verdict": "not-linearizable", "seconds": 0.001}
+    usual = ours | {"porcupine": ("not-linearizable", 0.004)}
+    assert steadied(ours | {"porcupine": ("undecided", 0.1)}, lambda _: usual) == usual
