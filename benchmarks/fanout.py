@@ -2,11 +2,12 @@
 
     python -m benchmarks.fanout [--shards 1,3,9] [--fan-outs 1,2,4,8,16,32] [--delay 2] [--seconds 8]
                                 [--rounds 1] [--coordination fast] [--directory D] [--json FILE] [--svg FILE]
-    python -m benchmarks.fanout --wide edge|spread [--seconds 20] ...
+    python -m benchmarks.fanout --wide edge|spread --seconds 2 ...
 
 For each cell both protocols get a fresh cluster of three processes with the leaders spread, `--rounds`
-times, and are measured in short turns (`benchmarks.turns`); one client, so that nothing queues. The ratio of median latencies
-stands beside that of the model and the published one (medians of their runs, T = 0.05 to 0.1 ms):
+times, and are measured in short turns (`benchmarks.turns`); one client, so that nothing queues. The ratio
+of median latencies stands beside that of the model and the published one (medians of their runs, T = 0.05
+to 0.1 ms):
 
     one after the other   4 n T           request, accept, accepted, answer, n times
     multi-dispatch        6 T + (n-1)(1-1/S) T     request, two rounds, answer, and a hop between
