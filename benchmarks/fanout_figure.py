@@ -4,9 +4,9 @@ from dataclasses import dataclass
 from math import log2
 from typing import Final
 
-WIDTH: Final = 640
+WIDTH: Final = 680
 HEIGHT: Final = 400
-LEFT, RIGHT, TOP, BOTTOM = 56, 150, 28, 44
+LEFT, RIGHT, TOP, BOTTOM = 56, 190, 28, 44
 
 COLOURS: Final = {1: "#b35806", 3: "#1b7837", 9: "#2166ac"}
 DASHES: Final = {"measured": "", "model": "6 4", "published": "1 4"}
