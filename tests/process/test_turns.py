@@ -12,7 +12,7 @@ import trio
 
 from benchmarks import turns
 from gong.harness.bench.load import Samples
-from gong.harness.bench.runner import BenchError, BenchOptions, loading
+from gong.harness.bench.runner import BenchError, BenchOptions, leaders_of, loading, serving
 from gong.harness.cluster import LocalCluster
 
 pytestmark = [pytest.mark.process, pytest.mark.slow]
@@ -27,16 +27,26 @@ async def test_one_cluster_is_stopped_while_the_other_is_measured(
 ) -> None:
     pids: dict[str, list[int]] = {}
     going: list[list[str]] = []
+    warm: dict[str, list[int]] = {"multipaxos": [], "mdl": []}
+
+    @asynccontextmanager
+    async def noted(
+        options: BenchOptions, directory: Path
+    ) -> AsyncIterator[tuple[LocalCluster, dict[str, int]]]:
+        async with serving(options, directory) as (cluster, leaders):
+            pids[options.protocol] = list(cluster.pids.values())
+            yield cluster, leaders
 
     @asynccontextmanager
     async def watched(
         options: BenchOptions, cluster: LocalCluster, samples: Samples
     ) -> AsyncIterator[None]:
-        pids[options.protocol] = list(cluster.pids.values())
         async with loading(options, cluster, samples):
             yield
         going.append([name for name, own in pids.items() if not all(map(is_stopped, own))])
+        warm[options.protocol] += samples.latencies_ns[1:]  # the first one opens the session
 
+    monkeypatch.setattr(turns, "serving", noted)
     monkeypatch.setattr(turns, "loading", watched)
     rivals = [
         BenchOptions(
@@ -47,6 +57,7 @@ async def test_one_cluster_is_stopped_while_the_other_is_measured(
     one_by_one, at_once = await turns.in_turns(rivals, tmp_path)
 
     assert going == [["multipaxos"], ["mdl"]] * 2
+    assert [one_by_one.latencies_ns, at_once.latencies_ns] == [*warm.values()]
     round_ns = 4 * 10_000_000
     assert min(one_by_one.latencies_ns) >= 4 * round_ns
     assert min(at_once.latencies_ns) >= round_ns
@@ -69,4 +80,15 @@ async def test_a_cluster_that_lost_a_replica_gives_no_figures(
 
     monkeypatch.setattr(turns, "loading", struck)
     with pytest.raises(BenchError, match="ended by itself"):
+        await turns.in_turns([BenchOptions(clients=1, time_limit_s=turns.TURN_S)], tmp_path)
+
+
+async def test_a_cluster_whose_leader_moved_gives_no_figures(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def elsewhere(cluster: LocalCluster) -> dict[str, int]:
+        return {shard: process % 3 + 1 for shard, process in (await leaders_of(cluster)).items()}
+
+    monkeypatch.setattr(turns, "leaders_of", elsewhere)
+    with pytest.raises(BenchError, match="leaders moved"):
         await turns.in_turns([BenchOptions(clients=1, time_limit_s=turns.TURN_S)], tmp_path)
