@@ -29,6 +29,9 @@ _COMMANDS: Final = {
     "kv": "One operation against a running cluster.",
 }
 
+_IN_HUGE_PAGES: Final = ("node", "simplesvr", "bench")
+"""Commands that wake up thousands of times a second. It has to be asked for before their code is loaded."""
+
 
 class InputError(Exception):
     """The arguments or an input file are wrong: one sentence that says what, where, what was expected."""
@@ -43,6 +46,8 @@ class _LazyGroup(click.Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         if cmd_name not in _COMMANDS:
             return None
+        if cmd_name in _IN_HUGE_PAGES:
+            importlib.import_module("gong.node.runtime.huge_pages").ask_for_huge_pages()
         module = importlib.import_module(f"gong.harness.cli.{cmd_name}")
         command = module.command
         assert isinstance(command, click.Command)

@@ -1,0 +1,35 @@
+"""Huge pages: the objects of a process in some dozen pages of 2 MiB, instead of thousands of 4 KiB.
+
+A replica that wakes up walks through code and objects all over its memory, and the processor has to look up each
+page again; in a virtual machine twice over. And a growing log takes a page fault for every few commands. So it asks
+for huge pages, as the allocators of other runtimes do. What is allocated already stays where it is, so this comes
+before the imports, and has next to none itself.
+"""
+
+from functools import cache
+from importlib import import_module
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Final
+
+SETTINGS: Final = Path("/sys/kernel/mm/transparent_hugepage")
+
+_NATIVE: Final = "gong.node._native"
+
+
+@cache
+def ask_for_huge_pages(settings: Path = SETTINGS) -> bool:
+    """For this process, for good. False where the system gives none, or nothing native was built."""
+    try:
+        is_offered = "[never]" not in (settings / "enabled").read_text()
+        page_bytes = int((settings / "hpage_pmd_size").read_text())
+    except OSError:
+        return False
+    if not is_offered or find_spec(_NATIVE) is None:
+        return False
+    native = import_module(_NATIVE)
+    if page_bytes != native.HUGE_PAGE_BYTES:
+        return False
+    native.place_arenas()
+    native.widen_heap()
+    return True
