@@ -4,7 +4,7 @@ What `gong.clients.pipeline` and `gong.clients.shard_connection` have in common:
 waiting, and where to turn when somebody is no help. What is asked, and what answers mean, is theirs.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from random import Random
 
 import trio
@@ -14,7 +14,7 @@ from gong.clients.callees import Callees
 from gong.clients.connection import CannotConnect, greeting, open_stream
 from gong.clients.routing import BACK_OFF_S, CONNECT_TIMEOUT_S
 from gong.clients.trust import Trust
-from gong.node.nonblocking import send_now
+from gong.node.nonblocking import sender
 from gong.node.types import Address
 from gong.node.wire.framing import FrameDecoder
 from gong.node.wire.messages import (
@@ -47,6 +47,8 @@ class Caller:
         self._callees = Callees(replicas, random)
         self._random = random
         self._stream: trio.abc.Stream | None = None
+        self._send_now: Callable[[bytes], int] = lambda _data: 0
+        """On the connection that was dialed last."""
         self._decoder = FrameDecoder(FRAME_BYTES_MAX)
         self._unsent: list[bytes] = []
         self._trouble: NoHelp | None = None
@@ -64,6 +66,7 @@ class Caller:
             self._callees.note(callee, since=began, is_reached=False)
             raise NoHelp(str(error)) from error
         self._callees.note(callee, since=began, is_reached=True)
+        self._send_now = sender(stream)
         self._decoder = FrameDecoder(FRAME_BYTES_MAX)
         self._unsent = [greeting(self._cluster, is_forwarded=self._callees.is_forwarding)]
         return stream
@@ -78,11 +81,11 @@ class Caller:
             f"overloaded: {answer.reason}", None if has_no_space else str(self._callees.callee)
         )
 
-    def _send(self, stream: trio.abc.Stream) -> bool:
+    def _send(self) -> bool:
         """Send what can be sent at once; whether that was all."""
         if self._unsent:
             data = b"".join(self._unsent)
-            sent = send_now(stream, data)
+            sent = self._send_now(data)
             self._unsent = [data[sent:]] if sent < len(data) else []
         return not self._unsent
 

@@ -108,7 +108,7 @@ class Pipeline(Caller):
             try:
                 if self._stream is None:
                     await self._connect()
-                await self._converse(until=lambda: not self._outstanding)
+                await self._converse()
             except NoHelp as why:
                 await self._leave(why.leader_address)
                 if trio.current_time() >= self._heard_at + self._timeout_s:
@@ -119,8 +119,8 @@ class Pipeline(Caller):
         """Close the connection; what is outstanding stays unknown."""
         await self._hang_up()
 
-    async def _converse(self, *, until: Callable[[], bool]) -> None:
-        """Send and receive until there is nothing more to do here, or no help; raises NoHelp."""
+    async def _converse(self) -> None:
+        """Send and receive until there is a session and nothing is outstanding; raises NoHelp."""
         stream, timeouts = self._stream, self._attempt_timeout
         assert stream is not None
         current_time = trio.lowlevel.current_clock().current_time
@@ -132,13 +132,14 @@ class Pipeline(Caller):
                     timeouts.answered(now - max(began, self._heard_at))
                 self._heard_at = now
                 self._on_answers(answers)
-            return self._send(stream) and self._trouble is None and not until()
+            is_over = self._session is not None and not self._outstanding
+            return self._send() and self._trouble is None and not is_over
 
         began = trio.current_time()
-        while not until():
+        while self._session is None or self._outstanding:
             is_open = True
             try:
-                if not self._send(stream):
+                if not self._send():
                     rest, self._unsent = b"".join(self._unsent), []
                     with trio.fail_after(ATTEMPT_TIMEOUT_S):
                         await stream.send_all(rest)
@@ -198,7 +199,7 @@ class Pipeline(Caller):
             self._last = OPEN_SESSION
             nonce = ClientId(self._random.getrandbits(62))
             self._unsent.append(self._request(nonce, OPEN_SESSION, b""))
-            await self._converse(until=lambda: self._session is not None)
+            await self._converse()
         else:
             self._unsent += [
                 self._request(self._session, number, body)

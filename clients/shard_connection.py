@@ -109,7 +109,7 @@ class ShardConnection(Caller):
         """Send what can be sent at once; the rest leaves when there is room."""
         if self._stream is None or self._is_sending:
             return
-        if not self._send(self._stream) and self._reading is not None:
+        if not self._send() and self._reading is not None:
             self._reading.cancel()
 
     async def run(self) -> None:
@@ -146,13 +146,13 @@ class ShardConnection(Caller):
 
         def take(data: bytes) -> bool:
             self._read(data)
-            return self._send(stream) and self._trouble is None
+            return self._send() and self._trouble is None
 
         self._heard_at = trio.current_time()
         while True:
             is_open = True
             try:
-                if not self._send(stream):
+                if not self._send():
                     await self._send_rest(stream)
                 with trio.move_on_after(self._attempt_timeout.seconds) as self._reading:
                     is_open = await self._readers.read(stream, take)

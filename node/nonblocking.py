@@ -12,6 +12,7 @@ simulator have; one that has none is sent to in the ordinary way alone.
 import os
 import select
 from collections.abc import Callable
+from functools import partial
 
 import trio
 
@@ -30,6 +31,27 @@ def send_now(stream: trio.abc.Stream, data: bytes) -> int:
     # Not by a runtime Protocol: to ask one takes longer than to send.
     send: Callable[[bytes], int] | None = getattr(stream, "send_now", None)
     return 0 if send is None else send(data)
+
+
+def sender(stream: trio.abc.Stream) -> Callable[[bytes], int]:
+    """`send_now` for one stream, which is asked only once what it is."""
+    if not isinstance(stream, trio.SocketStream):
+        return partial(send_now, stream)
+    descriptor_now = descriptor_teller(stream)
+
+    def send(data: bytes) -> int:
+        try:
+            return os.write(descriptor_now(), data)
+        except OSError:
+            return 0
+
+    return send
+
+
+def descriptor_teller(stream: trio.SocketStream) -> Callable[[], int]:
+    """Tells the file descriptor of `stream`, -1 when that is closed; for whoever asks with every message."""
+    # Trio's method, in Python, only asks the socket within.
+    return getattr(stream.socket, "_sock", stream.socket).fileno
 
 
 def carrier_of(stream: trio.abc.Stream) -> trio.abc.Stream:

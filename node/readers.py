@@ -22,7 +22,7 @@ from typing import Final
 import outcome
 import trio
 
-from gong.node.nonblocking import receive_some
+from gong.node.nonblocking import descriptor_teller, receive_some
 from gong.node.tls.stream import TlsStream
 
 HAS_EPOLL: Final = hasattr(select, "epoll")
@@ -103,17 +103,18 @@ class Readers:
         while True:
             await trio.lowlevel.wait_readable(epoll.fileno())
             no_wait_at = trio.current_time() + BATCH_WAIT_S
-            rounds = 0
+            rounds, waits = 0, False
             ready = epoll.poll(0)
             while ready:
                 rounds += 1
                 before()
-                for descriptor, _ in ready:
-                    # Whoever came before may have ended this one.
-                    reader = self._readers.get(descriptor)
-                    if reader is not None:
-                        self._read(descriptor, reader)
-                if after(trio.current_time() < no_wait_at):
+                self._read_all(ready)
+                # A batch that is waited for comes in driblets, and each `after` costs more than one.
+                for _ in range(ROUNDS_MAX if waits else 0):
+                    if not (ready := epoll.poll(0)):
+                        break
+                    self._read_all(ready)
+                if waits := after(trio.current_time() < no_wait_at):
                     ready = _pause(epoll)
                     if not ready:
                         before()
@@ -122,6 +123,13 @@ class Readers:
                     ready = epoll.poll(0)
                 else:
                     break
+
+    def _read_all(self, ready: list[tuple[int, int]]) -> None:
+        for descriptor, _ in ready:
+            # Whoever came before may have ended this one.
+            reader = self._readers.get(descriptor)
+            if reader is not None:
+                self._read(descriptor, reader)
 
     async def read(self, stream: trio.abc.Stream, take: Take) -> bool:
         """Hand over what arrives on `stream`, chunk by chunk, until `take` has enough: True.
@@ -143,7 +151,7 @@ class Readers:
             raise trio.ClosedResourceError("this stream was closed")
         self._make_place(descriptor)
         self._epoll.register(descriptor, select.EPOLLIN)
-        reader = _Reader(trio.lowlevel.current_task(), stream.socket.fileno, take)
+        reader = _Reader(trio.lowlevel.current_task(), descriptor_teller(stream), take)
         self._readers[descriptor] = reader
 
         def abort(raise_cancel: trio.lowlevel.RaiseCancelT) -> trio.lowlevel.Abort:

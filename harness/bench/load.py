@@ -7,7 +7,7 @@ load shares the machine with the replicas, so what it costs is part of what is m
 import time
 from array import array
 from bisect import bisect
-from functools import cache
+from functools import cache, partial
 from itertools import accumulate
 from random import Random
 from typing import Final
@@ -20,6 +20,9 @@ from gong.node.wire.messages import Executed
 
 KEYS: Final = 100_000
 """Different keys; of 16 bytes each."""
+
+DRAWN_BYTES: Final = 4096
+"""About so much of operations is drawn at a time: in a row that takes a third of what it does between calls of the system."""
 
 
 @cache
@@ -83,13 +86,12 @@ class LoadClient:
         keys: Keys = ALIKE,
     ) -> None:
         self._pipeline = pipeline
-        self._keys = keys
         self._samples = samples
         self._in_flight = in_flight
         self._fan_out = fan_out
-        self._put_fraction = put_fraction
-        self._value = "v" * value_bytes
-        self._random = random
+        self._draw = partial(draw, random, put_fraction, "v" * value_bytes, keys)
+        self._drawn: list[bytes] = []
+        self._drawn_together = 1 + DRAWN_BYTES // (value_bytes + 100)
         self._begun: dict[RequestNumber, tuple[int, int]] = {}
         """When its application request began, and how many operations of that are still to come."""
         self.stopping = False
@@ -125,5 +127,6 @@ class LoadClient:
 
     def _begin(self, began: int, to_come: int) -> None:
         """One operation on a random key."""
-        _, body = draw(self._random, self._put_fraction, self._value, self._keys)
-        self._begun[self._pipeline.ask(body)] = (began, to_come)
+        if not self._drawn:
+            self._drawn = [self._draw()[1] for _ in range(self._drawn_together)]
+        self._begun[self._pipeline.ask(self._drawn.pop())] = (began, to_come)

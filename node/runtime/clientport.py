@@ -129,6 +129,7 @@ class ClientPort:
 
     async def _read(self, connection: ClientConnection) -> None:
         handle = partial(self._handle, connection)
+        handle_one = partial(self._handle_one, connection)
         is_open = True
         while is_open:
             if connection.was_refused:
@@ -142,7 +143,7 @@ class ClientPort:
             if not self._inbox.has_room:
                 await self._inbox.wait_room()
             if handle():
-                is_open = await connection.read(self._readers, handle)
+                is_open = await connection.read_requests(self._readers, handle, handle_one)
 
     def _handle(self, connection: ClientConnection) -> bool:
         """Do what the messages that are here ask for; False when that has to wait."""
@@ -150,14 +151,7 @@ class ClientPort:
             return False
         share_ends = connection.frames + SHARE
         while (message := connection.next_message()) is not None:
-            if type(message) is Request:
-                refusal = self._propose(message, connection)
-            else:
-                refusal = self._attend_to(message, connection)
-            if refusal is not None:
-                self._refuse(connection, refusal)
-                return False
-            if not connection.has_credit or not self._inbox.has_room:
+            if not self._handle_one(connection, message):
                 return False
             if connection.frames == share_ends:
                 connection.had_share = True
@@ -165,6 +159,17 @@ class ClientPort:
             if connection.is_drained:
                 break
         return True
+
+    def _handle_one(self, connection: ClientConnection, message: object) -> bool:
+        """Do what one asks for; False when the next has to wait."""
+        if type(message) is Request:
+            refusal = self._propose(message, connection)
+        else:
+            refusal = self._attend_to(message, connection)
+        if refusal is not None:
+            self._refuse(connection, refusal)
+            return False
+        return connection.has_credit and self._inbox.has_room
 
     def _attend_to(
         self, message: object, connection: ClientConnection

@@ -12,8 +12,8 @@ from typing import Any, Final
 import trio
 
 from gong.node.errors import DoesNotRead, ForeignBytes, WireError
-from gong.node.nonblocking import descriptor_of, receive_some, send_now
-from gong.node.readers import Readers
+from gong.node.nonblocking import descriptor_of, receive_some, sender
+from gong.node.readers import Readers, Take
 from gong.node.runtime.limits import FREE_BYTES, Connections
 from gong.node.runtime.nursery import bare_errors
 from gong.node.wire.codec import Codec
@@ -38,6 +38,7 @@ class Connection:
         output_bytes_max: int,
     ) -> None:
         self._stream = stream
+        self._send_now = sender(stream)
         self.descriptor = descriptor_of(stream)
         """Of its socket, if it has one."""
         self._codec = codec
@@ -127,9 +128,26 @@ class Connection:
 
     def queue(self, message: object) -> None:
         """Queue one message, which leaves with the next `flush` or `post`; never waits."""
+        if not self._is_closing:
+            self._queue(frame(self._codec.encode(message), FRAME_BYTES_MAX))
+
+    def send(self, message: object) -> None:
+        """`queue` and `flush`; what can leave at once never is in the queue."""
         if self._is_closing:
             return
         data = frame(self._codec.encode(message), FRAME_BYTES_MAX)
+        if self.unsent_bytes or len(data) > FREE_BYTES:
+            self._queue(data)
+            self.flush()
+            return
+        sent = self._send_now(data)
+        self.sent_bytes += sent
+        if sent < len(data):
+            self._queue(data[sent:])
+            self._is_sending = sent > 0  # as in `flush`
+            self._posted.set()
+
+    def _queue(self, data: bytes) -> None:
         self._output.append(data)
         self.unsent_bytes += len(data)
         if self.unsent_bytes > FREE_BYTES:
@@ -141,7 +159,7 @@ class Connection:
             return
         if not self._is_sending and self.unsent_bytes <= SEND_BYTES:
             data = b"".join(self._output)
-            sent = send_now(self._stream, data)
+            sent = self._send_now(data)
             self._has_sent(sent)
             if sent == len(data):
                 self._output.clear()
@@ -200,8 +218,7 @@ class Connection:
         if not data:
             self._check_end()
             return False
-        if self._decoder.receive_data(data) > FREE_BYTES:
-            self._bound_input()
+        self._keep(data)
         return True
 
     async def read(self, readers: Readers, handle: Callable[[], bool]) -> bool:
@@ -211,10 +228,16 @@ class Connection:
         """
 
         def take(data: bytes) -> bool:
-            if self._decoder.receive_data(data) > FREE_BYTES:
-                self._bound_input()
+            self._keep(data)
             return handle()
 
+        return await self._read(readers, take)
+
+    def _keep(self, data: bytes) -> None:
+        if self._decoder.receive_data(data) > FREE_BYTES:
+            self._bound_input()
+
+    async def _read(self, readers: Readers, take: Take) -> bool:
         self._is_receiving = True
         is_open = await readers.read(self._stream, take)
         self._is_receiving = False

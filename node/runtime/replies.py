@@ -6,13 +6,14 @@ memory that it takes does not go with the connection.
 """
 
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final
 
 import trio
 
 from gong.node.core.interface import Refusal, Refused
 from gong.node.marks import sometimes
+from gong.node.readers import Readers
 from gong.node.runtime.connection import Connection
 from gong.node.runtime.limits import FREE_BYTES, Connections
 from gong.node.settings import Limits
@@ -68,6 +69,22 @@ class ClientConnection(Connection):
         self.had_share = False
         """So much of it was read that others come first now."""
 
+    async def read_requests(
+        self, readers: Readers, handle: Callable[[], bool], handle_one: Callable[[object], bool]
+    ) -> bool:
+        """As `read`; but a message that comes alone, as most do, goes straight to `handle_one`."""
+        lone_frame, decode = self._decoder.lone_frame, self._codec.decode
+
+        def take(data: bytes) -> bool:
+            payload = None if self.was_refused else lone_frame(data)
+            if payload is None:
+                self._keep(data)
+                return handle()
+            self.frames += 1
+            return handle_one(decode(payload))
+
+        return await self._read(readers, take)
+
     def expect(self, request: RequestId, size: int) -> None:
         """The answer to `request` will come here."""
         if request not in self.waiting:
@@ -75,15 +92,22 @@ class ClientConnection(Connection):
             self._waiting_bytes += size
 
     def answer(self, request: RequestId, answer: Answer) -> None:
-        """Queue the answer to one request, for the next `flush`; never waits."""
-        self.queue(answer)
+        """Queue the answer to one request, for the next `flush`; the last that is waited for leaves at once."""
+        self._waiting_bytes -= self.waiting.pop(request, 0)
+        sent_before = self.sent_bytes
+        if self.waiting:
+            self.queue(answer)
+        else:
+            self.send(answer)
+        # What the system has taken just now is not read yet, either.
         if (
             self._credit < self._requests_max
-            and self.unsent_bytes <= FREE_BYTES
+            and self.unsent_bytes + self.sent_bytes - sent_before <= FREE_BYTES
             and not self.was_refused
         ):
             self._credit += 1
-        self.release(request)
+        if self._answered is not None:
+            self._answered.set()
 
     def refused(self) -> None:
         """One request was taken, and came to nothing: no more for a while, and then one by one."""
@@ -91,7 +115,7 @@ class ClientConnection(Connection):
         self._credit = 1
 
     def release(self, request: RequestId) -> None:
-        """The answer to `request` has come, or will go elsewhere."""
+        """The answer to `request` will go elsewhere."""
         self._waiting_bytes -= self.waiting.pop(request, 0)
         if self._answered is not None:
             self._answered.set()
@@ -208,8 +232,6 @@ class Replies:
             connection.answer(request, answer)
             if connection.waiting:
                 self._answered[connection] = None
-            else:
-                connection.flush()
 
     def flush(self) -> None:
         """Send all answers; never waits."""

@@ -278,10 +278,19 @@ class SessionedStateMachine:
         if number <= session.answered:
             _DELAYED_COPY.hit()
             return Expired(client, number)
-        self._forget_answered(session, command.answered)
-        if number in session.results:
+        answered, results = command.answered, session.results
+        if answered == session.answered + 1 and number not in results:
+            # As good as always: a result takes the place of one, which mostly was as long.
+            session.answered = answered
+            gone = results.pop(answered, b"")
+            result = results[number] = self._inner.execute(command.body)
+            if len(result) != len(gone):
+                self._count(session, len(result) - len(gone))
+            return Executed(client, number, result)
+        self._forget_answered(session, answered)
+        if number in results:
             _ASKED_TWICE.hit()
-            return Executed(client, number, session.results[number])
+            return Executed(client, number, results[number])
         result = self._inner.execute(command.body)
         self._keep(session, number, result)
         return Executed(client, number, result)
@@ -299,7 +308,10 @@ class SessionedStateMachine:
 
     def _keep(self, session: Session, number: RequestNumber, result: bytes) -> None:
         session.results[number] = result
-        size = len(result)
+        self._count(session, len(result))
+
+    def _count(self, session: Session, size: int) -> None:
+        """A session keeps so many bytes more."""
         session.result_bytes += size
         self._result_bytes += size
         if self._result_bytes > self._result_bytes_max:

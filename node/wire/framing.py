@@ -70,16 +70,26 @@ class FrameDecoder:
 
     def frames(self, data: bytes) -> Iterable[bytes]:
         """Keep what arrived, and hand out the payloads of all complete frames; take them all."""
-        length = len(data) - HEADER_BYTES
-        is_clean = not self.incomplete_bytes and self._refusal is None
-        if (
-            is_clean
-            and 0 <= length <= self._frame_bytes_max
-            and _LENGTH.unpack_from(data)[0] == length
-        ):
-            return (data[HEADER_BYTES:],)  # as in any conversation of questions and answers
+        payload = self.lone_frame(data)
+        if payload is not None:
+            return (payload,)
         self.receive_data(data)
         return iter(self.next_frame, None)
+
+    def lone_frame(self, data: bytes) -> bytes | None:
+        """The payload, if `data` is the next frame and no more, as in any conversation of questions and answers.
+
+        Otherwise None, and nothing of `data` is kept.
+        """
+        length = len(data) - HEADER_BYTES
+        if (
+            not self.incomplete_bytes
+            and 0 <= length <= self._frame_bytes_max
+            and _LENGTH.unpack_from(data)[0] == length
+            and self._refusal is None
+        ):
+            return data[HEADER_BYTES:]
+        return None
 
     def next_frame(self) -> bytes | None:
         """The payload of the next complete frame, or None until more data arrives."""

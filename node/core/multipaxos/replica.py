@@ -253,13 +253,15 @@ class MultiPaxos:
         """Take in one event."""
         match event:
             # The most frequent first, and without patterns for their fields, which are slow.
-            case Propose():
-                self._on_propose(event.command)
+            case Propose() if self.leadership is not None:
+                self.leadership.take(event.command)
             case Received():
                 self._on_message(event.sender, event.message)
             case Tick(clock):
                 self.clock.note(clock)
                 self._on_tick()
+            case Propose(command):
+                self.outbox.refuse(command, Refusal.NOT_LEADER)
             case Withdraw(requests):
                 self._withdraw(requests)
             case Read(query, clock):
@@ -762,12 +764,6 @@ class MultiPaxos:
         return ballot == self._followed and not self.acceptor.is_rejoining
 
     # ── Leading ──────────────────────────────────────────────────────────────────────────────
-
-    def _on_propose(self, command: Command) -> None:
-        if self.leadership is None:
-            self.outbox.refuse(command, Refusal.NOT_LEADER)
-        else:
-            self.leadership.take(command)
 
     def _withdraw(self, requests: tuple[tuple[ClientId, RequestNumber], ...]) -> None:
         if self.leadership is not None:

@@ -66,7 +66,7 @@ async def test_who_has_read_no_answer_yet_may_not_ask_for_much() -> None:
 
 
 async def test_who_lets_answers_wait_may_not_ask_for_more(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("gong.node.runtime.connection.send_now", lambda _stream, _data: 0)
+    monkeypatch.setattr("gong.node.runtime.connection.sender", lambda _stream: lambda _data: 0)
     monkeypatch.setattr(replies, "FREE_BYTES", 0)
     async with open_port() as port:
         client = await port.connect()

@@ -160,11 +160,11 @@ async def test_answers_that_come_while_a_goodbye_waits_for_room_do_not_get_in_be
 ) -> None:
     sent: list[bytes] = []
 
-    def send_now(_stream: object, data: bytes) -> int:
+    def send_now(data: bytes) -> int:
         sent.append(data)
         return 0
 
-    monkeypatch.setattr("gong.node.runtime.connection.send_now", send_now)
+    monkeypatch.setattr("gong.node.runtime.connection.sender", lambda _stream: send_now)
     near, far = lockstep_stream_pair()
     connection = connection_over(far)
 
