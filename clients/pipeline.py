@@ -11,6 +11,7 @@ everything outstanding again, at another replica, is always safe.
 
 from collections.abc import Callable, Sequence
 from random import Random
+from typing import Final
 
 import trio
 
@@ -20,6 +21,7 @@ from gong.clients.errors import Indeterminate, Rejected
 from gong.node.errors import WireError
 from gong.node.readers import Readers
 from gong.node.types import OPEN_SESSION, Address, ClientId, RequestNumber
+from gong.node.wire.codec import DECODING_ERRORS, encode_struct
 from gong.node.wire.framing import frame
 from gong.node.wire.messages import (
     CLIENT_CODEC,
@@ -37,6 +39,9 @@ from gong.node.wire.messages import (
 
 OnAnswers = Callable[[list[Executed]], None]
 """Takes answers, at least one; may ask for more. Must not raise."""
+
+
+_decode_executed: Final = CLIENT_CODEC.decoder_of(Executed)
 
 
 def _nobody(answers: list[Executed]) -> None:
@@ -88,11 +93,16 @@ class Pipeline(Caller):
 
     def ask(self, body: bytes) -> RequestNumber:
         """Ask for one command; it leaves in `run`. Needs an open session."""
-        assert self._session is not None, "open() comes first"
-        number = self._last = RequestNumber(self._last + 1)
-        self._outstanding[number] = body
+        session, outstanding = self._session, self._outstanding
+        assert session is not None, "open() comes first"
+        answered = self._last
+        number = self._last = RequestNumber(answered + 1)
+        if outstanding:
+            answered = self._answered()
+        outstanding[number] = body
         if self._stream is not None:
-            self._unsent.append(self._request(self._session, number, body))
+            request = encode_struct(Request(session, number, answered, body))
+            self._unsent.append(frame(request, FRAME_BYTES_MAX))
         return number
 
     async def run(self, on_answers: OnAnswers) -> None:
@@ -125,15 +135,27 @@ class Pipeline(Caller):
         assert stream is not None
         current_time = trio.lowlevel.current_clock().current_time
 
+        outstanding, lone_frame = self._outstanding, self._decoder.lone_frame
+
         def take(data: bytes) -> bool:
-            if answers := self._read(data):
+            payload = lone_frame(data)
+            try:
+                answer = None if payload is None else _decode_executed(payload)
+            except DECODING_ERRORS:
+                answer = None
+            if answer is not None and outstanding.pop(answer.number, None) is not None:
+                answers = [answer]
+            else:
+                answers = self._read(data)
+            if answers:
                 now = current_time()
                 if now - self._heard_at > QUICK_S or timeouts.seconds > ATTEMPT_TIMEOUT_S:
                     timeouts.answered(now - max(began, self._heard_at))
                 self._heard_at = now
                 self._on_answers(answers)
-            is_over = self._session is not None and not self._outstanding
-            return self._send() and self._trouble is None and not is_over
+            if not self._send() or self._trouble is not None:
+                return False
+            return self._session is None or len(outstanding) > 0
 
         began = trio.current_time()
         while self._session is None or self._outstanding:
@@ -198,20 +220,20 @@ class Pipeline(Caller):
         if self._session is None:
             self._last = OPEN_SESSION
             nonce = ClientId(self._random.getrandbits(62))
-            self._unsent.append(self._request(nonce, OPEN_SESSION, b""))
+            self._queue(Request(nonce, OPEN_SESSION, OPEN_SESSION, b""))
             await self._converse()
         else:
-            self._unsent += [
-                self._request(self._session, number, body)
-                for number, body in self._outstanding.items()
-            ]
+            for number, body in self._outstanding.items():
+                self._queue(Request(self._session, number, self._answered(), body))
 
     def _give_up(self) -> None:
         self._session = None
         self._outstanding.clear()
         self._unsent.clear()
 
-    def _request(self, client: ClientId, number: RequestNumber, body: bytes) -> bytes:
-        oldest = next(iter(self._outstanding), number)
-        answered = RequestNumber(oldest - 1) if oldest else OPEN_SESSION
-        return frame(CLIENT_CODEC.encode(Request(client, number, answered, body)), FRAME_BYTES_MAX)
+    def _answered(self) -> RequestNumber:
+        """All up to this one are, while some are outstanding."""
+        return RequestNumber(next(iter(self._outstanding)) - 1)
+
+    def _queue(self, request: Request) -> None:
+        self._unsent.append(frame(encode_struct(request), FRAME_BYTES_MAX))

@@ -7,22 +7,22 @@ load shares the machine with the replicas, so what it costs is part of what is m
 import time
 from array import array
 from bisect import bisect
-from functools import cache, partial
-from itertools import accumulate
+from collections.abc import Iterator
+from functools import cache
+from itertools import accumulate, repeat
+from operator import mul
 from random import Random
 from typing import Final
 
 from gong.clients import Indeterminate, Rejected
 from gong.clients.pipeline import Pipeline
 from gong.node.types import RequestNumber
+from gong.node.wire.codec import encode_struct
 from gong.node.wire.kv import Get, Put, encode_operation
 from gong.node.wire.messages import Executed
 
 KEYS: Final = 100_000
 """Different keys; of 16 bytes each."""
-
-DRAWN_BYTES: Final = 4096
-"""About so much of operations is drawn at a time: in a row that takes a third of what it does between calls of the system."""
 
 
 @cache
@@ -47,6 +47,12 @@ class Keys:
             return str(int(random.random() * KEYS)).zfill(16)
         return str(bisect(self._shares, random.random())).zfill(16)
 
+    def stream(self, random: Random) -> Iterator[str]:
+        """What `draw` gives, again and again; without a step in Python where all are alike."""
+        if self._conflict_fraction or self._shares is not None:
+            return map(self.draw, repeat(random))
+        return map("%016d".__mod__, map(mul, iter(random.random, None), repeat(KEYS)))
+
 
 ALIKE: Final = Keys()
 
@@ -57,6 +63,13 @@ def draw(random: Random, put_fraction: float, value: str, keys: Keys = ALIKE) ->
     if put_fraction >= 1 or random.random() < put_fraction:
         return key, encode_operation(Put(key, value))
     return key, encode_operation(Get(key))
+
+
+def bodies(random: Random, put_fraction: float, value: str, keys: Keys) -> Iterator[bytes]:
+    """Operations on random keys, without end."""
+    if put_fraction < 1:
+        return (draw(random, put_fraction, value, keys)[1] for _ in repeat(None))
+    return map(encode_struct, map(Put, keys.stream(random), repeat(value)))
 
 
 class Samples:
@@ -89,9 +102,7 @@ class LoadClient:
         self._samples = samples
         self._in_flight = in_flight
         self._fan_out = fan_out
-        self._draw = partial(draw, random, put_fraction, "v" * value_bytes, keys)
-        self._drawn: list[bytes] = []
-        self._drawn_together = 1 + DRAWN_BYTES // (value_bytes + 100)
+        self._draw = bodies(random, put_fraction, "v" * value_bytes, keys).__next__
         self._begun: dict[RequestNumber, tuple[int, int]] = {}
         """When its application request began, and how many operations of that are still to come."""
         self.stopping = False
@@ -110,23 +121,18 @@ class LoadClient:
 
     async def _load(self) -> None:
         for _ in range(self._in_flight):
-            self._begin(time.perf_counter_ns(), self._fan_out - 1)
+            number = self._pipeline.ask(self._draw())
+            self._begun[number] = (time.perf_counter_ns(), self._fan_out - 1)
         await self._pipeline.run(self._on_answers)
 
     def _on_answers(self, answers: list[Executed]) -> None:
-        now = time.perf_counter_ns()
+        now, begun = time.perf_counter_ns(), self._begun
         for answer in answers:
-            began, to_come = self._begun.pop(answer.number)
-            if to_come:
-                self._begin(began, to_come - 1)
-                continue
-            if self._samples.is_open:
-                self._samples.latencies_ns.append(now - began)
-            if not self.stopping:
-                self._begin(now, self._fan_out - 1)
-
-    def _begin(self, began: int, to_come: int) -> None:
-        """One operation on a random key."""
-        if not self._drawn:
-            self._drawn = [self._draw()[1] for _ in range(self._drawn_together)]
-        self._begun[self._pipeline.ask(self._drawn.pop())] = (began, to_come)
+            began, to_come = begun.pop(answer.number)
+            if not to_come:
+                if self._samples.is_open:
+                    self._samples.latencies_ns.append(now - began)
+                if self.stopping:
+                    continue
+                began, to_come = now, self._fan_out
+            begun[self._pipeline.ask(self._draw())] = (began, to_come - 1)

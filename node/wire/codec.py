@@ -13,7 +13,7 @@ Structs with a tag of their own, which msgspec writes and reads by itself, in C.
 dataclasses, and `gong.node.wire.shapes` says how each becomes an array and what its fields may be.
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final, Generic, TypeVar
 
 import msgspec
@@ -22,6 +22,10 @@ from gong.node.errors import MalformedFrame, UnknownTag
 from gong.node.wire.shapes import Reader, Shapes, Value, Writer, found, is_struct
 
 MessageT = TypeVar("MessageT")
+StructT = TypeVar("StructT", bound=msgspec.Struct)
+
+encode_struct: Final = msgspec.msgpack.Encoder().encode
+"""All that any codec does to encode a Struct."""
 
 DECODING_ERRORS: Final = (
     msgspec.DecodeError,  # also of a type, in a Struct
@@ -63,12 +67,11 @@ class Codec(Generic[MessageT]):
             self._writers[cls] = None if is_struct(cls) else shape.write
             if is_struct(cls):
                 self._structs[tag] = msgspec.msgpack.Decoder(cls)
-        self._encode = msgspec.msgpack.Encoder().encode
 
     def encode(self, message: MessageT) -> bytes:
         """`message`, which must be of a registered class, as bytes."""
         writer = self._writers[type(message)]
-        return self._encode(message if writer is None else writer(message))
+        return encode_struct(message if writer is None else writer(message))
 
     def decode(self, data: bytes) -> MessageT:
         """The one message that `data` is; anything else raises MalformedFrame or UnknownTag."""
@@ -81,6 +84,11 @@ class Codec(Generic[MessageT]):
             except DECODING_ERRORS as exc:
                 raise self._malformed(data[1], exc) from exc
         return self._decode_by_shape(data)
+
+    def decoder_of(self, cls: type[StructT]) -> Callable[[bytes], StructT]:
+        """`decode` for one Struct, all in C. For anything else it raises one of `DECODING_ERRORS`, and `decode` knows more."""
+        assert self._writers[cls] is None, f"{cls.__name__} is no Struct"
+        return msgspec.msgpack.Decoder(cls).decode
 
     def _decode_by_shape(self, data: bytes) -> MessageT:
         try:
