@@ -37,8 +37,9 @@ def start(directory: Path, stack: ExitStack) -> tuple[list[int], list[int]]:
             "log-level": "error",
         }
         command = ["etcd", *(f"--{name}={value}" for name, value in arguments.items())]
+        # A session for each, as gong's replicas have: Linux divides busy processors among sessions.
         process = subprocess.Popen(  # noqa: S603 - what the user has installed
-            command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
+            command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True
         )
         stack.callback(process.wait)
         stack.callback(process.kill)
