@@ -1,5 +1,5 @@
-# The native parts: the search of `checker`, the reader of `history`, the huge pages of `node`. All are
-# optional: without a C++20 compiler the wheel is pure Python (see the overrides in pyproject.toml).
+# The native parts: the search of `checker`, the reader of `history`, what `node` asks of its system.
+# All are optional: without a C++20 compiler the wheel is pure Python (see the overrides in pyproject.toml).
 cmake_minimum_required(VERSION 3.18...4.0)
 project(gong LANGUAGES CXX)
 
@@ -31,3 +31,6 @@ endfunction()
 gong_native(checker)
 gong_native(history)
 gong_native(node)
+
+find_package(Threads REQUIRED)
+target_link_libraries(node_native PRIVATE Threads::Threads)

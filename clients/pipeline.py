@@ -135,19 +135,8 @@ class Pipeline(Caller):
         assert stream is not None
         current_time = trio.lowlevel.current_clock().current_time
 
-        outstanding, lone_frame = self._outstanding, self._decoder.lone_frame
-
         def take(data: bytes) -> bool:
-            payload = lone_frame(data)
-            try:
-                answer = None if payload is None else _decode_executed(payload)
-            except DECODING_ERRORS:
-                answer = None
-            if answer is not None and outstanding.pop(answer.number, None) is not None:
-                answers = [answer]
-            else:
-                answers = self._read(data)
-            if answers:
+            if answers := self._read(data):
                 now = current_time()
                 if now - self._heard_at > QUICK_S or timeouts.seconds > ATTEMPT_TIMEOUT_S:
                     timeouts.answered(now - max(began, self._heard_at))
@@ -155,7 +144,7 @@ class Pipeline(Caller):
                 self._on_answers(answers)
             if not self._send() or self._trouble is not None:
                 return False
-            return self._session is None or len(outstanding) > 0
+            return self._session is None or len(self._outstanding) > 0
 
         began = trio.current_time()
         while self._session is None or self._outstanding:
@@ -186,12 +175,14 @@ class Pipeline(Caller):
     def _read(self, data: bytes) -> list[Executed]:
         answers: list[Executed] = []
         for payload in self._decoder.frames(data):
-            message = CLIENT_CODEC.decode(payload)
-            if type(message) is not Executed:
-                self._hear(message)
+            try:
+                answer = _decode_executed(payload)
+            except DECODING_ERRORS:
+                self._hear(CLIENT_CODEC.decode(payload))
+                continue
             # None: answered before, on another connection.
-            elif self._outstanding.pop(message.number, None) is not None:
-                answers.append(message)
+            if self._outstanding.pop(answer.number, None) is not None:
+                answers.append(answer)
         return answers
 
     def _hear(self, message: object) -> None:

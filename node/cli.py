@@ -36,6 +36,7 @@ from gong.node.runtime.newcomer import check_is_new
 from gong.node.runtime.nursery import bare_errors
 from gong.node.runtime.recovery import mending
 from gong.node.runtime.remembered import Remembered
+from gong.node.runtime.reminder import reminded
 from gong.node.runtime.replica import Replica, open_replica
 from gong.node.runtime.time_slice import ask_for_short_slices
 from gong.node.simplesvr import open_simplesvr, read_config
@@ -233,7 +234,7 @@ def _serve(
     gc.freeze()
     gc.set_threshold(COLLECT_AFTER, 10, 10)
     ask_for_short_slices()
-    with bare_errors(NodeError):
+    with reminded(), bare_errors(NodeError):
         trio.run(
             _serve_until_told,
             server,

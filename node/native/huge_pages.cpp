@@ -1,8 +1,8 @@
-// What this process allocates from now on lies in huge pages: see node/runtime/huge_pages.py.
-#include <nanobind/nanobind.h>
+#include "huge_pages.hpp"
+
+#include <Python.h>
 #include <sys/mman.h>
 
-#include <cstddef>
 #include <cstdint>
 #include <cstdlib>
 #include <utility>
@@ -11,14 +11,14 @@
 #include <malloc.h>
 #endif
 
+namespace gong {
 namespace {
 
 constexpr std::size_t kMiB = std::size_t{1} << 20;
-constexpr std::size_t kPageBytes = 2 * kMiB;
 
 // Bytes from `address` to where a huge page begins.
 std::size_t to_next_page(const void *address) {
-    return -reinterpret_cast<std::uintptr_t>(address) % kPageBytes;
+    return -reinterpret_cast<std::uintptr_t>(address) % kHugePageBytes;
 }
 
 // Advice only: where it is not taken, the memory is as good as any.
@@ -34,13 +34,13 @@ char *map(std::size_t bytes) {
 }
 
 char *map_huge_page() {
-    char *wide = map(2 * kPageBytes);  // one lies within
+    char *wide = map(2 * kHugePageBytes);  // one lies within
     if (wide == nullptr) return nullptr;
     const std::size_t before = to_next_page(wide);
     char *page = wide + before;
     if (before > 0) munmap(wide, before);
-    munmap(page + kPageBytes, kPageBytes - before);
-    advise(page, kPageBytes);
+    munmap(page + kHugePageBytes, kHugePageBytes - before);
+    advise(page, kHugePageBytes);
     return page;
 }
 
@@ -50,7 +50,7 @@ char *map_huge_page() {
 char *other_half = nullptr;  // the lock of the interpreter guards it
 
 void *allocate_arena(void *, std::size_t bytes) {
-    if (bytes != kPageBytes / 2) return map(bytes);
+    if (bytes != kHugePageBytes / 2) return map(bytes);
     if (other_half != nullptr) return std::exchange(other_half, nullptr);
     char *page = map_huge_page();
     if (page != nullptr) other_half = page + bytes;
@@ -58,6 +58,8 @@ void *allocate_arena(void *, std::size_t bytes) {
 }
 
 void free_arena(void *, void *arena, std::size_t bytes) { munmap(arena, bytes); }
+
+}  // namespace
 
 void place_arenas() {
     PyObjectArenaAllocator allocator{nullptr, allocate_arena, free_arena};
@@ -73,17 +75,11 @@ void widen_heap() {
     mallopt(M_MMAP_THRESHOLD, 32 * kMiB);
     if (char *room = static_cast<char *>(std::malloc(kRoomBytes))) {
         const std::size_t before = to_next_page(room);
-        advise(room + before, kRoomBytes - kPageBytes);
+        advise(room + before, kRoomBytes - kHugePageBytes);
         std::free(room);
     }
     mallopt(M_MMAP_THRESHOLD, 8 * kMiB);  // where glibc gets by itself after the largest frame
 #endif
 }
 
-}  // namespace
-
-NB_MODULE(_native, module) {
-    module.attr("HUGE_PAGE_BYTES") = kPageBytes;
-    module.def("place_arenas", &place_arenas);
-    module.def("widen_heap", &widen_heap);
-}
+}  // namespace gong

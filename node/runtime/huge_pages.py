@@ -7,14 +7,12 @@ before the imports, and has next to none itself.
 """
 
 from functools import cache
-from importlib import import_module
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
-SETTINGS: Final = Path("/sys/kernel/mm/transparent_hugepage")
+from gong.node.runtime.native_part import native_part
 
-_NATIVE: Final = "gong.node._native"
+SETTINGS: Final = Path("/sys/kernel/mm/transparent_hugepage")
 
 
 @cache
@@ -25,10 +23,8 @@ def ask_for_huge_pages(settings: Path = SETTINGS) -> bool:
         page_bytes = int((settings / "hpage_pmd_size").read_text())
     except OSError:
         return False
-    if not is_offered or find_spec(_NATIVE) is None:
-        return False
-    native = import_module(_NATIVE)
-    if page_bytes != native.HUGE_PAGE_BYTES:
+    native = native_part()
+    if not is_offered or native is None or page_bytes != native.HUGE_PAGE_BYTES:
         return False
     native.place_arenas()
     native.widen_heap()

@@ -38,8 +38,8 @@ FIRST_CREDIT: Final = 64
 """Requests in flight of one that has not shown yet that it reads answers. To ask costs a client
 some bytes, and each replica perhaps a megabyte's work: whoever takes his answers may ask for more."""
 
-GIVES_WAY_EVERY: Final = 12
-"""Answers that nobody waits for: some 50 µs of a follower's work, which is in no hurry. It has just sent its vote, and
+GIVES_WAY_EVERY: Final = 24
+"""Answers that nobody waits for: some 80 µs of a follower's work, which is in no hurry. It has just sent its vote, and
 Linux likes to wake a process on the processor of whoever wrote to it: a leader there would wait for the whole slot."""
 
 _SHARES: Final = 16

@@ -95,7 +95,6 @@ from gong.node.core.settings import Settings
 from gong.node.marks import always, sometimes
 from gong.node.types import (
     ClientId,
-    Command,
     Configuration,
     Query,
     ReplicaId,

@@ -1,0 +1,13 @@
+// What this process allocates from now on lies in huge pages: see node/runtime/huge_pages.py.
+#pragma once
+
+#include <cstddef>
+
+namespace gong {
+
+constexpr std::size_t kHugePageBytes = std::size_t{2} << 20;
+
+void place_arenas();  // for Python's small objects
+void widen_heap();    // for all others
+
+}  // namespace gong
