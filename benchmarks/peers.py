@@ -3,7 +3,8 @@
 Each system runs with three members as processes of this machine, their data below DIRECTORY, and is
 asked to put 100-byte values under random 16-byte keys, in closed loops. Runs alternate; the median
 of each figure over the rounds is shown. Put DIRECTORY on a real disk. `--busy 0,1,2` measures also
-beside one and two other programs that compute all the time.
+beside one and two other programs that compute all the time. Every member, of whichever system, has a
+session of its own, since Linux divides busy processors among sessions.
 
 The load shares the processors with the servers, so it is said what it is: for gong, `gong bench`;
 for etcd its own client, built by Go from Debian's `golang-etcd-server-dev`; for PySyncObj calls in

@@ -108,6 +108,7 @@ def main() -> None:
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 text=True,
+                start_new_session=True,  # as in `etcd_load`
             )
             stack.callback(process.wait)
             stack.callback(process.kill)

@@ -6,6 +6,7 @@ for huge pages, as the allocators of other runtimes do. What is allocated alread
 before the imports, and has next to none itself.
 """
 
+import os
 from functools import cache
 from pathlib import Path
 from typing import Final
@@ -27,5 +28,13 @@ def ask_for_huge_pages(settings: Path = SETTINGS) -> bool:
     if not is_offered or native is None or page_bytes != native.HUGE_PAGE_BYTES:
         return False
     native.place_arenas()
-    native.widen_heap()
+    if not _is_malloc_tuned():
+        native.widen_heap()
     return True
+
+
+def _is_malloc_tuned() -> bool:
+    """Whether an operator has told malloc what to keep: that stays as it is."""
+    return "glibc.malloc." in os.environ.get("GLIBC_TUNABLES", "") or any(
+        name.startswith("MALLOC_") and name.endswith("_") for name in os.environ
+    )

@@ -1,16 +1,17 @@
 """The client port among many: one who asks for a lot leaves room for the others. Counted, not timed."""
 
 import pytest
-from trio.testing import wait_all_tasks_blocked
+from trio.testing import MockClock, wait_all_tasks_blocked
 
-from gong.node.core.interface import Propose
+from gong.node.core.interface import Propose, Refusal, Refused
 from gong.node.runtime import replies
-from gong.node.runtime.clientport import SHARE
+from gong.node.runtime.clientport import REFUSAL_PAUSE_S, SHARE
 from gong.node.runtime.replies import FIRST_CREDIT, GIVES_WAY_EVERY
+from gong.node.types import RequestNumber
 from gong.node.wire.framing import frame
 from gong.node.wire.messages import CLIENT_CODEC, FRAME_BYTES_MAX
 from tests.support.inboxes import take_all
-from tests.support.ports import command, executed, open_port, request
+from tests.support.ports import CLIENT, command, executed, open_port, request
 
 
 def requests(first: int, last: int) -> bytes:
@@ -77,3 +78,31 @@ async def test_who_lets_answers_wait_may_not_ask_for_more(monkeypatch: pytest.Mo
             port.replies.answer(executed(number))
         await wait_all_tasks_blocked()
         assert len(await take_all(port.inbox)) == FIRST_CREDIT, "answered, and not more"
+
+
+async def test_a_large_answer_earns_no_credit_though_the_system_takes_it_at_once(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("gong.node.runtime.connection.sender", lambda _stream: len)
+    monkeypatch.setattr(replies, "FREE_BYTES", 0)
+    async with open_port() as port:
+        client = await port.connect()
+        await port.ask(client, 1)
+        port.replies.answer(executed(1))
+        await client.stream.send_all(requests(2, 500))
+        await wait_all_tasks_blocked()
+        assert len(await take_all(port.inbox)) == FIRST_CREDIT
+
+
+async def test_who_was_refused_waits_also_with_a_request_that_comes_alone(
+    mock_clock: MockClock,
+) -> None:
+    async with open_port() as port:
+        client = await port.connect()
+        await port.ask(client, 1)
+        port.replies.refuse(Refused(CLIENT, RequestNumber(1), Refusal.NOT_LEADER), None)
+        await client.say(request(2))
+        await wait_all_tasks_blocked()
+        assert len(port.inbox) == 0
+        mock_clock.jump(REFUSAL_PAUSE_S)
+        assert await take_all(port.inbox) == [Propose(command(2))]

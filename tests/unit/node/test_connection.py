@@ -182,6 +182,30 @@ async def test_answers_that_come_while_a_goodbye_waits_for_room_do_not_get_in_be
     assert sent == []
 
 
+@pytest.mark.parametrize("taken", [0, 3, 1000])
+async def test_what_is_sent_arrives_whole_and_in_order_however_much_leaves_at_once(
+    taken: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    near, far = memory_stream_pair()
+    arrived = bytearray()
+
+    def send_now(data: bytes) -> int:
+        arrived.extend(data[:taken])
+        return len(data[:taken])
+
+    monkeypatch.setattr("gong.node.runtime.connection.sender", lambda _stream: send_now)
+    connection, messages = connection_over(far), [Goodbye("one"), Goodbye("two")]
+    expected = b"".join(frame(CLIENT_CODEC.encode(each), 99) for each in messages)
+    async with connection.open():
+        for message in messages:
+            connection.send(message)
+        while len(arrived) < len(expected):
+            arrived.extend(await near.receive_some())
+        await wait_all_tasks_blocked()
+        assert (arrived, connection.sent_bytes) == (expected, len(expected))
+        assert connection.unsent_bytes == 0
+
+
 async def test_an_end_within_a_frame_is_not_a_clean_end() -> None:
     near, far = memory_stream_pair()
     connection = connection_over(far, greeted=True)

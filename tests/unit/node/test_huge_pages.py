@@ -42,14 +42,15 @@ def in_a_process(*lines: str) -> str:
 @pytest.mark.parametrize(
     ("before", "expected"),
     [
-        ("", False),
-        (ASKING, True),
-        ("from gong.harness.cli import group; group.get_command(None, 'node')", True),
+        ("", "False False"),
+        (ASKING, "True True"),
+        (f"import os; os.environ['MALLOC_MMAP_THRESHOLD_'] = '131072'; {ASKING}", "True False"),
+        ("from gong.harness.cli import group; group.get_command(None, 'node')", "True True"),
     ],
-    ids=["not asked", "asked", "gong node"],
+    ids=["not asked", "asked", "malloc is tuned", "gong node"],
 )
 def test_small_and_large_objects_lie_where_huge_pages_are_asked_for(
-    before: str, expected: bool
+    before: str, expected: str
 ) -> None:
     said = in_a_process(
         before,
@@ -57,7 +58,7 @@ def test_small_and_large_objects_lie_where_huge_pages_are_asked_for(
         "large = [bytes(10_000) for _ in range(400)]",
         "print(is_advised(small[-1]), is_advised(large[-1]))",
     )
-    assert said == f"{expected} {expected}\n"
+    assert said == f"{expected}\n"
 
 
 @offered

@@ -8,7 +8,7 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from gong.node.readers import CHUNK_BYTES, HAS_EPOLL, Readers, Take
+from gong.node.readers import CHUNK_BYTES, HAS_EPOLL, ROUNDS_MAX, Readers, Take
 
 
 @pytest.fixture(params=["epoll", "each by itself"])
@@ -133,6 +133,28 @@ async def test_more_that_is_waited_for_is_read_in_rounds_until_nobody_comes(
     diary = await read_three(lambda length: length < 4)
     assert diary[:4] == ["1", "may wait", "2", "may wait"]
     assert "may not wait" not in diary[:5]
+
+
+async def test_driblets_that_are_waited_for_share_an_end_of_the_round_but_not_all_of_them() -> None:
+    if not HAS_EPOLL:
+        pytest.skip("this system has no epoll")
+    diary: list[str] = []
+    readers = Readers()
+    async with connected() as (near, far):
+
+        def take(_data: bytes) -> bool:
+            diary.append("x")
+            os.write(far.socket.fileno(), b"x")
+            return len(diary) < 50
+
+        def after(_may_wait: bool) -> bool:
+            diary.append(" ")
+            return True
+
+        async with readers.open(after=after):
+            await far.send_all(b"x")
+            await readers.read(near, take)
+    assert [len(each) for each in "".join(diary).split()[:3]] == [1, 1 + ROUNDS_MAX, 1 + ROUNDS_MAX]
 
 
 async def test_more_that_keeps_coming_is_not_waited_for_without_end(

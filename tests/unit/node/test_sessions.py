@@ -182,6 +182,25 @@ def test_a_session_that_takes_its_results_may_have_any_number_of_them() -> None:
             assert isinstance(done, Executed)
 
 
+def test_a_result_that_takes_the_place_of_another_one_counts_with_its_own_length() -> None:
+    it = Machine()
+    it.machine = SessionedStateMachine(Echo(), result_bytes_max=1000)
+    session = it.open()
+    for number, size in enumerate([900, 10, 900, 10, 1001], start=1):
+        done = it.execute(command(session, number, answered=number - 1, body=bytes(size)))
+        assert isinstance(done, Executed)
+    assert isinstance(it.execute(command(session, 6, answered=5)), Expired), "it kept too much"
+
+
+def test_a_copy_that_says_more_about_answers_is_a_copy_too() -> None:
+    it = Machine()
+    session = it.open()
+    it.execute(command(session, 1))
+    first = it.execute(command(session, 2))
+    assert it.execute(command(session, 2, answered=1)) == first
+    assert len(it.inner.bodies) == 2
+
+
 def test_an_answer_is_told_before_the_next_command_is_executed() -> None:
     """A slot may ask for a large value often; all the answers at once need not be in memory."""
     it = Machine()
