@@ -202,7 +202,7 @@ async def test_what_is_sent_arrives_whole_and_in_order_however_much_leaves_at_on
         while len(arrived) < len(expected):
             arrived.extend(await near.receive_some())
         await wait_all_tasks_blocked()
-        assert (arrived, connection.sent_bytes) == (expected, len(expected))
+        assert (bytes(arrived), connection.sent_bytes) == (expected, len(expected))
         assert connection.unsent_bytes == 0
 
 
