@@ -101,8 +101,7 @@ class Pipeline(Caller):
             answered = self._answered()
         outstanding[number] = body
         if self._stream is not None:
-            request = encode_struct(Request(session, number, answered, body))
-            self._unsent.append(frame(request, FRAME_BYTES_MAX))
+            self._queue(Request(session, number, answered, body))
         return number
 
     async def run(self, on_answers: OnAnswers) -> None:

@@ -10,7 +10,7 @@ import msgspec
 
 from gong.node.errors import MalformedFrame
 from gong.node.types import WireStruct
-from gong.node.wire.codec import DECODING_ERRORS, Codec
+from gong.node.wire.codec import DECODING_ERRORS, Codec, encode_struct
 
 
 class Get(WireStruct, frozen=True, tag=1):
@@ -72,13 +72,10 @@ _CODEC: Final[Codec[Any]] = Codec(
     {1: Get, 2: Put, 3: Cas, 4: Delete, 5: Append, 16: Done, 17: Mismatch, 18: Invalid}
 )
 
-_encode: Final = msgspec.msgpack.Encoder().encode
-"""All that the codec would do with these."""
-
 
 def encode_operation(operation: Operation) -> bytes:
     """The body of a request."""
-    return _encode(operation)
+    return encode_struct(operation)
 
 
 _OPERATIONS: Final[msgspec.msgpack.Decoder[Operation]] = msgspec.msgpack.Decoder(Operation)
@@ -97,7 +94,7 @@ def decode_operation(body: bytes) -> Operation:
 
 def encode_result(result: Result) -> bytes:
     """The body of a reply."""
-    return _encode(result)
+    return encode_struct(result)
 
 
 def decode_result(body: bytes) -> Result:

@@ -206,6 +206,25 @@ async def test_what_is_sent_arrives_whole_and_in_order_however_much_leaves_at_on
         assert connection.unsent_bytes == 0
 
 
+async def test_no_goodbye_follows_an_answer_of_which_only_a_part_has_left(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("gong.node.runtime.connection.sender", lambda _stream: lambda _data: 3)
+    near, far = memory_stream_pair()
+    connection = connection_over(far)
+
+    async def end_in_the_middle() -> None:
+        async with connection.open():
+            await wait_all_tasks_blocked()
+            connection.send(Goodbye("in part"))
+            connection.close_because(WireError("enough"))
+            await trio.sleep_forever()
+
+    with pytest.raises(WireError, match="enough"):
+        await end_in_the_middle()
+    assert await near.receive_some() == b""
+
+
 async def test_an_end_within_a_frame_is_not_a_clean_end() -> None:
     near, far = memory_stream_pair()
     connection = connection_over(far, greeted=True)
