@@ -1,4 +1,5 @@
 # The native part of node: see node/runtime/huge_pages.py and node/runtime/reminder.py.
+# Twins have the types of what they stand in for: see node/native_part.py.
 
 HUGE_PAGE_BYTES: int
 

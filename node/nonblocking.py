@@ -16,6 +16,8 @@ from functools import partial
 
 import trio
 
+from gong.node.sockets import write_now
+
 
 def send_now(stream: trio.abc.Stream, data: bytes) -> int:
     """How many bytes of `data` could be sent without waiting.
@@ -24,10 +26,7 @@ def send_now(stream: trio.abc.Stream, data: bytes) -> int:
     `send_all` says how.
     """
     if isinstance(stream, trio.SocketStream):
-        try:
-            return os.write(stream.socket.fileno(), data)
-        except OSError:
-            return 0
+        return write_now(descriptor_teller(stream), data)
     # Not by a runtime Protocol: to ask one takes longer than to send.
     send: Callable[[bytes], int] | None = getattr(stream, "send_now", None)
     return 0 if send is None else send(data)
@@ -37,15 +36,7 @@ def sender(stream: trio.abc.Stream) -> Callable[[bytes], int]:
     """`send_now` for one stream, which is asked only once what it is."""
     if not isinstance(stream, trio.SocketStream):
         return partial(send_now, stream)
-    descriptor_now = descriptor_teller(stream)
-
-    def send(data: bytes) -> int:
-        try:
-            return os.write(descriptor_now(), data)
-        except OSError:
-            return 0
-
-    return send
+    return partial(write_now, descriptor_teller(stream))
 
 
 def descriptor_teller(stream: trio.SocketStream) -> Callable[[], int]:

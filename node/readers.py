@@ -23,19 +23,14 @@ import outcome
 import trio
 
 from gong.node.nonblocking import descriptor_teller, receive_some
+from gong.node.sockets import CHUNK_BYTES as CHUNK_BYTES, Ending, Take as Take, read_all
 from gong.node.tls.stream import TlsStream
 
 HAS_EPOLL: Final = hasattr(select, "epoll")
 
-CHUNK_BYTES: Final = 64 * 1024
-
 ROUNDS_MAX: Final = 4
 """Rounds of reading before everybody else's turn. Whoever is busy finds more to read when a round is
 over, and each wait less is one turn of Trio's loop less, with its two calls of the system."""
-
-Take = Callable[[bytes], bool]
-"""Takes what has arrived, at least a byte, without waiting; False is enough for now."""
-
 
 PAUSE_S: Final = 0.00005
 """Within which more has to come, when a batch may grow; with what the system adds, a tenth of
@@ -58,14 +53,13 @@ def _no_wait(_may_wait: bool) -> bool:
 
 @dataclass(slots=True)
 class _Reader:
+    """A `gong.node.sockets.Reader`, and the task that waits for its end."""
+
     task: trio.lowlevel.Task
     descriptor_now: Callable[[], int]
-    """Of its socket; asked for each chunk."""
     take: Take
     is_taking: bool = False
-    """`take` is running, and may do anything to its own reader: cancel it, close its stream."""
     raise_cancel: trio.lowlevel.RaiseCancelT | None = None
-    """It was cancelled meanwhile, which it hears when `take` has returned."""
 
     def is_closed(self, descriptor: int) -> bool:
         """Whether `descriptor` is its socket's no more; somebody else's may have that number now."""
@@ -125,11 +119,7 @@ class Readers:
                     break
 
     def _read_all(self, ready: list[tuple[int, int]]) -> None:
-        for descriptor, _ in ready:
-            # Whoever came before may have ended this one.
-            reader = self._readers.get(descriptor)
-            if reader is not None:
-                self._read(descriptor, reader)
+        read_all(ready, self._readers, self._end, self._on_broken)
 
     async def read(self, stream: trio.abc.Stream, take: Take) -> bool:
         """Hand over what arrives on `stream`, chunk by chunk, until `take` has enough: True.
@@ -186,43 +176,25 @@ class Readers:
             return
         if not reader.is_closed(descriptor):
             raise trio.BusyResourceError("another task is reading from this stream")
-        self._wake(descriptor, reader, _closed())
+        self._end(descriptor, None)
 
-    def _read(self, descriptor: int, reader: _Reader) -> None:
-        # `is_closed`, twice for each chunk, without its call.
-        if reader.descriptor_now() != descriptor:
-            self._wake(descriptor, reader, _closed())
-            return
-        try:
-            data = os.read(descriptor, CHUNK_BYTES)
-        except BlockingIOError:
-            return  # somebody cried wolf
-        except OSError as error:
-            broken = trio.BrokenResourceError(f"socket connection broken: {error}")
-            broken.__cause__ = error
-            self._wake(descriptor, reader, outcome.Error(broken))
-            return
-        if not data:
-            self._wake(descriptor, reader, outcome.Value(False))
-            return
-        result: outcome.Value[bool] | outcome.Error | None = None
-        reader.is_taking = True
-        try:
-            if not reader.take(data):
-                result = outcome.Value(True)
-        except BaseException as error:  # which is for the task that reads
-            result = outcome.Error(error)
-        reader.is_taking = False
-        if reader.raise_cancel is not None and not isinstance(result, outcome.Error):
+    def _on_broken(self, descriptor: int, number: int) -> None:
+        error = OSError(number, os.strerror(number))
+        broken = trio.BrokenResourceError(f"socket connection broken: {error}")
+        broken.__cause__ = error
+        self._end(descriptor, broken)
+
+    def _end(self, descriptor: int, ending: Ending) -> None:
+        reader = self._readers[descriptor]
+        result: outcome.Value[bool] | outcome.Error
+        if isinstance(ending, BaseException):
+            result = outcome.Error(ending)
+        elif reader.raise_cancel is not None:
             result = outcome.capture(reader.raise_cancel)
-        elif result is None and reader.descriptor_now() != descriptor:
-            result = _closed()
-        if result is not None:
-            self._wake(descriptor, reader, result)
-
-    def _wake(
-        self, descriptor: int, reader: _Reader, result: outcome.Value[bool] | outcome.Error
-    ) -> None:
+        elif ending is None:
+            result = outcome.Error(trio.ClosedResourceError("this stream was closed"))
+        else:
+            result = outcome.Value(ending)
         self._leave(descriptor)
         trio.lowlevel.reschedule(reader.task, result)
 
@@ -230,10 +202,6 @@ class Readers:
         assert self._epoll is not None
         if not self._readers.pop(descriptor).is_closed(descriptor):
             self._epoll.unregister(descriptor)  # as the system does itself when a socket is closed
-
-
-def _closed() -> outcome.Error:
-    return outcome.Error(trio.ClosedResourceError("this stream was closed"))
 
 
 def _pause(epoll: select.epoll) -> list[tuple[int, int]]:

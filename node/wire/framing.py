@@ -14,11 +14,13 @@ from collections.abc import Iterable
 from typing import Final
 
 from gong.node.errors import FrameTooLarge
+from gong.node.native_part import with_native_twin
 
 _LENGTH: Final = struct.Struct(">I")
 HEADER_BYTES: Final = _LENGTH.size
 
 
+@with_native_twin
 def frame(payload: bytes, limit: int) -> bytes:
     """Put the length in front of `payload`; longer than `limit` raises FrameTooLarge."""
     length = len(payload)
@@ -27,6 +29,7 @@ def frame(payload: bytes, limit: int) -> bytes:
     return _LENGTH.pack(length) + payload
 
 
+@with_native_twin
 class FrameDecoder:
     """Cuts a byte stream into frames. After FrameTooLarge it raises the same again, for good."""
 
@@ -68,7 +71,7 @@ class FrameDecoder:
         self.incomplete_bytes += len(data)
         return self.incomplete_bytes
 
-    def frames(self, data: bytes) -> Iterable[bytes]:
+    def frames(self, data: bytes, /) -> Iterable[bytes]:
         """Keep what arrived, and hand out the payloads of all complete frames; take them all."""
         payload = self.lone_frame(data)
         if payload is not None:
@@ -76,7 +79,7 @@ class FrameDecoder:
         self.receive_data(data)
         return iter(self.next_frame, None)
 
-    def lone_frame(self, data: bytes) -> bytes | None:
+    def lone_frame(self, data: bytes, /) -> bytes | None:
         """The payload, if `data` is the next frame and no more, as in any conversation of questions and answers.
 
         Otherwise None, and nothing of `data` is kept.

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from gong.node.runtime.native_part import native_part
+from gong.node.native_part import native_part
 from gong.node.runtime.reminder import reminded
 
 NATIVE = native_part()
