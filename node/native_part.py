@@ -40,7 +40,8 @@ def with_native_twin(in_python: TwinT) -> TwinT:
 
 def _warn(what: str) -> None:
     warnings.warn(
-        f"the native part of gong.node {what}, so replicas and clients are slower; install gong again",
+        f"the native part of gong.node {what}, so replicas and clients are slower; "
+        "install gong again",
         RuntimeWarning,
         stacklevel=1,
     )

@@ -23,7 +23,7 @@ import outcome
 import trio
 
 from gong.node.nonblocking import descriptor_teller, receive_some
-from gong.node.sockets import CHUNK_BYTES as CHUNK_BYTES, Ending, Take as Take, read_all
+from gong.node.sockets import CHUNK_BYTES, Ending, Reader, Take, read_all
 from gong.node.tls.stream import TlsStream
 
 HAS_EPOLL: Final = hasattr(select, "epoll")
@@ -51,15 +51,10 @@ def _no_wait(_may_wait: bool) -> bool:
     return False
 
 
-@dataclass(slots=True)
-class _Reader:
-    """A `gong.node.sockets.Reader`, and the task that waits for its end."""
-
+@dataclass(slots=True, kw_only=True)
+class _Reader(Reader):
     task: trio.lowlevel.Task
-    descriptor_now: Callable[[], int]
-    take: Take
-    is_taking: bool = False
-    raise_cancel: trio.lowlevel.RaiseCancelT | None = None
+    """That waits for the end of the reading."""
 
     def is_closed(self, descriptor: int) -> bool:
         """Whether `descriptor` is its socket's no more; somebody else's may have that number now."""
@@ -141,7 +136,7 @@ class Readers:
             raise trio.ClosedResourceError("this stream was closed")
         self._make_place(descriptor)
         self._epoll.register(descriptor, select.EPOLLIN)
-        reader = _Reader(trio.lowlevel.current_task(), descriptor_teller(stream), take)
+        reader = _Reader(descriptor_teller(stream), take, task=trio.lowlevel.current_task())
         self._readers[descriptor] = reader
 
         def abort(raise_cancel: trio.lowlevel.RaiseCancelT) -> trio.lowlevel.Abort:

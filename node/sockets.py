@@ -6,7 +6,8 @@ might be somebody else's by now.
 
 import os
 from collections.abc import Callable, Mapping
-from typing import Final, Protocol
+from dataclasses import dataclass
+from typing import Final
 
 import trio
 
@@ -22,14 +23,15 @@ Ending = bool | BaseException | None
 None: its socket is closed, or it was cancelled while `take` ran."""
 
 
-class Reader(Protocol):
+@dataclass(slots=True)
+class Reader:
     """Who reads from one socket."""
 
     descriptor_now: Callable[[], int]
     take: Take
-    is_taking: bool
+    is_taking: bool = False
     """`take` is running, and may do anything to its own reader: cancel it, close its socket."""
-    raise_cancel: trio.lowlevel.RaiseCancelT | None
+    raise_cancel: trio.lowlevel.RaiseCancelT | None = None
     """It was cancelled meanwhile, which it hears when `take` has returned."""
 
 

@@ -1,6 +1,6 @@
 #include "sockets.hpp"
 
-#include <unistd.h>
+#include <sys/socket.h>
 
 #include <array>
 #include <cerrno>
@@ -51,7 +51,7 @@ void read_all(nb::list ready, nb::dict readers, nb::handle end, nb::handle broke
             end(key, nb::none());
             continue;
         }
-        const ssize_t length = read(descriptor, buffer.data(), buffer.size());
+        const ssize_t length = recv(descriptor, buffer.data(), buffer.size(), MSG_DONTWAIT);
         if (length < 0) {
             if (const int number = errno; number != EAGAIN && number != EINTR) {
                 broken(key, number);
@@ -75,7 +75,7 @@ void read_all(nb::list ready, nb::dict readers, nb::handle end, nb::handle broke
 
 std::size_t write_now(nb::handle descriptor_now, nb::handle data) {
     const BytesView view(data);
-    const ssize_t sent = write(descriptor_by(descriptor_now), (*view).data(), (*view).size());
+    const ssize_t sent = send(descriptor_by(descriptor_now), (*view).data(), (*view).size(), MSG_DONTWAIT);
     return sent < 0 ? 0 : static_cast<std::size_t>(sent);
 }
 
