@@ -9,6 +9,7 @@ import os
 from collections.abc import Callable, Mapping
 from typing import Final
 
+import msgspec
 import trio
 
 from gong.node.core.interface import Refusal, Refused
@@ -17,15 +18,16 @@ from gong.node.readers import Readers
 from gong.node.runtime.connection import Connection
 from gong.node.runtime.limits import FREE_BYTES, Connections
 from gong.node.settings import Limits
-from gong.node.types import OPEN_SESSION, ClientId, ReplicaId, RequestNumber
+from gong.node.types import ClientId, Query, ReplicaId, RequestNumber
+from gong.node.wire.codec import DECODING_ERRORS
 from gong.node.wire.messages import (
     CLIENT_CODEC,
     REQUESTS_AHEAD_MAX,
     Answer,
     Interrupted,
     NotExecuted,
-    Opened,
     Overloaded,
+    Request,
     TooLarge,
 )
 
@@ -41,6 +43,8 @@ some bytes, and each replica perhaps a megabyte's work: whoever takes his answer
 GIVES_WAY_EVERY: Final = 24
 """Answers that nobody waits for: some 80 µs of a follower's work, which is in no hurry. It has just sent its vote, and
 Linux likes to wake a process on the processor of whoever wrote to it: a leader there would wait for the whole slot."""
+
+_decode_asked: Final = msgspec.msgpack.Decoder(Request | Query).decode
 
 _SHARES: Final = 16
 """One connection may have this part of `request_bytes_max` in flight, and one command more."""
@@ -73,15 +77,18 @@ class ClientConnection(Connection):
         self, readers: Readers, handle: Callable[[], bool], handle_one: Callable[[object], bool]
     ) -> bool:
         """As `read`; but a message that comes alone, as most do, goes straight to `handle_one`."""
-        lone_frame, decode = self._decoder.lone_frame, self._codec.decode
 
         def take(data: bytes) -> bool:
-            payload = None if self.was_refused else lone_frame(data)
+            payload = None if self.was_refused else self._decoder.lone_frame(data)
             if payload is None:
                 self._keep(data)
                 return handle()
             self.frames += 1
-            return handle_one(decode(payload))
+            try:
+                message = _decode_asked(payload)
+            except DECODING_ERRORS:
+                message = self._codec.decode(payload)
+            return handle_one(message)
 
         return await self._read(readers, take)
 
@@ -216,18 +223,15 @@ class Replies:
             if not self._unheard % GIVES_WAY_EVERY:
                 os.sched_yield()
             return
-        number = OPEN_SESSION if isinstance(answer, Opened) else answer.number
-        request = (answer.client, number)
+        client = answer.client
+        request = (client, answer.number)
         waiting = self._waiting.pop(request, None)
         if waiting is None:
             return
         connection, size = waiting
         self.bytes -= size
-        left = self._by_session[answer.client] - 1
-        if left:
-            self._by_session[answer.client] = left
-        else:
-            del self._by_session[answer.client]
+        if left := self._by_session.pop(client) - 1:
+            self._by_session[client] = left
         if connection is not None:
             connection.answer(request, answer)
             if connection.waiting:

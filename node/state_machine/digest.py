@@ -14,7 +14,9 @@ from typing import Any, Final
 import msgspec
 from xxhash import xxh3_64_intdigest
 
-_encode: Final = msgspec.msgpack.Encoder().encode
+encoded: Final = msgspec.msgpack.Encoder().encode
+hashed: Final = xxh3_64_intdigest
+"""What one part adds to a sum is `hashed(encoded(part))`: two calls into C, and none in Python."""
 
 DIGESTS: Final = 1 << 63
 """There are so many: what an integer on the wire may be."""
@@ -22,14 +24,9 @@ DIGESTS: Final = 1 << 63
 
 def digest_of(part: Any) -> int:  # noqa: ANN401 - whatever msgspec writes
     """Of one part, or of a few numbers."""
-    return xxh3_64_intdigest(_encode(part)) % DIGESTS
-
-
-def term_of(part: object) -> int:
-    """What one part adds to a sum."""
-    return xxh3_64_intdigest(_encode(part))
+    return hashed(encoded(part)) % DIGESTS
 
 
 def sum_of(parts: Iterable[Any]) -> int:
     """Of many, as they are: all of this loop is in C."""
-    return sum(map(xxh3_64_intdigest, map(_encode, parts)))
+    return sum(map(hashed, map(encoded, parts)))

@@ -2,13 +2,15 @@
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from itertools import chain, islice
 from typing import Final, assert_never
 
 from gong.node.errors import MalformedFrame, WireError
-from gong.node.state_machine.digest import sum_of, term_of
+from gong.node.state_machine.digest import encoded, hashed, sum_of
 from gong.node.state_machine.snapshot import PIECE_BYTES
-from gong.node.wire.codec import Codec
+from gong.node.wire.codec import DECODING_ERRORS, Codec
 from gong.node.wire.kv import (
+    OPERATIONS,
     Append,
     Cas,
     Delete,
@@ -43,6 +45,8 @@ class Part:
     digest: int
 
 
+_PAIRS_AT_ONCE: Final = 500
+
 _CODEC: Final[Codec[Pairs]] = Codec({1: Pairs})
 _NOTHING_TO_SAY: Final = Done(None)
 _DONE: Final = encode_result(_NOTHING_TO_SAY)
@@ -60,9 +64,9 @@ class KeyValueStore:
     def execute(self, body: bytes) -> bytes:
         """Execute one operation; bytes that are none change nothing and say so."""
         try:
-            operation = decode_operation(body)
-        except WireError as error:
-            return encode_result(Invalid(str(error)))
+            operation = OPERATIONS.decode(body)
+        except DECODING_ERRORS:
+            return self.query(body)  # which says what is wrong with it
         result = self.apply(operation)
         return _DONE if result is _NOTHING_TO_SAY else encode_result(result)
 
@@ -95,16 +99,13 @@ class KeyValueStore:
 
     def encode(self, captured: dict[str, str]) -> Iterator[bytes]:
         """Keys and values in turn, in the order in which the keys were first written."""
-        texts: list[str] = []
-        size = 0
-        for key, value in captured.items():
-            texts += (key, value)
-            size += len(key) + len(value) + 16
-            if size >= PIECE_BYTES:
-                yield _CODEC.encode(Pairs(tuple(texts)))
-                texts, size = [], 0
-        if texts:
-            yield _CODEC.encode(Pairs(tuple(texts)))
+        pairs = iter(captured.items())
+        # Some at a time, so that no key takes a step in Python.
+        while texts := tuple(chain.from_iterable(islice(pairs, _PAIRS_AT_ONCE))):
+            if sum(map(len, texts)) <= PIECE_BYTES:
+                yield _CODEC.encode(Pairs(texts))
+            else:
+                yield from _in_pieces(texts)
 
     def decode(self, pieces: Iterable[bytes]) -> Iterator[Part]:
         """A map for each piece."""
@@ -147,10 +148,20 @@ class KeyValueStore:
             case _:
                 assert_never(operation)
         if value is not None:
-            self._digest -= term_of((key, value))
+            self._digest -= hashed(encoded((key, value)))
         if new is None:
             values.pop(key, None)
         else:
             values[key] = new
-            self._digest += term_of((key, new))
+            self._digest += hashed(encoded((key, new)))
         return _NOTHING_TO_SAY
+
+
+def _in_pieces(texts: tuple[str, ...]) -> Iterator[bytes]:
+    """Keys and values that are too long for one piece."""
+    first = size = 0
+    for end in range(2, len(texts) + 1, 2):
+        size += len(texts[end - 2]) + len(texts[end - 1])
+        if size >= PIECE_BYTES or end == len(texts):
+            yield _CODEC.encode(Pairs(texts[first:end]))
+            first, size = end, 0

@@ -284,25 +284,23 @@ class OrderedStateMachine(SessionedStateMachine):
 
     def _place(self, command: Command, place: Place, tell: Callable[[Told], None]) -> None:
         order = self._order_of(command, tell)
-        if order is None:
-            return
-        seq = command.number
-        if self._is_done(order, seq, tell):
+        client, seq = command.client, command.number
+        if order is None or self._is_done(order, seq, tell):
             return
         announced = order.announced.pop(seq, None)
         body = place.body
         if body is None:
             if announced is None:
                 # Its client says that it has the answer, or is none of ours: nobody waits.
-                tell(Expired(command.client, seq))
+                tell(Expired(client, seq))
                 return
             body = announced.body
         result = self._inner.execute(body)
-        stamps = place.stamps or (self.clock + 1,)
-        order.placed[seq] = stamps
-        self.clock = max(self.clock, stamps[-1])
-        self._keep(self._sessions[command.client], seq, result)
-        tell(Executed(command.client, seq, result, stamps[-1]))
+        stamps = order.placed[seq] = place.stamps or (self.clock + 1,)
+        stamp = stamps[-1]
+        self.clock = max(self.clock, stamp)
+        self._keep(self._sessions[client], seq, result)
+        tell(Executed(client, seq, result, stamp))
 
     def _is_done(self, order: Order, seq: RequestNumber, tell: Callable[[Told], None]) -> bool:
         """Whether the operation is placed or failed already: then say so, and change nothing."""
@@ -358,7 +356,7 @@ class OrderedStateMachine(SessionedStateMachine):
         if command.answered > session.answered:
             self._forget_answered(session, command.answered)
             for kept in (order.placed, order.announced):
-                for answered in [other for other in kept if other <= session.answered]:
+                for answered in list(filter(session.answered.__ge__, kept)):
                     del kept[answered]
         if seq <= session.answered:
             tell(Expired(client, seq))

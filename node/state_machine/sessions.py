@@ -13,7 +13,8 @@ After Ongaro, "Consensus: bridging theory and practice" (2014), section 6.3.
 """
 
 from collections.abc import Callable, Iterator
-from typing import Any, ClassVar, Final
+from itertools import repeat
+from typing import Any, ClassVar, Final, cast
 
 from gong.node.marks import sometimes
 from gong.node.state_machine.digest import DIGESTS, digest_of
@@ -340,7 +341,9 @@ class SessionedStateMachine:
             size = len(results.pop(answered, b""))
         else:
             is_near = answered - before <= len(results)
-            numbers = range(before + 1, answered + 1) if is_near else list(results)
-            size = sum(len(results.pop(RequestNumber(n), b"")) for n in numbers if n <= answered)
+            # All in C: an application request of many operations is forgotten at once.
+            numbers = range(before + 1, answered + 1) if is_near else results
+            gone = cast("list[RequestNumber]", list(filter(answered.__ge__, numbers)))
+            size = sum(map(len, map(results.pop, gone, repeat(b""))))
         session.result_bytes -= size
         self._result_bytes -= size

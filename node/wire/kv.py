@@ -78,13 +78,14 @@ def encode_operation(operation: Operation) -> bytes:
     return encode_struct(operation)
 
 
-_OPERATIONS: Final[msgspec.msgpack.Decoder[Operation]] = msgspec.msgpack.Decoder(Operation)
+OPERATIONS: Final[msgspec.msgpack.Decoder[Operation]] = msgspec.msgpack.Decoder(Operation)
+"""All that `decode_operation` does where nothing is wrong."""
 
 
 def decode_operation(body: bytes) -> Operation:
     """The operation in the body of a request; raises `WireError`."""
     try:
-        return _OPERATIONS.decode(body)
+        return OPERATIONS.decode(body)
     except DECODING_ERRORS:
         operation = _CODEC.decode(body)  # which says what is wrong with it
         if not isinstance(operation, Operation):

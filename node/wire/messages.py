@@ -26,6 +26,7 @@ from typing import Annotated, Any, Final
 
 from gong.node.dispatch import Stamp
 from gong.node.types import (
+    OPEN_SESSION,
     ClientId,
     Natural,
     Query,
@@ -174,6 +175,11 @@ class Opened:
 
     client: ClientId
     session: ClientId
+
+    @property
+    def number(self) -> RequestNumber:
+        """Of the request, as all other answers tell it."""
+        return OPEN_SESSION
 
 
 class Executed(WireStruct, frozen=True, tag=68):

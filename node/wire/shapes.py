@@ -71,7 +71,7 @@ class Shapes:
             return self.of_type(arguments[0], where, ranges[0] if ranges else bounds)
         if origin is tuple and arguments[-1] is Ellipsis:
             if is_struct(arguments[0]) and bounds is None:
-                return _struct(hint)  # all of them at once
+                return _structs(hint)
             return _sequence(self.of_type(arguments[0], where), where, bounds or _ANY_LENGTH)
         if origin is tuple:
             parts = [self.of_type(part, f"{where}[{i}]") for i, part in enumerate(arguments)]
@@ -140,6 +140,20 @@ def _check_struct(cls: type, tag: int | None) -> None:
 
 def _struct(hint: Value) -> Shape:
     return Shape(read=lambda raw: msgspec.convert(raw, hint), write=_as_it_is)
+
+
+def _structs(hint: Value) -> Shape:
+    """A tuple of them, all at once."""
+    # Of a Struct msgspec remembers what it has worked out; a bare hint it studies at every call.
+    holder: Value = msgspec.defstruct("Holder", [("items", hint)], array_like=True)
+
+    def read(raw: Value) -> Value:
+        try:
+            return msgspec.convert((raw,), holder).items
+        except msgspec.ValidationError:
+            return msgspec.convert(raw, hint)  # which says where, without the holder
+
+    return Shape(read=read, write=_as_it_is)
 
 
 def _fields(cls: type) -> tuple[str, ...]:

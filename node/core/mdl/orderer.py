@@ -42,6 +42,9 @@ _DOOMED = sometimes("an operation fails because the one before it did, or did no
 _WITHDRAWN = sometimes("an operation of which nothing is in the log is withdrawn")
 _GIVEN_UP = sometimes("an operation of which nothing is in the log is given up")
 
+_EXECUTED: Final = Standing.PLACED, Standing.ANSWERED
+_FAILED: Final = Standing.FAILED
+
 
 class Orderer:
     """Has the operations of one leader in hand, from when they come until they are over."""
@@ -91,8 +94,10 @@ class Orderer:
         that wait for nothing, and the first of a session without an answer is one, wherever it goes.
         """
         most = self._limits.operations_max
+        if self._pending.count < most:
+            return True
         waits = dispatch.after != NO_PREDECESSOR and command.answered < command.number - 1
-        return self._pending.count < (most if waits else 2 * most)
+        return not waits and self._pending.count < 2 * most
 
     def _problem(self, command: Command, dispatch: Dispatch | None) -> str:
         """Why this can be no operation of a session; empty when it can."""
@@ -105,21 +110,15 @@ class Orderer:
         return ""
 
     def _take(self, command: Command, dispatch: Dispatch) -> None:
-        token = self._machine.token(command.client)
+        client, seq, answered = command.client, command.number, command.answered
+        token = self._machine.token(client)
         assert token is not None, "its session is open"
-        is_answered = command.answered >= command.number - 1
-        operation = Operation(
-            client=command.client,
-            seq=command.number,
-            token=token,
-            after=NO_PREDECESSOR if is_answered else dispatch.after,
-            body=dispatch.body,
-            answered=command.answered,
-            now=self._clock.now,
-        )
+        after = NO_PREDECESSOR if answered >= seq - 1 else dispatch.after
+        operation = Operation(client, seq, token, after, dispatch.body, answered, self._clock.now)
         self._pending.add(operation)
         self.consider(operation)
-        self._consider_next(operation)
+        if operation.stamps is None:  # else `place` has done so
+            self._consider_next(operation)
 
     def withdraw(self, requests: tuple[tuple[ClientId, RequestNumber], ...]) -> None:
         """Drop those of which nothing is in the log.
@@ -166,21 +165,21 @@ class Orderer:
         """What about a predecessor on this shard? True when it waits as well."""
         client, seq = operation.client, RequestNumber(operation.seq - 1)
         before = self._pending.get(client, seq)
-        match self._machine.standing(client, seq):
-            case Standing.PLACED | Standing.ANSWERED:
-                operation.chain = ()
-                return False
-            case Standing.FAILED:
-                operation.is_doomed = True
-                return False
-            case Standing.ANNOUNCED | Standing.UNKNOWN | Standing.NO_SESSION:
-                pass  # it may be in hand
+        standing = self._machine.standing(client, seq)
+        if standing in _EXECUTED:
+            operation.chain = ()
+            return False
+        if standing is _FAILED:
+            operation.is_doomed = True
+            return False
         if before is None:
             _PARKED.hit()
             return False
         if before.stamps is not None:
             _BEHIND.hit()
-            operation.chain, operation.behind = before.stamps, before
+            operation.behind = before
+            # Chains are kept for other shards to ask for; n of them hold n² / 2 stamps.
+            operation.chain = before.stamps if self._shards.count > 1 else ()
         elif before.is_failing or before.is_doomed:
             operation.is_doomed = True
         return True
@@ -216,17 +215,17 @@ class Orderer:
         A method only so that a planted bug can override it.
         """
         assert operation.chain is not None
-        before = operation.chain[-1] if operation.chain else 0
-        return max(self._pending.clock, before) + 1
+        clock, before = self._pending.clock, operation.chain[-1] if operation.chain else 0
+        return (max(clock, before)) + 1
 
     def place(self, operation: Operation, stamps: tuple[Stamp, ...]) -> None:
         """Give it the place that `stamps` end with: a decision."""
+        pending = self._pending
         operation.stamps = stamps
-        self._pending.clock = max(self._pending.clock, stamps[-1])
-        self._pending.decisions += 1
-        operation.decision = self._pending.decisions
+        pending.clock = max(pending.clock, stamps[-1])
+        operation.decision = pending.decisions = pending.decisions + 1
         body = None if operation.is_announced else operation.body
-        self._log.enter(Place(self._pending.term, self._pending.decisions, stamps, body), operation)
+        self._log.enter(Place(pending.term, operation.decision, stamps, body), operation)
         self._tell_askers(operation.client, operation.seq)
         self._consider_next(operation)
 

@@ -39,9 +39,8 @@ class Operation:
         "unsettled",
     )
 
-    def __init__(
+    def __init__(  # noqa: PLR0917 - keywords to a class cost as much as all of this
         self,
-        *,
         client: ClientId,
         seq: RequestNumber,
         token: Token,

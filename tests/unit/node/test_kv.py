@@ -3,6 +3,7 @@
 import pytest
 
 from gong.node.state_machine.kv import KeyValueStore
+from gong.node.state_machine.snapshot import PIECE_BYTES
 from gong.node.wire.kv import (
     Append,
     Cas,
@@ -66,3 +67,15 @@ def test_a_query_that_would_change_something_is_refused_and_changes_nothing(
 
 def test_a_query_of_bytes_that_are_no_operation_says_so() -> None:
     assert isinstance(decode_result(KeyValueStore().query(b"?")), Invalid)
+
+
+@pytest.mark.parametrize(("keys", "length"), [(0, 0), (1200, 3), (1200, 200), (7, 100_000)])
+def test_pieces_hold_all_keys_in_their_order_and_none_is_much_too_long(
+    keys: int, length: int
+) -> None:
+    values = {f"k{-number}": "v" * length for number in range(keys)}
+    store = KeyValueStore()
+    pieces = list(store.encode(values))
+    assert all(len(piece) < 1.1 * PIECE_BYTES + length for piece in pieces)
+    store.restore(store.decode(pieces))
+    assert list(store.capture().items()) == list(values.items())
