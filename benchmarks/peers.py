@@ -1,6 +1,6 @@
-"""etcd and PySyncObj beside gong: `python -m benchmarks.peers DIRECTORY`.
+"""etcd and PySyncObj beside gong: `python -m benchmarks.peers [DIRECTORY]`.
 
-Each system runs with three members as processes of this machine, their data below DIRECTORY, and is
+Each system runs with three members as processes of this machine, their data below DIRECTORY (/var/tmp), and is
 asked to put 100-byte values under random 16-byte keys, in closed loops. Runs alternate; the median
 of each figure over the rounds is shown. Put DIRECTORY on a real disk. `--busy 0,1,2` measures also
 beside one and two other programs that compute all the time. Every member, of whichever system, has a
@@ -127,7 +127,7 @@ def show(directory: Path, runs: dict[str, Run], busy: int, rounds: int, seconds:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    parser.add_argument("directory", type=Path)
+    parser.add_argument("directory", type=Path, nargs="?", default=Path("/var/tmp"))  # noqa: S108
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=4.0)
     parser.add_argument(

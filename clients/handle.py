@@ -47,10 +47,9 @@ class Handle(Awaitable[ResultT], Generic[ResultT]):
         "was_sent",
     )
 
-    def __init__(
+    def __init__(  # noqa: PLR0917 - keywords to a class cost as much as all of this
         self,
         session: Asker,
-        *,
         seq: RequestNumber,
         shard: int,
         body: bytes,

@@ -122,30 +122,29 @@ class OrderedSession:
         `told` is called when the result is handed over, in the order of issue; it must not raise.
         Raises Rejected when the session is over or `body` too large, NoRoom when the window is full.
         """
-        self.check_may_issue()
+        in_flight = self._in_flight
+        if self._over_because is not None or len(in_flight) >= self._window:
+            self.check_may_issue()
         if len(body) > COMMAND_BYTES_MAX - ENVELOPE_BYTES:
             raise Rejected(f"an operation of {len(body)} bytes; a dispatch has less than a command")
         shard = shard_of(key, len(self._connections))
-        self._last = self.next_seq
-        handle = Handle(
-            self,
-            seq=self._last,
-            shard=shard,
-            body=body,
-            deadline=trio.current_time() + self._timeout_s,
-            decode=decode,
-            told=told,
-        )
-        self._in_flight.append(handle)
-        if len(self._in_flight) == 1:
+        seq = self._last = RequestNumber(self._last + 1)
+        deadline = trio.current_time() + self._timeout_s
+        handle = Handle(self, seq, shard, body, deadline, decode, told)
+        if not in_flight:
             self._wake()
+        in_flight.append(handle)
+        if shard not in self._unflushed:
+            self._flush_soon(shard)
+        self._connections[shard].ask(handle)
+        return handle
+
+    def _flush_soon(self, shard: int) -> None:
         if shard not in self._running:
             self._running[shard] = None
             self._tasks.start_soon(self._connections[shard].run)
-        self._connections[shard].ask(handle)
         self._unflushed[shard] = None
         self._issued.set()
-        return handle
 
     def check_may_issue(self) -> None:
         """Raises Rejected when the session is over, NoRoom when the window is full."""
@@ -217,10 +216,9 @@ class OrderedSession:
             place = message.number - 1 - self._answered
             if not 0 <= place < len(self._in_flight):
                 continue
-            handle = self._in_flight[place]
             match message:
-                case Executed(_, _, body, stamp):
-                    handle.settle(body, stamp)
+                case Executed():  # without a pattern for its fields, which is slow
+                    self._in_flight[place].settle(message.body, message.stamp)
                 case Failed(_, _, reason):
                     self._fail(place, reason)
                 case Expired():

@@ -70,6 +70,9 @@ class Pipeline(Caller):
         self._on_answers: OnAnswers = _nobody
         self._heard_at = 0.0
         """When the last answer came, or the asking began."""
+        self._began_at = 0.0
+        """The conversation with this replica."""
+        self._current_time: Callable[[], float] = trio.current_time
         self._session: ClientId | None = None
         self._last = OPEN_SESSION
         self._outstanding: dict[RequestNumber, bytes] = {}
@@ -112,7 +115,8 @@ class Pipeline(Caller):
         begins a new session.
         """
         self._on_answers = on_answers
-        self._heard_at = trio.current_time()
+        self._current_time = trio.lowlevel.current_clock().current_time  # two calls less
+        self._heard_at = self._current_time()
         while self._outstanding:
             try:
                 if self._stream is None:
@@ -130,22 +134,9 @@ class Pipeline(Caller):
 
     async def _converse(self) -> None:
         """Send and receive until there is a session and nothing is outstanding; raises NoHelp."""
-        stream, timeouts = self._stream, self._attempt_timeout
+        stream = self._stream
         assert stream is not None
-        current_time = trio.lowlevel.current_clock().current_time
-
-        def take(data: bytes) -> bool:
-            if answers := self._read(data):
-                now = current_time()
-                if now - self._heard_at > QUICK_S or timeouts.seconds > ATTEMPT_TIMEOUT_S:
-                    timeouts.answered(now - max(began, self._heard_at))
-                self._heard_at = now
-                self._on_answers(answers)
-            if not self._send() or self._trouble is not None:
-                return False
-            return self._session is None or len(self._outstanding) > 0
-
-        began = trio.current_time()
+        self._began_at = trio.current_time()
         while self._session is None or self._outstanding:
             is_open = True
             try:
@@ -154,7 +145,7 @@ class Pipeline(Caller):
                     with trio.fail_after(ATTEMPT_TIMEOUT_S):
                         await stream.send_all(rest)
                 with trio.move_on_after(self._attempt_timeout.seconds) as timeout:
-                    is_open = await self._readers.read(stream, take)
+                    is_open = await self._readers.read(stream, self._take)
             except trio.TooSlowError as error:
                 raise NoHelp(f"nothing could be sent within {ATTEMPT_TIMEOUT_S} s") from error
             except (trio.BrokenResourceError, trio.ClosedResourceError) as error:
@@ -166,12 +157,13 @@ class Pipeline(Caller):
             if not is_open:
                 raise NoHelp("the other side closed the connection")
             # One look a second, and not a deadline for each request, which costs more than it.
-            silent_s = trio.current_time() - max(began, self._heard_at)
+            silent_s = trio.current_time() - max(self._began_at, self._heard_at)
             if timeout.cancelled_caught and silent_s >= self._attempt_timeout.seconds:
                 self._attempt_timeout.no_answer()
                 raise NoHelp(f"no answer within {silent_s:.1f} s")
 
-    def _read(self, data: bytes) -> list[Executed]:
+    def _take(self, data: bytes) -> bool:
+        """Hand over what is answered, and send what is asked then; whether to read on."""
         answers: list[Executed] = []
         for payload in self._decoder.frames(data):
             try:
@@ -182,7 +174,15 @@ class Pipeline(Caller):
             # None: answered before, on another connection.
             if self._outstanding.pop(answer.number, None) is not None:
                 answers.append(answer)
-        return answers
+        if answers:
+            now = self._current_time()
+            if now - self._heard_at > QUICK_S or self._attempt_timeout.seconds > ATTEMPT_TIMEOUT_S:
+                self._attempt_timeout.answered(now - max(self._began_at, self._heard_at))
+            self._heard_at = now
+            self._on_answers(answers)
+        if not self._send() or self._trouble is not None:
+            return False
+        return self._session is None or len(self._outstanding) > 0
 
     def _hear(self, message: object) -> None:
         """All that is no result."""

@@ -10,7 +10,7 @@ the first operation; its token makes sure that a second attempt gets the same na
 
 from collections.abc import Callable, Sequence
 from random import Random
-from typing import Protocol
+from typing import Final, Protocol
 
 import trio
 
@@ -21,6 +21,7 @@ from gong.node.dispatch import Dispatch, encode_dispatch
 from gong.node.errors import WireError
 from gong.node.readers import Readers
 from gong.node.types import OPEN_SESSION, Address, ClientId, RequestNumber
+from gong.node.wire.codec import DECODING_ERRORS, encode_struct
 from gong.node.wire.framing import frame
 from gong.node.wire.messages import (
     CLIENT_CODEC,
@@ -39,6 +40,8 @@ from gong.node.wire.messages import (
 
 Settled = Executed | Failed | Expired | TooLarge
 """After one of these nothing more will be said of an operation."""
+
+_decode_executed: Final = CLIENT_CODEC.decoder_of(Executed)
 
 
 class Operation(Protocol):
@@ -96,10 +99,10 @@ class ShardConnection(Caller):
         """Have one more operation executed; it leaves with the next `flush`."""
         if not self._open:
             self._asked_at = trio.current_time()
+            self._wanted.set()
         self._open[operation.seq] = operation
         if self._stream is not None and self._name is not None:
             self._unsent.append(self._request(operation))
-        self._wanted.set()
 
     def drop(self, seq: RequestNumber) -> None:
         """Nobody waits for this operation any more."""
@@ -131,7 +134,7 @@ class ShardConnection(Caller):
         stream = await self._dial()
         if self._name is None:
             opening = Request(self._token, OPEN_SESSION, OPEN_SESSION, b"")
-            self._unsent.append(frame(CLIENT_CODEC.encode(opening), FRAME_BYTES_MAX))
+            self._unsent.append(frame(encode_struct(opening), FRAME_BYTES_MAX))
         else:
             self._ask_again()
         return stream
@@ -183,9 +186,12 @@ class ShardConnection(Caller):
 
     def _read(self, data: bytes) -> None:
         settled: list[Settled] = []
-        self._decoder.receive_data(data)
-        while (payload := self._decoder.next_frame()) is not None:
-            message = CLIENT_CODEC.decode(payload)
+        for payload in self._decoder.frames(data):
+            message: object
+            try:
+                message = _decode_executed(payload)
+            except DECODING_ERRORS:
+                message = CLIENT_CODEC.decode(payload)
             match message:
                 case Executed() | Failed() | Expired() | TooLarge():
                     # None: answered before, on another connection.
@@ -224,4 +230,4 @@ class ShardConnection(Caller):
         if self._is_dispatched:
             body = encode_dispatch(Dispatch(operation.after, body))
         request = Request(self._name, operation.seq, self._answered(), body)
-        return frame(CLIENT_CODEC.encode(request), FRAME_BYTES_MAX)
+        return frame(encode_struct(request), FRAME_BYTES_MAX)

@@ -72,6 +72,15 @@ def bodies(random: Random, put_fraction: float, value: str, keys: Keys) -> Itera
     return map(encode_struct, map(Put, keys.stream(random), repeat(value)))
 
 
+def keyed_bodies(
+    random: Random, put_fraction: float, value: str, keys: Keys
+) -> Iterator[tuple[str, bytes]]:
+    """The same, each behind its key."""
+    if put_fraction < 1:
+        return (draw(random, put_fraction, value, keys) for _ in repeat(None))
+    return ((key, encode_struct(Put(key, value))) for key in keys.stream(random))
+
+
 class Samples:
     """What clients saw while `is_open`."""
 
@@ -97,12 +106,14 @@ class LoadClient:
         value_bytes: int,
         random: Random,
         keys: Keys = ALIKE,
+        shared: Iterator[bytes] | None = None,
     ) -> None:
+        """It asks for `bodies` of its own, or for the next of those that are `shared`."""
         self._pipeline = pipeline
         self._samples = samples
         self._in_flight = in_flight
         self._fan_out = fan_out
-        self._draw = bodies(random, put_fraction, "v" * value_bytes, keys).__next__
+        self._bodies = shared or bodies(random, put_fraction, "v" * value_bytes, keys)
         self._begun: dict[RequestNumber, tuple[int, int]] = {}
         """When its application request began, and how many operations of that are still to come."""
         self.stopping = False
@@ -121,7 +132,7 @@ class LoadClient:
 
     async def _load(self) -> None:
         for _ in range(self._in_flight):
-            number = self._pipeline.ask(self._draw())
+            number = self._pipeline.ask(next(self._bodies))
             self._begun[number] = (time.perf_counter_ns(), self._fan_out - 1)
         await self._pipeline.run(self._on_answers)
 
@@ -135,4 +146,4 @@ class LoadClient:
                 if self.stopping:
                     continue
                 began, to_come = now, self._fan_out
-            begun[self._pipeline.ask(self._draw())] = (began, to_come - 1)
+            begun[self._pipeline.ask(next(self._bodies))] = (began, to_come - 1)

@@ -16,7 +16,7 @@ from msgspec import Struct
 
 from gong.clients.pipeline import Pipeline
 from gong.harness.bench.delays import configured
-from gong.harness.bench.load import Keys, LoadClient, Samples
+from gong.harness.bench.load import Keys, LoadClient, Samples, bodies
 from gong.harness.bench.meter import cpu_s, filesystem, fsync_ms, peak_rss_mb
 from gong.harness.bench.sessions import SessionLoad
 from gong.harness.cluster import LocalCluster, open_cluster
@@ -246,10 +246,7 @@ async def loading(
     """Clients at work as long as the block lasts; then what is in flight is finished."""
     readers = Readers()
     async with readers.open(), trio.open_nursery() as tasks:
-        keys = Keys(conflict_fraction=options.conflict_fraction, zipf=options.zipf)
-        clients = [
-            _client(options, cluster, readers, samples, keys) for _ in range(options.clients)
-        ]
+        clients = _clients(options, cluster, readers, samples)
         for client in clients:
             tasks.start_soon(client.run)
         yield
@@ -272,43 +269,51 @@ async def _load(options: BenchOptions, cluster: LocalCluster, samples: Samples) 
     return _Spent(seconds, by_process, client_after - client_before)
 
 
-def _client(
-    options: BenchOptions, cluster: LocalCluster, readers: Readers, samples: Samples, keys: Keys
-) -> LoadClient | SessionLoad:
-    random = Random(SystemRandom().getrandbits(64))
+def _clients(
+    options: BenchOptions, cluster: LocalCluster, readers: Readers, samples: Samples
+) -> Sequence[LoadClient | SessionLoad]:
+    keys = Keys(conflict_fraction=options.conflict_fraction, zipf=options.zipf)
+    randoms = [Random(SystemRandom().getrandbits(64)) for _ in range(options.clients)]
     is_dispatched = find_protocol(options.protocol).orders_sessions
     if options.shards > 1 or is_dispatched:
-        return SessionLoad(
+        return [
+            SessionLoad(
+                samples,
+                cluster=cluster.config.cluster,
+                shards=cluster.shards,
+                is_dispatched=is_dispatched,
+                readers=readers,
+                in_flight=options.in_flight,
+                fan_out=options.fan_out,
+                put_fraction=options.put_fraction,
+                value_bytes=options.value_bytes,
+                timeout_s=REQUEST_TIMEOUT_S,
+                random=random,
+                keys=keys,
+            )
+            for random in randoms
+        ]
+    # One stream for all: fifty would not stay in the processor's cache.
+    shared = bodies(Random(), options.put_fraction, "v" * options.value_bytes, keys)
+    return [
+        LoadClient(
+            Pipeline(
+                cluster=cluster.config.cluster,
+                replicas=cluster.client_addresses,
+                readers=readers,
+                random=random,
+                timeout_s=REQUEST_TIMEOUT_S,
+            ),
             samples,
-            cluster=cluster.config.cluster,
-            shards=cluster.shards,
-            is_dispatched=is_dispatched,
-            readers=readers,
             in_flight=options.in_flight,
             fan_out=options.fan_out,
             put_fraction=options.put_fraction,
             value_bytes=options.value_bytes,
-            timeout_s=REQUEST_TIMEOUT_S,
             random=random,
-            keys=keys,
+            shared=shared,
         )
-    pipeline = Pipeline(
-        cluster=cluster.config.cluster,
-        replicas=cluster.client_addresses,
-        readers=readers,
-        random=random,
-        timeout_s=REQUEST_TIMEOUT_S,
-    )
-    return LoadClient(
-        pipeline,
-        samples,
-        in_flight=options.in_flight,
-        fan_out=options.fan_out,
-        put_fraction=options.put_fraction,
-        value_bytes=options.value_bytes,
-        random=Random(random.getrandbits(64)),
-        keys=keys,
-    )
+        for random in randoms
+    ]
 
 
 def _cpu_s(cluster: LocalCluster) -> dict[int, float]:

@@ -8,12 +8,13 @@ Both take the same way through the client, so that its cost is the same in both.
 
 import time
 from collections.abc import Sequence
+from itertools import islice
 from random import Random
 from typing import Any
 
 from gong.clients import ClientError, Handle
 from gong.clients.ordered import OrderedSession, open_session
-from gong.harness.bench.load import ALIKE, Keys, Samples, draw
+from gong.harness.bench.load import ALIKE, Keys, Samples, keyed_bodies
 from gong.node.readers import Readers
 from gong.node.types import Address
 
@@ -44,9 +45,8 @@ class SessionLoad:
         self._readers = readers
         self._in_flight = in_flight
         self._fan_out = fan_out
-        self._put_fraction = put_fraction
-        self._keys = keys
-        self._value = "v" * value_bytes
+        self.operations = keyed_bodies(random, put_fraction, "v" * value_bytes, keys)
+        """A key and one operation on it, without end."""
         self._timeout_s = timeout_s
         self._random = random
         self._session: OrderedSession | None = None
@@ -73,7 +73,7 @@ class SessionLoad:
 
     def operation(self) -> tuple[str, bytes]:
         """A key, and one operation on it."""
-        return draw(self._random, self._put_fraction, self._value, self._keys)
+        return next(self.operations)
 
     def finish(self, began: int) -> None:
         """An application request has all its answers; the next one begins."""
@@ -115,8 +115,7 @@ class _Request:
 
     def _issue(self, count: int) -> None:
         self._to_issue -= count
-        for _ in range(count):
-            key, body = self._load.operation()
+        for key, body in islice(self._load.operations, count):
             _ = self._session.issue(key, body, bytes, self._on_done)
         self._session.flush()
 
