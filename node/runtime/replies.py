@@ -44,6 +44,10 @@ GIVES_WAY_EVERY: Final = 24
 """Answers that nobody waits for: some 80 µs of a follower's work, which is in no hurry. It has just sent its vote, and
 Linux likes to wake a process on the processor of whoever wrote to it: a leader there would wait for the whole slot."""
 
+HALF_MIN: Final = 16
+"""Where half the answers of a client are there and so many still to come, that half leaves: he wakes up and
+reads it while the rest is executed. Fewer are not worth a call of the system."""
+
 _decode_asked: Final = msgspec.msgpack.Decoder(Request | Query).decode
 
 _SHARES: Final = 16
@@ -104,6 +108,8 @@ class ClientConnection(Connection):
         sent_before = self.sent_bytes
         if self.waiting:
             self.queue(answer)
+            if HALF_MIN <= len(self.waiting) <= len(self._output):
+                self.flush()
         else:
             self.send(answer)
         # What the system has taken just now is not read yet, either.

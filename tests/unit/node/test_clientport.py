@@ -3,9 +3,11 @@
 import dataclasses
 
 import pytest
+import trio
 from trio.testing import wait_all_tasks_blocked
 
 from gong.node.core.interface import Read, Refusal, Refused, Transfer, Withdraw
+from gong.node.runtime.replies import HALF_MIN
 from gong.node.runtime.ticker import clock_ns
 from gong.node.types import OPEN_SESSION, ClientId, Query, ReplicaId, ReplicaInfo, RequestNumber
 from gong.node.wire.messages import (
@@ -42,6 +44,31 @@ async def test_a_request_becomes_a_proposal_and_its_answer_comes_back() -> None:
         port.replies.answer(executed(1))
         port.replies.flush()
         assert await client.hear() == executed(1)
+
+
+@pytest.mark.parametrize(("asked", "early"), [(2 * HALF_MIN, HALF_MIN), (2 * HALF_MIN - 1, 0)])
+async def test_half_of_many_answers_leave_while_the_rest_is_executed(
+    asked: int, early: int
+) -> None:
+    async with open_port() as port:
+        client = await port.connect()
+        numbers = range(1, asked + 1)
+        for number in numbers:
+            await port.ask(client, number)
+        heard: list[object] = []
+
+        async def listen() -> None:
+            for _ in numbers:
+                heard.append(await client.hear())  # noqa: PERF401 - looked at meanwhile
+
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(listen)
+            for number in numbers[:-1]:
+                port.replies.answer(executed(number))
+                await wait_all_tasks_blocked()
+            assert len(heard) == early
+            port.replies.answer(executed(asked))
+        assert heard == [executed(number) for number in numbers]
 
 
 async def test_a_query_becomes_a_read_and_its_answer_comes_back() -> None:
