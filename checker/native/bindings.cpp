@@ -9,6 +9,7 @@ void bind_search(nanobind::module_& m);
 void bind_sweeps(nanobind::module_& m);
 
 NB_MODULE(_native, m) {
+  nanobind::set_leak_warnings(false);  // what a daemon thread holds at the end is no leak
   m.doc() = "The native engines of checker.";
   bind_collections(m);
   bind_orders(m);

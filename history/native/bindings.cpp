@@ -161,6 +161,7 @@ void bind_columns(nb::module_ &m) {
 }  // namespace
 
 NB_MODULE(_native, m) {
+    nb::set_leak_warnings(false);  // what a daemon thread holds at the end is no leak
     m.doc() = "Reads histories into columns; the types are in _native.pyi.";
     bind_columns(m);
     m.def("columns_of", &gong::columns_of, nb::arg("operations"), nb::arg("encode"), nb::arg("is_over"),

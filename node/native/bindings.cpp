@@ -10,6 +10,7 @@
 namespace nb = nanobind;
 
 NB_MODULE(_native, module) {
+    nb::set_leak_warnings(false);  // what a daemon thread holds at the end is no leak
     module.attr("HUGE_PAGE_BYTES") = gong::kHugePageBytes;
     module.def("place_arenas", &gong::place_arenas);
     module.def("widen_heap", &gong::widen_heap);

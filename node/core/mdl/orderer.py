@@ -215,8 +215,8 @@ class Orderer:
         A method only so that a planted bug can override it.
         """
         assert operation.chain is not None
-        clock, before = self._pending.clock, operation.chain[-1] if operation.chain else 0
-        return (max(clock, before)) + 1
+        before = operation.chain[-1] if operation.chain else 0
+        return max(self._pending.clock, before) + 1
 
     def place(self, operation: Operation, stamps: tuple[Stamp, ...]) -> None:
         """Give it the place that `stamps` end with: a decision."""

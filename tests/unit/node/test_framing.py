@@ -1,5 +1,8 @@
 """Frames are cut where their lengths say, and too long ones are refused before they are kept."""
 
+import subprocess
+import sys
+
 import pytest
 
 from gong.node.errors import FrameTooLarge
@@ -85,3 +88,12 @@ def test_many_small_frames_in_one_chunk_are_not_copied_again_and_again() -> None
     decoder = FrameDecoder(1)
     decoder.receive_data(frame(b"x", limit=1) * count)
     assert len(drain(decoder)) == count
+
+
+def test_a_program_that_ends_while_a_thread_holds_a_decoder_says_nothing() -> None:
+    program = (
+        "from threading import Event, Thread; from gong.node.wire.framing import FrameDecoder\n"
+        "Thread(target=lambda _: Event().wait(), args=[FrameDecoder(1)], daemon=True).start()"
+    )
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, check=True)
+    assert done.stderr == b""
