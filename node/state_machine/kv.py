@@ -8,9 +8,8 @@ from typing import Final, assert_never
 from gong.node.errors import MalformedFrame, WireError
 from gong.node.state_machine.digest import encoded, hashed, sum_of
 from gong.node.state_machine.snapshot import PIECE_BYTES
-from gong.node.wire.codec import DECODING_ERRORS, Codec
+from gong.node.wire.codec import Codec
 from gong.node.wire.kv import (
-    OPERATIONS,
     Append,
     Cas,
     Delete,
@@ -64,9 +63,9 @@ class KeyValueStore:
     def execute(self, body: bytes) -> bytes:
         """Execute one operation; bytes that are none change nothing and say so."""
         try:
-            operation = OPERATIONS.decode(body)
-        except DECODING_ERRORS:
-            return self.query(body)  # which says what is wrong with it
+            operation = decode_operation(body)
+        except WireError as error:
+            return encode_result(Invalid(str(error)))
         result = self.apply(operation)
         return _DONE if result is _NOTHING_TO_SAY else encode_result(result)
 

@@ -78,14 +78,13 @@ def encode_operation(operation: Operation) -> bytes:
     return encode_struct(operation)
 
 
-OPERATIONS: Final[msgspec.msgpack.Decoder[Operation]] = msgspec.msgpack.Decoder(Operation)
-"""All that `decode_operation` does where nothing is wrong."""
+_OPERATIONS: Final[msgspec.msgpack.Decoder[Operation]] = msgspec.msgpack.Decoder(Operation)
 
 
 def decode_operation(body: bytes) -> Operation:
     """The operation in the body of a request; raises `WireError`."""
     try:
-        return OPERATIONS.decode(body)
+        return _OPERATIONS.decode(body)
     except DECODING_ERRORS:
         operation = _CODEC.decode(body)  # which says what is wrong with it
         if not isinstance(operation, Operation):

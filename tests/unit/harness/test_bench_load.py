@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from gong.harness.bench.load import Keys, bodies, draw
+from gong.harness.bench.load import Keys, bodies, draw, keyed_bodies
 
 
 @pytest.mark.parametrize("put_fraction", [1.0, 0.5])
@@ -14,5 +14,7 @@ def test_a_stream_has_the_operations_that_are_drawn(
     put_fraction: float, conflict_fraction: float, zipf: float
 ) -> None:
     keys, random = Keys(conflict_fraction=conflict_fraction, zipf=zipf), Random(1)
-    drawn = [draw(random, put_fraction, "v", keys)[1] for _ in range(200)]
-    assert list(islice(bodies(Random(1), put_fraction, "v", keys), 200)) == drawn
+    drawn = [draw(random, put_fraction, "v", keys) for _ in range(200)]
+    assert list(islice(keyed_bodies(Random(1), put_fraction, "v", keys), 200)) == drawn
+    bare = [body for _, body in drawn]
+    assert list(islice(bodies(Random(1), put_fraction, "v", keys), 200)) == bare
