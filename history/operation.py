@@ -34,6 +34,8 @@ TRANSACTION: Final = "txn"
 
 _MICRO_OPERATIONS: Final = ("r", "w", "append", ":r", ":w", ":append")
 
+_MICRO_WRITES: Final = {"w": "w", "write": "w", "append": "append"}
+
 _EMPTY: Final = re.compile(r"exhausted|(queue|stack|heap)?(is)?empty|empty(queue|stack|heap)")
 """Errors that can only mean an empty collection. Jepsen's RabbitMQ and Hazelcast clients record
 `:empty`, and older versions `:exhausted`."""
@@ -46,6 +48,34 @@ def is_transaction(value: object) -> bool:
             return name in _MICRO_OPERATIONS
         case _:
             return False
+
+
+def conflicting_writes(requested: object, completed: object) -> str | None:
+    """Return what is wrong with the value of a transaction's `fail` or `info`, or None.
+
+    Elle takes the writes of such a transaction from its completion, and gong takes them from its
+    invocation, so the two must agree. The completion may stop where the client was interrupted.
+    """
+    if not isinstance(requested, list) or not isinstance(completed, list) or completed == requested:
+        return None
+    expected = _writes_in(requested)
+    for at, write in enumerate(_writes_in(completed)):
+        if [write] != expected[at : at + 1]:
+            instead = expected[at] if at < len(expected) else "no further write"
+            return (
+                f"the transaction's completion has the write {write} where its invocation "
+                f"has {instead}; expected the writes of the invocation, or no value"
+            )
+    return None
+
+
+def _writes_in(micro_operations: list[object]) -> list[list[object]]:
+    writes = []
+    for item in micro_operations:
+        match item:
+            case [str(name), key, *rest] if name.removeprefix(":") in _MICRO_WRITES:
+                writes.append([_MICRO_WRITES[name.removeprefix(":")], key, *rest])
+    return writes
 
 
 def reports_empty(f: str, error: object) -> bool:

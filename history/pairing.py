@@ -35,6 +35,7 @@ from gong.history.operation import (
     Operation,
     Outcome,
     cas_output,
+    conflicting_writes,
     is_transaction,
 )
 
@@ -322,6 +323,7 @@ class Pairing:
             raise self._error(_differ("process", asked.process, process, call.line), line)
         if asked.value is UNSET and is_argument(asked.f, event):
             call = call._replace(argument=event.value)
+        self._check_writes(call, event, line)
         if isinstance(event, Info):
             if not is_transaction(call.argument):
                 self._retired_processes[process] = line
@@ -341,6 +343,13 @@ class Pairing:
             and not _is_mismatch(call, event)
         ):
             self._retired_sessions[asked.session] = line
+
+    def _check_writes(self, call: _Call, event: Event, line: int) -> None:
+        if not isinstance(event, (Fail, Info)):
+            return
+        completed = event.value if event.answer is UNSET else event.answer
+        if conflict := conflicting_writes(call.argument, completed):
+            raise self._error(conflict, line)
 
     def _error(self, message: str, line: int) -> HistoryError:
         return HistoryError(message, line, self._source)

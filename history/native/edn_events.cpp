@@ -231,6 +231,7 @@ bool EdnReader::respond(const Event& event) {
   const bool is_cas = asked_f == "cas", is_ok = event.type == Type::ok;
   if (is_ok && is_write(asked_f) && !says_what_was_asked(event.value, c.value[i])) return false;
   if (is_ok && is_cas && event.value == kFalse) return false;
+  if (!is_ok && !has_requested_writes(event.value, c.value[i])) return false;
   const bool is_mismatch = is_cas && event.type == Type::fail && c.values.is_string(event.error) &&
                            c.values.content(static_cast<std::size_t>(payload_of(event.error))) == "\"mismatch\"";
   c.return_time[i] = event.time;

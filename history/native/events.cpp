@@ -188,6 +188,7 @@ bool EventReader::respond(const Event& event) {
 
   Word answer = kAbsent;
   if (!result(event, c.value[i], answer)) return false;
+  if (event.type != Type::ok && !has_requested_writes(answer, c.value[i])) return false;
   if (event.type == Type::ok && event.error != kNull) return false;  // Python warns about this contradiction
   const bool is_mismatch = is_cas && event.type == Type::fail && c.values.is_string(event.error) &&
                            c.values.content(static_cast<std::size_t>(payload_of(event.error))) == "\"mismatch\"";

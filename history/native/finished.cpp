@@ -100,6 +100,7 @@ bool OperationReader::add(const Line& line) {
   const std::string& name = c.lower_names[static_cast<std::size_t>(f)];
   const bool is_cas = name == "cas", has_return = line.return_.form != Time::Form::null;
   const std::int64_t call = line.call.integer, return_ = line.return_.integer;
+  if (!has_return && !has_requested_writes(line.output, line.value)) return false;
   if (has_return) {
     if (return_ < call) return false;
     if (is_cas && line.output != kTrue && line.output != kFalse) return false;

@@ -72,6 +72,16 @@ class Reader {
     return text.starts_with("r\",") || text.starts_with("w\",") || text.starts_with("append\",") ? "txn" : "";
   }
 
+  // Whether the value of a fail or an info certainly has no write that conflicts with the argument. If it may have one,
+  // `conflicting_writes` in history/operation.py decides.
+  bool has_requested_writes(Word completed, Word requested) const {
+    if (completed == requested) return true;
+    const std::string_view told = list_text(completed), asked = list_text(requested);
+    if (told.empty() || asked.empty()) return true;
+    if (told.find('\\') != told.npos || asked.find('\\') != asked.npos) return false;
+    return writes_in(asked).starts_with(writes_in(told));
+  }
+
   // Read the members of the object at the cursor. `member` reads the value of each, except of ignored
   // ones. `seen` collects their parts; two fields for one part are left to the Python reader.
   template <typename Member>
@@ -141,6 +151,27 @@ class Reader {
   const char* end_ = nullptr;    // its newline
 
  private:
+  // The JSON of a list that may contain lists, or nothing.
+  std::string_view list_text(Word word) const {
+    if (tag_of(word) != Tag::text) return {};
+    const std::string_view text = columns.values.content(static_cast<std::size_t>(payload_of(word)));
+    return text.starts_with('[') ? text : "";
+  }
+
+  // Concatenates the items of a list that are writes. The list has no escapes.
+  static std::string writes_in(std::string_view list) {
+    std::string writes;
+    for (std::size_t at = 0, begin = 0, depth = 0; at < list.size(); ++at) {
+      if (list[at] == '"') at = list.find('"', at + 1);
+      if (list[at] == '[' && ++depth == 2) begin = at;
+      if (list[at] != ']' || --depth != 1 || list[begin + 1] != '"') continue;
+      const std::string_view name = list.substr(begin + (list[begin + 2] == ':' ? 3 : 2));
+      if (name.starts_with("w\",") || name.starts_with("write\",") || name.starts_with("append\","))
+        writes += list.substr(begin, at + 1 - begin);
+    }
+    return writes;
+  }
+
   void take_line(const char* begin, const char* end) {
     ++line_number;
     if (line_number > INT32_MAX / 2) is_good_ = false;  // ranks are 32 bits wide

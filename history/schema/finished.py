@@ -8,7 +8,14 @@ from msgspec.structs import replace
 
 from gong.history.errors import HistoryError
 from gong.history.event import Value, stamp_of
-from gong.history.operation import MISMATCH, WITHOUT_ARGUMENT, Operation, Outcome, cas_output
+from gong.history.operation import (
+    MISMATCH,
+    WITHOUT_ARGUMENT,
+    Operation,
+    Outcome,
+    cas_output,
+    conflicting_writes,
+)
 from gong.history.ranks import ranks_of
 
 
@@ -57,6 +64,9 @@ def _check(record: Finished, number: int, source: str | None) -> None:
     if isinstance(record.key, list | dict):
         message = "key is not a string, a number or a boolean"
         raise HistoryError(message, number, source)
+    is_ok = record.return_ is not None and record.outcome == "ok"
+    if not is_ok and (conflict := conflicting_writes(record.value, record.output)):
+        raise HistoryError(conflict, number, source)
     if record.return_ is None:
         return
     if record.return_ < record.call:
