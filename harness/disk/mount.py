@@ -17,7 +17,7 @@ from typing import Any, Final
 import trio
 
 from gong.harness.disk.file_system import DiskFault
-from gong.harness.disk.process import KERNEL_CACHE_S, UNMOUNT
+from gong.harness.disk.process import KERNEL_CACHE_S, UNMOUNT, backing_directory
 from gong.harness.disk.volume import Loss
 
 _PROGRAM: Final = (sys.executable, "-P", "-m", "gong.harness.disk.process")
@@ -180,4 +180,6 @@ async def _open_disk(directory: Path, log: Path) -> AsyncIterator[Disk]:
             if await process.wait():
                 # `auto_unmount` can miss a killed process. This fails harmlessly if it did not.
                 await trio.run_process([*UNMOUNT, directory], capture_stderr=True, check=False)
+                if (backing := backing_directory(directory, process.pid)).exists():
+                    await trio.to_thread.run_sync(shutil.rmtree, backing)
             await process.stdout.aclose()

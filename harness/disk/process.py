@@ -4,7 +4,8 @@
 
 It prints one line of JSON when the disk is mounted, and one in response to each command that it
 reads from standard input. When the input closes, it unmounts the disk and leaves its files in
-DIRECTORY. If this process is killed, `fusermount3` or gong unmounts the disk.
+DIRECTORY. If this process is killed, `fusermount3` or gong unmounts the disk, and gong deletes the
+backing directory. The files cannot be recovered from it, because only this process knows their names.
 """
 
 import json
@@ -12,7 +13,6 @@ import os
 import shutil
 import subprocess
 import sys
-import tempfile
 import threading  # noqa: TID251 - libfuse blocks the thread that calls it
 import traceback
 from pathlib import Path
@@ -27,12 +27,18 @@ UNMOUNT: Final = ("fusermount3", "-u", "-z", "--")
 """This unmounts lazily, because servers may still be dying."""
 
 
+def backing_directory(directory: Path, pid: int) -> Path:
+    """Return where the process `pid` stores the contents of the disk that it mounts on `directory`."""
+    return directory.with_name(f".{directory.name}-{pid}")
+
+
 def main(directory: Path) -> None:
     """Serve the disk until standard input closes."""
     os.environ.setdefault("FUSE_LIBRARY_NAME", "fuse3")
     import mfusepy  # noqa: PLC0415 - an optional dependency, which reads that variable
 
-    backing = Path(tempfile.mkdtemp(prefix=f".{directory.name}-", dir=directory.parent))
+    backing = backing_directory(directory, os.getpid())
+    backing.mkdir(mode=0o700)
     volume = Volume(backing)
     file_system = FileSystem(volume, backing, mfusepy.fuse_get_context)
 

@@ -89,9 +89,10 @@ async def test_a_directory_that_exists_is_not_touched(tmp_path):
             pass
 
 
-async def test_a_disk_whose_process_is_killed_is_reported_and_unmounted(tmp_path):
+async def test_a_disk_whose_process_is_killed_is_reported_and_cleaned_up(tmp_path):
     async def lose_the_disk():
         async with open_disks({1: tmp_path / "n1"}, tmp_path / "log") as disks:
+            (tmp_path / "n1" / "file").write_text("data")
             process = disks[1]._process
             # This includes fusermount3, which does not always unmount the disk if it survives.
             for pid in sorted(
@@ -103,6 +104,7 @@ async def test_a_disk_whose_process_is_killed_is_reported_and_unmounted(tmp_path
     with pytest.raises(DiskError, match="its process has ended"):
         await lose_the_disk()
     assert not mounts_in(tmp_path)
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["log", "n1"]
 
 
 async def test_a_power_cut_shows_the_missing_fsync_that_a_kill_hides(tmp_path):
