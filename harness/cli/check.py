@@ -218,6 +218,7 @@ def command(
     if scheduler is not None:
         click.echo("--scheduler distributes files, so one history is checked here", err=True)
     judged = judge(files)
+    options.warn_of_unused(judged)
     history, verdict, result, (model, _, initial, _) = judged
     if is_json:
         _print_json(result)
@@ -306,6 +307,19 @@ class _Options(NamedTuple):
         """Check one of several files."""
         return _report(self, self.checker(), file)
 
+    def warn_of_unused(self, judged: _Checked) -> None:
+        """Name the options that the model does not use. Another file's model may use them."""
+        model = judged.specification.model
+        if self.trace_engines and isinstance(model, GuaranteeModel):
+            click.echo(f"--trace-engines has no effect on the model {model.name}", err=True)
+        if self.passes_unproved:
+            from gong.checker.transactions.model import TransactionModel  # noqa: PLC0415 - if asked
+
+            if not isinstance(model, TransactionModel):
+                click.echo(
+                    f"--pass-if-no-anomaly has no effect on the model {model.name}", err=True
+                )
+
     def exit_code(self, judged: _Checked) -> ExitCode:
         """Return the exit status for one history."""
         is_passed = self.passes_unproved and judged.result.get("unproved")
@@ -321,6 +335,7 @@ def _report(options: _Options, judge: Callable[[Sequence[str]], _Checked], file:
     except InputError as why:
         click.echo(f"gong: {why}", err=True)
         return FileReport(ExitCode.WRONG_INPUT, {"file": file, "verdict": None, "error": str(why)})
+    options.warn_of_unused(judged)
     code, result = options.exit_code(judged), {"file": file, **judged.result}
     return FileReport(code, result, judged.in_words(), span_of(judged.history))
 

@@ -25,13 +25,25 @@ def scheduler_options(command: _Command) -> _Command:
         multiple=True,
         type=click.Path(exists=True, path_type=Path),
         metavar="PATH",
-        help="Copy this file or directory to the workers too. It may be repeated.",
+        callback=_require_scheduler,
+        help="Copy this file or directory to the workers of --scheduler too. It may be repeated.",
     )(command)
     return click.option(
         "--scheduler",
         metavar="ADDRESS",
+        is_eager=True,  # `_require_scheduler` needs its value
         help="Do the work on the Dask cluster whose scheduler has this address.",
     )(command)
+
+
+def _require_scheduler(
+    context: click.Context, _option: click.Parameter, send: tuple[Path, ...]
+) -> tuple[Path, ...]:
+    if send and context.params["scheduler"] is None:
+        raise click.UsageError(
+            "--send copies files to the workers of a Dask cluster, so it needs --scheduler"
+        )
+    return send
 
 
 def portable_name(name: str) -> str:
