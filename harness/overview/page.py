@@ -6,6 +6,8 @@ from pathlib import Path
 from typing import Final, NamedTuple
 from urllib.parse import quote
 
+from markupsafe import Markup
+
 from gong.harness.overview.scan import scan
 from gong.harness.report.assembly import asset, content_hash, script_of, template
 from gong.harness.suite.formats import headline
@@ -35,7 +37,7 @@ def render_overview(root: Path) -> bytes:
         counts={outcome: counts[outcome] for outcome in _OUTCOMES if counts[outcome]},
         matrices=[_matrix(path, suite) for path, suite in overview.suites.items()],
         link=lambda path: quote(os.fsencode(path)),
-        style=style,
+        style=Markup(style),  # noqa: S704 - our own files
         style_hash=content_hash(style),
         script=script,
         script_hash=content_hash(script),

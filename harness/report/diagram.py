@@ -6,7 +6,6 @@ It follows Lamport, "Time, clocks, and the ordering of events in a distributed s
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from importlib.metadata import version
 from typing import Any, Final
 
 from markupsafe import Markup
@@ -64,7 +63,6 @@ def render_diagram(data: Mapping[str, Any], **texts: object) -> str:
     script = script_of(SCRIPTS)
     style = asset("page.css") + asset("diagram/diagram.css")
     return template("diagram.html").render(
-        version=version("gong"),
         has_failure=data["failure"] is not None,
         has_turning_point=data["moment"] is not None,
         style=Markup(style),  # noqa: S704 - our own files

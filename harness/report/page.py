@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from importlib.metadata import version
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -124,7 +123,6 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
     covered = coverage(history, timings) if history.has_times else []
     warnings = dict.fromkeys(map(str, (*history.warnings, *judged.get("warnings", ()))))
     return template("report.html").render(
-        version=version("gong"),
         title=visible(subject.title),
         subtitle=visible(subject.subtitle),
         command=visible(subject.command),
