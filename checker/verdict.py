@@ -152,21 +152,33 @@ class Counterexample:
         return () if self.details is None else self.details.steps
 
 
-@dataclass(frozen=True, slots=True)
-class Linearizable:
-    """The history has a valid order, which `witness` gives."""
-
-    kind: ClassVar = VerdictKind.LINEARIZABLE
-    witness: Witness
-    statistics: Statistics = field(default_factory=Statistics, compare=False)
+class _Passed:
+    __slots__ = ()
 
     def __bool__(self) -> Literal[True]:
         """Return True, so that `assert check(...)` passes."""
         return True
 
 
+class _Failed:
+    __slots__ = ()
+
+    def __bool__(self) -> Literal[False]:
+        """Return False, so that `assert check(...)` fails."""
+        return False
+
+
 @dataclass(frozen=True, slots=True)
-class NotLinearizable:
+class Linearizable(_Passed):
+    """The history has a valid order, which `witness` gives."""
+
+    kind: ClassVar = VerdictKind.LINEARIZABLE
+    witness: Witness
+    statistics: Statistics = field(default_factory=Statistics, compare=False)
+
+
+@dataclass(frozen=True, slots=True)
+class NotLinearizable(_Failed):
     """The history has no valid order, and `counterexample` shows why."""
 
     kind: ClassVar = VerdictKind.NOT_LINEARIZABLE
@@ -182,10 +194,6 @@ class NotLinearizable:
     """A note, if the violation disappears when the history is split by a field that gong ignores.
     """
 
-    def __bool__(self) -> Literal[False]:
-        """Return False, so that `assert check(...)` fails."""
-        return False
-
 
 class Findings(Protocol):
     """What a `GuaranteeModel` found in addition to the verdict, such as counts and latencies."""
@@ -199,7 +207,7 @@ class Findings(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class Valid:
+class Valid(_Passed):
     """The history has the guarantee that a `GuaranteeModel` checked."""
 
     kind: ClassVar = VerdictKind.VALID
@@ -207,13 +215,9 @@ class Valid:
     findings: Findings = field(repr=False)
     statistics: Statistics = field(default_factory=Statistics, compare=False)
 
-    def __bool__(self) -> Literal[True]:
-        """Return True, so that `assert check(...)` passes."""
-        return True
-
 
 @dataclass(frozen=True, slots=True)
-class Invalid:
+class Invalid(_Failed):
     """The history violates the guarantee that a `GuaranteeModel` checked."""
 
     kind: ClassVar = VerdictKind.INVALID
@@ -222,10 +226,6 @@ class Invalid:
     """The most serious anomaly. `findings` has the others."""
     findings: Findings = field(repr=False)
     statistics: Statistics = field(default_factory=Statistics, compare=False)
-
-    def __bool__(self) -> Literal[False]:
-        """Return False, so that `assert check(...)` fails."""
-        return False
 
 
 @dataclass(frozen=True, slots=True)

@@ -40,24 +40,24 @@ def _hard_keys_json(verdict: Undecided) -> dict[str, Any]:
     }
 
 
+def _counterexample_json(found: Counterexample) -> dict[str, Any]:
+    return {
+        "operations": list(found.operations),
+        **explanation_json(found),
+        "operation": found.operation,
+        "key": found.key,
+    }
+
+
 def as_json(verdict: Verdict) -> dict[str, Any]:
     """Return the fields of `--json` that describe the verdict itself."""
     counterexample = reason = keys = None
     if isinstance(verdict, Invalid):
-        found = verdict.counterexample
-        counterexample = {
-            "operations": list(found.operations),
-            **explanation_json(found),
-            "operation": found.operation,
-            "key": found.key,
-        }
+        counterexample = _counterexample_json(verdict.counterexample)
     elif isinstance(verdict, NotLinearizable):
         found = verdict.counterexample
         counterexample = {
-            "operations": list(found.operations),
-            **explanation_json(found),
-            "operation": found.operation,
-            "key": found.key,
+            **_counterexample_json(found),
             "core": list(found.core),
             "is_minimal": found.is_minimal,
             "rule": found.rule,
