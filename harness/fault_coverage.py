@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
+from gong.harness.plurals import times
 from gong.harness.report.coverage import READS, Coverage, coverage
 from gong.history import History
 
@@ -13,7 +14,7 @@ def fault_warnings(history: History) -> Iterator[str]:
             fault = "the fault" if kind == "fault" else f'the fault "{kind}"'
             yield (
                 f"no operation succeeded during {fault}, which the history marks "
-                f"{_times(faults)}, so the verdict says nothing about requests that are served "
+                f"{times(len(faults))}, so the verdict says nothing about requests that are served "
                 "during that fault"
             )
 
@@ -38,7 +39,7 @@ def run_warnings(covered: Sequence[Coverage], history: History) -> list[str]:
         if kind in unread:
             gaps.append("the server never read its wall clock while it lasted")
         if gaps:
-            warnings.append(f"{kind} was injected {_times(faults)}: {'; '.join(gaps)}")
+            warnings.append(f"{kind} was injected {times(len(faults))}: {'; '.join(gaps)}")
     return warnings
 
 
@@ -69,7 +70,3 @@ def _by_kind(covered: Sequence[Coverage]) -> dict[str, list[Coverage]]:
     for fault in covered:
         kinds.setdefault(fault.fault, []).append(fault)
     return kinds
-
-
-def _times(faults: Sequence[Coverage]) -> str:
-    return "once" if len(faults) == 1 else f"{len(faults)} times"

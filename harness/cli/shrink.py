@@ -15,6 +15,7 @@ import trio
 
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.numbers import POSITIVE
+from gong.harness.plurals import count_of
 from gong.harness.preparation import prepare_replay
 from gong.harness.report.text import visible
 from gong.harness.shrink.attempts import perform, read_failure
@@ -155,7 +156,7 @@ def result_of(search: Search, given: Candidate) -> dict[str, Any]:
 
 def summary(result: Mapping[str, Any]) -> str:
     """Format the result for a terminal."""
-    anomaly, attempts = visible(result["anomaly"]), _count(result["attempts"], "attempt")
+    anomaly, attempts = visible(result["anomaly"]), count_of(result["attempts"], "attempt")
     if not result["reproduced"]:
         advice = {
             None: "Raise --attempts if the failure is rare.",
@@ -169,7 +170,7 @@ def summary(result: Mapping[str, Any]) -> str:
                 f"  {advice[result['stopped_by']]}",
             ]
         )
-    rate = f"in {result['failures']} of {_count(result['measured'], 'fresh attempt')}"
+    rate = f"in {result['failures']} of {count_of(result['measured'], 'fresh attempt')}"
     return "\n".join(
         [
             f"REPRODUCED: {anomaly} with {_size(result['smallest'])}",
@@ -188,7 +189,7 @@ def _outcome(attempt: Attempt) -> str:
 
 
 def _size(run: Mapping[str, Any]) -> str:
-    faults, clients = _count(len(run["faults"]), "fault"), _count(run["clients"], "client")
+    faults, clients = count_of(len(run["faults"]), "fault"), count_of(run["clients"], "client")
     return f"{faults}, {clients}, {run['time_limit_s']:g} s"
 
 
@@ -197,7 +198,3 @@ def _fault(fault: Mapping[str, Any]) -> str:
     names = {None: "", "leader": " on the leader", "others": " on the other nodes"}
     where = names.get(target, f" on node {target}")
     return f"{fault['kind']}{where} at {fault['start_s']:g} s, for {fault['length_s']:g} s"
-
-
-def _count(number: int, noun: str) -> str:
-    return f"{number:,} {noun}{'' if number == 1 else 's'}"

@@ -7,6 +7,7 @@ from math import inf
 from typing import Final, TypeVar
 
 from gong.checker import Counterexample, Verdict
+from gong.harness.plurals import count_of
 from gong.harness.report.coverage import Fault, faults_of
 from gong.history import History, Operation
 from gong.history.analysis import NS_PER_S
@@ -46,7 +47,7 @@ def faults_in_words(found: Counterexample, history: History) -> list[str]:
     lines = [f"  - {text}{f' ({n} times)' if n > 1 else ''}" for text, n in times.items()]
     if len(lines) > LISTED_MAX:
         lines[:-LISTED_MAX] = [
-            f"  - {len(lines) - LISTED_MAX} other faults, which the report lists"
+            f"  - {count_of(len(lines) - LISTED_MAX, 'other fault')}, which the report lists"
         ]
     return ["Faults active at that time:", *lines]
 

@@ -11,6 +11,7 @@ from rich.live import Live
 from rich.text import Text
 
 from gong.harness.nemesis.kinds import KINDS
+from gong.harness.plurals import count_of, times
 from gong.harness.report.coverage import COVERAGE_COLUMNS, coverage_row
 from gong.harness.report.text import visible
 from gong.harness.run.system_under_test import Progress
@@ -63,12 +64,13 @@ def summary(result: Mapping[str, Any], figures: Sequence[str] = ()) -> str:
     """
     latency = result["latency_ms"] or {"p50": 0.0, "p99": 0.0, "max": 0.0}
     kills = result["kills"]
+    retries = count_of(result["retries"], "retry", "retries")
     lines = [
         headline(result),
         *([f"  program      {result['program']}"] if result.get("program") else []),
         (
             f"  operations   {result['operations']:,} ({result['ok']:,} ok, {result['fail']:,} "
-            f"failed, {result['info']:,} unknown), {result['retries']:,} retries"
+            f"failed, {result['info']:,} unknown), {retries}"
         ),
         f"  throughput   {result['throughput']:,.0f} per second for {result['seconds']:.1f} s",
         (
@@ -83,7 +85,7 @@ def summary(result: Mapping[str, Any], figures: Sequence[str] = ()) -> str:
             for name, count in result["faults"].items()
         )
         if changes := result["leader_changes"]:
-            faults += f"; the leader changed {changes} times"
+            faults += f"; the leader changed {times(changes)}"
         lines.append(f"  faults       {faults}")
     if kills:
         fewest, slowest_s = min(kill["in_flight"] for kill in kills), result["slowest_election_s"]
@@ -183,5 +185,5 @@ _HEADLINES: Final = {
 }
 
 
-def _effect(fault: str, times: int) -> str:
-    return f" (affected {KINDS[fault].affects} {'once' if times == 1 else f'{times:,} times'})"
+def _effect(fault: str, count: int) -> str:
+    return f" (affected {KINDS[fault].affects} {times(count)})"

@@ -37,6 +37,7 @@ from gong.harness.exit_codes import ExitCode
 from gong.harness.fault_coverage import run_warnings
 from gong.harness.nemesis.kinds import KINDS
 from gong.harness.nemesis.process import CROWD_MIN
+from gong.harness.plurals import count_of
 from gong.harness.report.coverage import coverage
 from gong.harness.report.fault_context import with_faults
 from gong.harness.report.faults import read_faults
@@ -60,6 +61,10 @@ from gong.history.analysis import (
 from gong.node.protocols import find_protocol
 
 JUDGE_TIME_LIMIT_S: Final = 300.0
+_NO_FAULT: Final = (
+    "no fault was injected, so this run does not show that the system tolerates faults; pass "
+    "--nemesis all to inject every fault that it supports"
+)
 _OUTCOMES: Final = {
     ExitCode.VALID: "passed",
     ExitCode.NOT_VALID: "failed",
@@ -94,6 +99,8 @@ def judge(
     warnings = [*run_warnings(covered, history), *_weak_kills(options, observed)]
     if observed.is_exercise and (quiet := _too_little_stress(options, history, observed)):
         warnings.append(quiet)
+    if code is ExitCode.VALID and not (options.nemesis or covered or observed.is_exercise):
+        warnings.append(_NO_FAULT)
     if code is ExitCode.NOT_VALID:  # what a failed run did not cover is beside the point
         hint = None if is_own or reason else leftover_hint(history.operations)
         warnings = [hint] if hint else []
@@ -236,10 +243,9 @@ def _weak_kills(options: RunOptions, observed: Observed) -> list[str]:
         if kill.new_leader_s is None:
             found.append(f"after kill {number} no leader with a higher ballot was seen")
         elif kill.in_flight < crowd:
-            found.append(
-                f"at kill {number} only {kill.in_flight} operations were in flight, but {crowd} "
-                "are required"
-            )
+            in_flight = count_of(kill.in_flight, "operation was", "operations were")
+            required = count_of(crowd, "is required", "are required")
+            found.append(f"at kill {number} only {in_flight} in flight, but {required}")
     return found
 
 

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final, Literal
 
+from gong.harness.plurals import count_of
 from gong.harness.workloads.keys import Keys
 from gong.harness.workloads.load import TXN, Context, Load, NotYet, Request, Step, filled_in
 from gong.harness.workloads.order import all_ok
@@ -100,8 +101,8 @@ def too_little_contention(operations: Sequence[Operation]) -> str | None:
         errors = Counter(str(each.error) for each in writers if each.error is not None)
         cause = f"; the most common error was: {errors.most_common(1)[0][0]}" if errors else ""
         return (
-            f"too quiet: only {count} of {len(writers)} transactions with a write committed, but "
-            f"{required} are required{cause}"
+            f"too quiet: only {count} of {count_of(len(writers), 'transaction')} with a write "
+            f"committed, but {required} are required{cause}"
         )
     committed = [each for each in transactions if each.outcome is Outcome.OK]
     if not any(f == "r" and value for each in committed for f, _, value in each.output or ()):
@@ -109,9 +110,9 @@ def too_little_contention(operations: Sequence[Operation]) -> str | None:
     count = _count_conflicts(committed)
     if count < CONFLICTS_MIN:
         return (
-            f"too quiet: only {count} committed transactions overlapped a conflicting one, but "
-            f"{CONFLICTS_MIN} are required; use more clients, a higher rate, a longer run or fewer "
-            "keys"
+            f"too quiet: only {count_of(count, 'committed transaction')} overlapped a conflicting "
+            f"one, but {CONFLICTS_MIN} are required; use more clients, a higher rate, a longer run "
+            "or fewer keys"
         )
     return None
 

@@ -6,6 +6,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from gong.harness.exit_codes import ExitCode
+from gong.harness.plurals import count_of
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import RunOptions
 from gong.harness.run.system_under_test import Observed
@@ -50,7 +51,7 @@ def conclude(
     is_judged = code is not ExitCode.NOT_VALID and observed.problem is None
     if is_judged and required is not None and succeeded < required * operations:
         reason = (
-            f"unavailable: {succeeded:,} of {operations:,} operations succeeded, but "
+            f"unavailable: {succeeded:,} of {count_of(operations, 'operation')} succeeded, but "
             f"{'all' if required == 1 else f'{required * 100:g}%'} must succeed"
         )
         return result | {"outcome": "failed", "reason": reason}, ExitCode.NOT_VALID
@@ -81,8 +82,8 @@ def _why_meaningless(exercise: Exercise, observed: Observed, *, is_violated: boo
         return "\n  ".join((reason, *exits[:1]))
     if is_violated and (dropped := exercise.program.messages.overflows):
         return (
-            f"gong dropped {dropped:,} messages because the nodes sent them faster than they "
-            "could be delivered; lower --rate or --node-count"
+            f"gong dropped {count_of(dropped, 'message')} because the nodes sent messages faster "
+            "than they could be delivered; lower --rate or --node-count"
         )
     if not settings.rate and observed.problem is None and not observed.unexpected_ends:
         return "the nodes ran without errors, but --rate 0 leaves no operations to check"
@@ -97,7 +98,7 @@ def figures(result: Mapping[str, Any]) -> list[str]:
     return [
         (
             f"  messages     {messages['servers']['per_operation']:,.2f} per operation between "
-            f"servers ({messages['servers']['sent']:,} messages), "
+            f"servers ({count_of(messages['servers']['sent'], 'message')}), "
             f"{messages['all']['per_operation']:,.2f} including clients"
         ),
         f"  availability {int(fraction * 10_000) / 100:g}% of the operations succeeded",

@@ -82,6 +82,12 @@ def test_a_summary_begins_with_the_verdict_and_ends_with_the_report() -> None:
     assert lines[-1].endswith("runs/kv-1/report.html")
 
 
+def test_a_count_of_one_is_singular() -> None:
+    text = summary(RESULT | {"retries": 1, "leader_changes": 1})
+    assert "unknown), 1 retry\n" in text
+    assert "the leader changed once\n" in text
+
+
 def test_a_summary_gives_the_reason_and_the_counterexample() -> None:
     undecided = summary(RESULT | {"verdict": "undecided", "reason": "too quiet: no get succeeded"})
     assert undecided.startswith("UNDECIDED: too quiet: no get succeeded\n")

@@ -19,6 +19,7 @@ def hint(*steps):
         [("get", None, "v9")],
         [("get", None, "v9"), ("put", "v9", "v9")],
         [("append", "v1;", "v1;"), ("get", None, "v9;v1;")],
+        [("get", None, ["v9", 4])],
         [("add", 1, 1), ("read", None, 40)],
         [("add", 1, 1), ("read", None, [1, 7])],
         [("txn", [["r", 1, None]], [["r", 1, [5]]])],
@@ -39,3 +40,11 @@ def test_a_first_read_of_data_that_the_run_had_not_written_gets_the_hint(steps):
 )
 def test_other_violations_get_no_hint(steps):
     assert hint(*steps) is None
+
+
+def test_the_version_that_a_get_returns_is_not_left_over_data():
+    assert hint(("get", None, [None, 0])) is None
+    recorder = Recorder(None, keep_events=True)
+    recorder.info(recorder.invoke(0, "put", "v1", key="k"))
+    recorder.ok(recorder.invoke(1, "get", key="k"), ["v1", 7])
+    assert leftover_hint(pair(enumerate(recorder.events, start=1)).operations) is None

@@ -115,6 +115,15 @@ def test_a_pass_warns_about_faults_that_proved_little(run):
     assert "kill n1 0.0 s 0.0 s yes yes 1 1" in " ".join(text.split())
 
 
+def test_a_pass_without_faults_says_so_and_suggests_all_faults(run):
+    result, code = result_of(run)
+    assert code == 0
+    assert "warning: no fault was injected" in summary(result)
+    assert "--nemesis all" in summary(result)
+    # `gong maelstrom test` has other options, and most of its exercises need no fault.
+    assert result_of(run, Observed(is_exercise=True))[0]["warnings"] == []
+
+
 def test_one_weak_kill_among_others_is_a_warning(run):
     kills = [Kill(1, "1.1", 15, 0.4), Kill(2, "2.2", 3, 0.4)]
     observed = Observed(toll=FaultStats({"kill-leader": 2}, kills))
