@@ -4,7 +4,7 @@
 so the size of a log does not matter.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO, Final
@@ -40,12 +40,18 @@ class _Part:
     time: int | None
 
 
-def log_lines(directories: Sequence[Path], moments: Sequence[float]) -> list[LogLine]:
-    """Return the lines of each `*.log` that are closest to any of these times, log by log."""
+def log_lines(
+    directories: Sequence[Path], moments: Sequence[float], nodes: Collection[str | None] = ()
+) -> list[LogLine]:
+    """Return the lines of each `*.log` that are closest to any of these times, log by log.
+
+    If there are too many logs, those of `nodes` are kept.
+    """
     found: list[LogLine] = []
     for directory in directories:
         arrivals = read_arrivals(directory)
-        for path in sorted(filter(Path.is_file, directory.glob("*.log")))[:LOGS_MAX]:
+        paths = filter(Path.is_file, directory.glob("*.log"))
+        for path in sorted(paths, key=lambda path: (path.stem not in nodes, path))[:LOGS_MAX]:
             name = path.stem if len(directories) == 1 else f"{directory.parent.name}/{path.stem}"
             parts = _parts(arrivals.get(path.name, ()), path.stat().st_size)
             with path.open("rb") as file:

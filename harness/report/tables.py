@@ -64,7 +64,7 @@ def log_rows(
     The first of `steps` is the violating operation. Without steps, the lines are those around `end`.
     """
     moments = [time for o in steps for time in (o.call_time, o.return_time) if time is not None]
-    lines = log_lines(directories, moments or [end])
+    lines = log_lines(directories, moments or [end], {o.node for o in steps})
     timed: list[tuple[float, str, str, str]] = [
         (inf if line.time is None else line.time, line.log, line.text, "gap" * line.follows_gap)
         for line in lines

@@ -129,8 +129,8 @@ class _Adapted:
         self._around = around
         self._stop = trio.Event()
         self._clients: list[Client] = []
-        self._served: set[str | None] = set()
-        """The nodes that served a request before the first fault."""
+        self._served: set[int] = set()
+        """The nodes whose clients had a request served before the first fault."""
         self.cluster = cluster
         self.crowd = Gate()
 
@@ -301,8 +301,8 @@ class _Adapted:
             heard=self._hear,
         )
 
-    def _hear(self, response: Response) -> None:
+    def _hear(self, client: Client, response: Response) -> None:
         is_ok = isinstance(response, Ok)
         self._around.progress.count(is_ok, isinstance(response, Info), is_read=response.f in READS)
         if is_ok and not self._around.observed.toll.faults:
-            self._served.add(response.node)
+            self._served.add(client.node.number)

@@ -140,6 +140,7 @@ class _Call:
         self._request = request
         self._arguments = (client.keys.request(request) if client.keys else request).arguments
         self.error: BaseException | None = None
+        self._session: Session | None = None
         self._lock = Lock()
         self._invocation: Invocation | None = None
         self._response: Response | None = None
@@ -147,7 +148,7 @@ class _Call:
     async def ask(self) -> None:
         """Call the adapter's client, which is created first if necessary."""
         try:
-            session = await self._client.session()
+            session = self._session = await self._client.session()
         except Exception as error:
             self._fail(error, is_connected=False)
             return
@@ -171,19 +172,20 @@ class _Call:
     def end(self) -> Response:
         """Return the response. If there is none yet, record an unknown outcome."""
         self._begin()
-        return self._respond(lambda call: self._client.recorder.info(call, "no answer in time"))
+        return self._respond(self._client.recorder.info, "no answer in time")
 
     def _begin(self) -> bool:
         """Record the invocation once, and return whether the request may still be sent."""
         client, request = self._client, self._request
         with self._lock:
             if self._invocation is None:
+                is_routed = self._session is not None and self._session.reports_node
                 self._invocation = client.recorder.invoke(
                     client.process,
                     request.f,
                     UNSET if request.value is None else request.value,
                     key=UNSET if request.key is None else request.key,
-                    node=client.node.name,
+                    node=None if is_routed else client.node.name,
                 )
             return self._response is None
 
@@ -198,7 +200,7 @@ class _Call:
         write = client.recorder.info
         if not is_connected or client.system.is_definite(error):
             write = client.recorder.fail  # type: ignore[assignment]
-        self._respond(lambda call: write(call, said))
+        self._respond(write, said)
 
     def _answer(self, answer: object) -> None:
         recorder, request = self._client.recorder, self._request
@@ -209,24 +211,31 @@ class _Call:
                 answer.close()  # avoids Python's "never awaited" warning
             self._fail(TypeError(problem))
         elif request.f == "cas" and not answer:
-            self._respond(lambda call: recorder.fail(call, MISMATCH))
+            self._respond(recorder.fail, MISMATCH)
         else:
             says = isinstance(answer, bool) and request.f in SAYS | MAY_SAY and request.f != "cas"
             is_result = request.f in READS or says or request.method is not None
             result = answer if is_result else request.value
             try:
-                self._respond(lambda call: recorder.ok(call, result))
+                self._respond(recorder.ok, result)
             # A history cannot store this value; the operation is still in flight.
             except (TypeError, ValueError) as why:
                 self._fail(TypeError(f"{request.f} returned {answer!r}: {why}"))
 
-    def _respond(self, write: Callable[[Invocation], Response]) -> Response:
+    def _respond(self, write: Callable[..., Response], content: object) -> Response:
         """Record the response, unless the timeout or the call has already recorded one."""
         with self._lock:
             assert self._invocation is not None
             if self._response is None:
-                self._response = write(self._invocation)
+                self._response = write(self._invocation, content, node=self._served_by())
             return self._response
+
+    def _served_by(self) -> str | None:
+        try:
+            return None if self._session is None else self._session.served_by()
+        except TypeError as error:  # a bug in the adapter, which does not change the outcome
+            self._client.note(error)
+            return None
 
 
 def _is_refusal(error: BaseException | None) -> bool:

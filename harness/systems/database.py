@@ -79,6 +79,14 @@ class Database(Configurable):
         The connection must not reconnect or retry by itself.
         """
 
+    def served_by(self, node: Node, connection: Any) -> Node | str | None:  # noqa: ANN401 - as above
+        """Return the node, or its name, that a new connection from `connect(node)` has reached.
+
+        Override this if `connect` chooses the server, for example by looking for the primary.
+        """
+        del connection
+        return node
+
     def is_refusal(self, error: Exception) -> bool:
         """Return whether an error of COMMIT proves that the transaction did not commit.
 
@@ -132,6 +140,7 @@ class SqlClient:
         self._node = node
         self._connection: Any = None
         self._cursor: Any = None
+        self.served_by: Node | str | None = None
 
     def txn(self, micro_operations: Sequence[Sequence[Any]]) -> list[list[Any]]:
         """Run one transaction, and return its micro-operations with the value of each read.
@@ -197,8 +206,10 @@ class SqlClient:
     def _connect(self) -> None:
         """Connect, set the isolation level, and confirm that the database has accepted it."""
         database = self._database
+        self.served_by = None
         self._connection = database.connect(self._node)
         try:
+            self.served_by = database.served_by(self._node, self._connection)
             self._cursor = self._connection.cursor()
             if database.set_isolation:
                 level = database.isolation.replace("-", " ").upper()

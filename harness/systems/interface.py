@@ -170,6 +170,10 @@ class System(ABC):
         workload has keys, the key is the first argument. A method returns the result of its
         operation, and `cas` returns whether it took effect. gong performs one operation at a time
         on each client, and calls its `close()` method, if there is one, to dispose of it.
+
+        A client that chooses its own server should have an attribute `served_by`: the `Node` that
+        received its latest request, that node's name, or None if it is unknown. Otherwise, gong
+        records `node` for each operation.
         """
 
     def environment(self, node: Node) -> Mapping[str, str]:

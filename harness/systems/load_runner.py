@@ -18,14 +18,14 @@ async def play_with(
     stop: trio.Event | None = None,
     gate: Gate | None = None,
     played: Played | None = None,
-    heard: Callable[[Response], None] = lambda _: None,
+    heard: Callable[[Client, Response], None] = lambda _client, _response: None,
 ) -> Played:
     """Run `play` with these clients and then close them. `heard` is called with each response."""
 
     def worker(client: Client) -> Worker:
         async def perform(request: Request) -> Response:
             response = await client.perform(request)
-            heard(response)
+            heard(client, response)
             return response
 
         return perform

@@ -19,7 +19,7 @@ from gong.harness.systems.builtin.cluster import StartError
 from gong.harness.systems.connection import TIMEOUT_S, Declined, Unreachable
 from gong.harness.systems.database import Database, missing_driver
 from gong.harness.systems.interface import Node
-from gong.harness.systems.postgres_client import Session
+from gong.harness.systems.postgres_client import Result, Session
 from gong.harness.systems.programs import find_program
 from gong.harness.systems.settings import Configurable
 from gong.harness.systems.waiting import wait_until
@@ -44,33 +44,44 @@ _DELETE: Final = "DELETE FROM kv WHERE key = $1"
 class Client:
     """A key-value client that stores its data in one table."""
 
-    def __init__(self, writer: Session, reader: Session) -> None:
-        """`writer` executes writes and `reader` executes reads. They may be the same session."""
+    def __init__(
+        self, writer: Session, reader: Session, nodes: Mapping[Session, Node] = {}
+    ) -> None:
+        """`writer` executes writes and `reader` executes reads. They may be the same session.
+
+        `nodes` has the node to which each session connects.
+        """
         self._writer = writer
         self._reader = reader
+        self._nodes = nodes
+        self.served_by: Node | None = None
 
     def get(self, key: str) -> str | None:
         """Return the key's value, or None if it is absent."""
-        rows = self._reader.run(_GET, key).rows
+        rows = self._run(self._reader, _GET, key).rows
         return rows[0][0] if rows else None
 
     def put(self, key: str, value: str) -> None:
         """Set the key's value."""
-        self._writer.run(_PUT, key, value)
+        self._run(self._writer, _PUT, key, value)
 
     def cas(self, key: str, old: str | None, new: str) -> bool:
         """Set the key to `new` if its value is `old`. None stands for an absent key."""
         if old is None:
-            return self._writer.run(_CREATE, key, new).changed > 0
-        return self._writer.run(_CAS, key, old, new).changed > 0
+            return self._run(self._writer, _CREATE, key, new).changed > 0
+        return self._run(self._writer, _CAS, key, old, new).changed > 0
 
     def delete(self, key: str) -> bool:
         """Delete the key, and return whether it existed."""
-        return self._writer.run(_DELETE, key).changed > 0
+        return self._run(self._writer, _DELETE, key).changed > 0
 
     def append(self, key: str, text: str) -> None:
         """Add to the end of the value."""
-        self._writer.run(_APPEND, key, text)
+        self._run(self._writer, _APPEND, key, text)
+
+    def _run(self, session: Session, statement: str, *parameters: str) -> Result:
+        self.served_by = self._nodes.get(session)
+        return session.run(statement, *parameters)
 
     def close(self) -> None:
         """End both connections."""
@@ -135,7 +146,7 @@ class System(_Servers):
     def client(self, node: Node) -> Client:
         """Return a client of the primary, whichever node is given."""
         session = Session(node.all[0].address(), _USER)
-        return Client(session, session)
+        return Client(session, session, {session: node.all[0]})
 
 
 class Transactions(_Servers, Database):
@@ -168,6 +179,11 @@ class Transactions(_Servers, Database):
             prepare_threshold=None,
         )
 
+    def served_by(self, node: Node, connection: object) -> Node:
+        """Return the primary."""
+        del connection
+        return node.all[0]
+
     def missing(self) -> str:
         """Say how to install the server or the driver."""
         return super().missing() or missing_driver("psycopg", "postgres")
@@ -187,7 +203,8 @@ class Standby(System):
 
     def client(self, node: Node) -> Client:
         """Return a client that reads from this node and writes to the primary."""
-        return Client(Session(node.all[0].address(), _USER), Session(node.address(), _USER))
+        writer, reader = Session(node.all[0].address(), _USER), Session(node.address(), _USER)
+        return Client(writer, reader, {writer: node.all[0], reader: node})
 
 
 def _ask(node: Node, statement: str) -> Sequence[Sequence[str | None]]:

@@ -61,8 +61,9 @@ def _reply(connection: Connection) -> Any:  # noqa: ANN401 - any RESP value
 class Commands:
     """A key-value client on one connection to a master."""
 
-    def __init__(self, master: Connection) -> None:
+    def __init__(self, master: Connection, served_by: Node | None = None) -> None:
         self._master = master
+        self.served_by = served_by
 
     def get(self, key: str) -> str | None:
         """Return the key's value, or None if it is absent."""
@@ -102,16 +103,24 @@ class Commands:
 class Client(Commands):
     """A client of the master that the sentinels name."""
 
-    def __init__(self, sentinels: Sequence[str], ways: Mapping[str, str] = {}) -> None:
-        """`ways` maps each address that the sentinels know to the address that clients use."""
+    def __init__(
+        self, sentinels: Sequence[str], ways: Mapping[str, str] = {}, nodes: Mapping[str, Node] = {}
+    ) -> None:
+        """`ways` maps each address that the sentinels know to the address that clients use.
+
+        `nodes` maps each address that the sentinels know to its node.
+        """
         self._sentinels = sentinels
         self._ways = ways
+        self._nodes = nodes
         super().__init__(Connection(self._master_address, _confirm_master))
 
     def _master_address(self) -> str:
+        self.served_by = None
         address = find_master(self._sentinels)
         if address is None:
             raise Unreachable("no sentinel knows a master")
+        self.served_by = self._nodes.get(address)
         return self._ways.get(address, address)
 
 
@@ -204,9 +213,9 @@ class System(interface.System):
 
     def client(self, node: Node) -> Client:
         """Return a client that asks this node's sentinel first."""
-        seen = {each.number: each.address() for each in node.all}
-        ways = {address: seen[number] for address, number in self._numbers.items()}
-        return Client([each.address(_SENTINEL) for each in (node, *node.others)], ways)
+        nodes = {address: node.all[number - 1] for address, number in self._numbers.items()}
+        ways = {address: each.address() for address, each in nodes.items()}
+        return Client([each.address(_SENTINEL) for each in (node, *node.others)], ways, nodes)
 
     def is_healthy(self, node: Node) -> bool:
         """Return whether the server is a connected replica, or the master its sentinel names."""

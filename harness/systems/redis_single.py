@@ -30,7 +30,7 @@ class System(Configurable):
 
     def client(self, node: Node) -> redis_sentinel.Commands:
         """Return a client of the first node."""
-        return redis_sentinel.Commands(Connection(node.all[0].address()))
+        return redis_sentinel.Commands(Connection(node.all[0].address()), node.all[0])
 
     def is_healthy(self, node: Node) -> bool:
         """Return whether the server has loaded its data."""

@@ -9,7 +9,7 @@ from another thread. Async methods run on the adapter's event loop, and are canc
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from functools import partial
-from inspect import isawaitable, iscoroutinefunction
+from inspect import getattr_static, isawaitable, iscoroutinefunction
 from queue import SimpleQueue
 from typing import Any, Final, TypeVar
 
@@ -22,6 +22,7 @@ from gong.harness.systems.interface import Node, System
 T = TypeVar("T")
 
 CLOSE_TIMEOUT_S: Final = 1.0
+_ABSENT: Final = object()
 
 
 class Session:
@@ -73,6 +74,31 @@ class Session:
             for name in dir(self.made)
             if not name.startswith("_") and callable(getattr(self.made, name, None))
         }
+
+    @property
+    def reports_node(self) -> bool:
+        """Whether the client has the attribute `served_by`, because it chooses its own node."""
+        # A static look-up, because the `__getattr__` of an RPC proxy would invent the attribute.
+        return getattr_static(self.made, "served_by", _ABSENT) is not _ABSENT
+
+    def served_by(self) -> str | None:
+        """Return the name of the node that received the latest request, or None if it is unknown.
+
+        Raises TypeError if the client's `served_by` is invalid.
+        """
+        if not self.reports_node:
+            return self.node.name
+        try:
+            node = self.made.served_by
+        except Exception as error:
+            raise TypeError(f"served_by raised {type(error).__name__}: {error}") from error
+        if node is None or isinstance(node, str):
+            return node or None
+        if isinstance(node, Node):
+            return node.name
+        raise TypeError(
+            f"served_by must be a Node, a node's name or None, not of type {type(node).__name__}"
+        )
 
     async def call(self, f: str, *arguments: object) -> Any:  # noqa: ANN401 - the client's own
         """Call a method of the client, and return its result."""

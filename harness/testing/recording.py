@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from gong.checker import Model, find_model
 from gong.harness.testing.errors import Misuse, UncheckedCall
-from gong.history import Call, Event, Operation, Recorder, Recording, pair
+from gong.history import Call, Operation, Recorder, Recording, pair
 from gong.history.formats.merge import in_one_order
 from gong.history.recording.objects import Named
 
@@ -62,7 +62,7 @@ class SharedRecording(Recording[Any]):
         model: str | Model | None = None,
         refuses: tuple[type[BaseException], ...] = (),
         consistency: str | None = None,
-        node: str | None = None,
+        node: str | Callable[[], str | None] | None = None,
     ) -> T:
         """Return a proxy for `client` that records its operations. All clients share one history.
 
@@ -75,7 +75,8 @@ class SharedRecording(Recording[Any]):
             refuses: the exceptions that mean that an operation certainly did not take effect. After
                 any other exception, the outcome is unknown.
             consistency: the guarantee to check, as for `gong.check`. It requires `model`.
-            node: the name of the node that serves the client, for explanations and reports.
+            node: the name of the node that serves the client, for explanations and reports, or a
+                function that returns the name after each call.
         """
         __tracebackhide__ = True
         if model is not None:
@@ -126,11 +127,6 @@ class SharedRecording(Recording[Any]):
             self._load = Recorder(None, self._clock, keep_events=True)
         self.is_used = True
         return self._load
-
-    @property
-    def load_events(self) -> Sequence[Event]:
-        """The events that `load` has recorded so far."""
-        return () if self._load is None else list(self._load.events)
 
     @property
     def operations(self) -> list[Operation]:

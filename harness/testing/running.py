@@ -41,7 +41,7 @@ from gong.harness.workloads.load import TXN
 from gong.harness.workloads.objects import ObjectsLoad
 from gong.harness.workloads.pace import stagger
 from gong.harness.workloads.transactions import TransactionsLoad, too_little_contention
-from gong.history import MISMATCH, Event, Fail, Info, Ok, pair
+from gong.history import MISMATCH, Event, Fail, Info, Ok, Response, pair
 
 ASKING: Final = 10
 """The default number of clients of a load."""
@@ -84,8 +84,9 @@ class RunningSystem:
         self._other_recordings: dict[str, SharedRecording] = {}
         """The histories of individual requests that belong to other models, by model."""
         self._sessions: list[Session] = []
-        self._served: set[str | None] | None = None
-        """The nodes that served a load before the first fault, or None before that fault."""
+        self._served: set[int] = set()
+        """The nodes whose clients had a request of a load served before the first fault."""
+        self._has_had_fault = False
         self._paused: set[int] = set()
         self._is_cut = False
         """Whether any link is cut."""
@@ -176,7 +177,7 @@ class RunningSystem:
                 delays every sync. "corrupt" flips one bit on a node that is down.
             delay_s: the delay of a slow disk.
         """
-        self._served = self._served_without_faults()
+        self._has_had_fault = True
         await self._disks.fail(node, failure, delay_s)
 
     async def repair_disk(self, node: int = 1) -> None:
@@ -204,7 +205,7 @@ class RunningSystem:
             rate: how many seconds the clock advances in one true second.
             strobe_s: if given, the offset is switched on and off at this interval.
         """
-        self._served = self._served_without_faults()
+        self._has_had_fault = True
         self._clocks.skew(node, Skew(offset_s, rate, strobe_s), self.recording)
 
     async def settle(self) -> None:
@@ -225,12 +226,7 @@ class RunningSystem:
     def _begin_fault(self, hook: str) -> None:
         if problem := missing_hooks(self.cluster.system, hook):
             raise Misuse(f"cannot {hook} a node: {problem}")
-        self._served = self._served_without_faults()
-
-    def _served_without_faults(self) -> set[str | None]:
-        if self._served is not None:
-            return self._served
-        return {event.node for event in self.recording.load_events if isinstance(event, Ok)}
+        self._has_had_fault = True
 
     async def start(self, *nodes: int) -> None:
         """Start the given nodes, by default all that are down, and wait until they are healthy.
@@ -271,16 +267,18 @@ class RunningSystem:
         session = Session(self.cluster.system, self.node(node))
         self._sessions.append(session)
         await session.open()
-        return self.recorded(SessionClient(session, loop), model=model, node=self.node(node).name)
+        return self.recorded(SessionClient(session, loop), model=model, node=session.served_by)
 
-    def recorded(self, made: Any, *, model: str | None, node: str | None = None) -> Any:  # noqa: ANN401 - as above
+    def recorded(
+        self, made: object, *, model: str | None, node: Callable[[], str | None] | None = None
+    ) -> Any:  # noqa: ANN401 - as above
         """Return a proxy that records the operations of a client of the adapter."""
         if model is None and self.recording.model is None:
             model = "kv"
         return CheckedClient(made, model, partial(self._record, node=node))
 
     def _record(
-        self, made: object, model: str | None, *, node: str | None
+        self, made: object, model: str | None, *, node: Callable[[], str | None] | None
     ) -> tuple[Any, Sequence[str]]:
         """Return a proxy that records in the history for `model`, and that model's operations."""
         recording = self.recording
@@ -374,7 +372,7 @@ class RunningSystem:
             [self._loader(node - 1) for node in self.nodes],
             read_all,
             limit_s=limit_s,
-            has_secondaries=len(self._served_without_faults()) < len(self.nodes),
+            has_secondaries=len(self._served) < len(self.nodes),
         )
         if problem is not None:
             self._refuse_ends()
@@ -392,15 +390,21 @@ class RunningSystem:
             concurrency=_CLIENTS_MAX,
         )
 
-    @staticmethod
     async def _play(
+        self,
         load: Load,
         clients: Sequence[Client],
         stop: trio.Event | None = None,
         played: Played | None = None,
     ) -> Played:
         random = Random(SystemRandom().getrandbits(64))
-        return await play_with(clients, load, random=random, stop=stop, played=played)
+        return await play_with(
+            clients, load, random=random, stop=stop, played=played, heard=self._hear
+        )
+
+    def _hear(self, client: Client, response: Response) -> None:
+        if isinstance(response, Ok) and not self._has_had_fault:
+            self._served.add(client.node.number)
 
     def _refuse_ends(self) -> None:
         self._refuse_lost_hosts()

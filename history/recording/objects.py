@@ -79,14 +79,17 @@ class Call(Struct, frozen=True):
     """Exceptions that stand for a result, each with that result: `{queue.Empty: None}`."""
     refuses: tuple[type[BaseException], ...] = ()
     """Exceptions that mean the operation certainly did not take effect: `(queue.Full,)`."""
-    node: str | None = None
-    """The node that serves these calls, which explanations and reports name."""
+    node: str | Callable[[], str | None] | None = None
+    """The node that serves these calls, which explanations and reports name.
+
+    If the node varies, give a function that returns its name. It is called after each call.
+    """
 
 
 class _Entry:
     """One recorded call. Only its own thread writes to it, and `end` is assigned atomically."""
 
-    __slots__ = ("begin", "call", "end", "free", "invocation", "key", "process", "value")
+    __slots__ = ("begin", "call", "end", "free", "invocation", "key", "node", "process", "value")
 
     def __init__(self, call: Call, process: int, value: Value, key: Value, free: list[int]) -> None:
         self.call = call
@@ -95,6 +98,7 @@ class _Entry:
         self.key = key
         self.free = free
         """The list to which the process number is returned after the call."""
+        self.node = None if callable(call.node) else call.node
         self.begin = 0
         self.end: _Ending = _OPEN
         self.invocation: Invocation | None = None
@@ -197,7 +201,7 @@ class Recording(Generic[T]):
                 return_=None if outcome is Outcome.UNKNOWN else returns[index],
                 call_time=entry.begin,
                 return_time=time_,
-                node=entry.call.node,
+                node=entry.node,
                 error=error,
             )
             for index, (entry, (time_, outcome, output, error)) in enumerate(entries)
@@ -318,7 +322,7 @@ class Recording(Generic[T]):
         entry = _Entry(call, process, _plain(value), key, here.free)
         if self._is_in_child:
             entry.invocation = self._own_recorder().invoke(
-                process, call.f, entry.value, key=UNSET if key is None else key, node=call.node
+                process, call.f, entry.value, key=UNSET if key is None else key, node=entry.node
             )
             return entry
         entry.begin = self._clock()
@@ -342,6 +346,8 @@ class Recording(Generic[T]):
 
     def _end(self, entry: _Entry, ending: _Ending) -> None:
         entry.end = ending
+        if callable(entry.call.node):
+            entry.node = entry.call.node()
         if entry.invocation is None or _write_end(self._own_recorder(), entry, entry.invocation):
             entry.free.append(entry.process)
 
@@ -396,18 +402,18 @@ def _write_end(recorder: Recorder, entry: _Entry, invocation: Invocation) -> boo
         try:
             is_mismatch = entry.call.f == "cas" and _output(entry, output) is False
             if not is_mismatch:
-                recorder.ok(invocation, output)
+                recorder.ok(invocation, output, node=entry.node)
         except (ValueError, TypeError, HistoryError) as why:
             # The caller still receives its result.
             outcome, error = Outcome.UNKNOWN, f"its result was not recorded: {why}"
         else:
             if is_mismatch:
-                recorder.fail(invocation, MISMATCH)
+                recorder.fail(invocation, MISMATCH, node=entry.node)
             return True
     if outcome is Outcome.FAILED:
-        recorder.fail(invocation, error)
+        recorder.fail(invocation, error, node=entry.node)
         return True
-    recorder.info(invocation, error)
+    recorder.info(invocation, error, node=entry.node)
     return False
 
 

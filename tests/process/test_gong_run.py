@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import trio
 
-from gong.history import load
+from gong.history import Outcome, load
 from tests.support.processes import (
     Background,
     Finished,
@@ -81,6 +81,8 @@ def assert_complete(place: Path, result: dict[str, Any]) -> None:
     }
     assert json.loads((place / "result.json").read_text()) == result
     assert json.loads((place / "run.json").read_text())["options"]["seed"] == 7
+    served = [o for o in load(place / "history.jsonl").operations if o.outcome is Outcome.OK]
+    assert {o.node for o in served} <= {"replica-1", "replica-2", "replica-3"}
 
 
 async def check_agrees(history: Path, result: dict[str, Any]) -> None:

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from gong.history import load
 from tests.support.famous import find_bug, judge
 
 pytestmark = pytest.mark.process
@@ -16,3 +17,4 @@ async def test_a_paused_master_loses_acknowledged_writes(tmp_path: Path) -> None
 async def test_without_faults_the_master_keeps_its_promise(tmp_path: Path) -> None:
     done = await judge("redis-sentinel", "--nemesis", "", "--time-limit", 3, out=tmp_path)
     assert done.code == 0, done.out + done.err
+    assert {o.node for o in load(tmp_path / "latest" / "history.jsonl").operations} == {"n1"}

@@ -227,7 +227,11 @@ class _Own:
             random=Random(self._options.seed * 1000 + process),
         ) as client:
             recording = RecordingClient(
-                KvClient(client), self._around.recorder, process=process, concurrency=concurrency
+                KvClient(client),
+                self._around.recorder,
+                process=process,
+                concurrency=concurrency,
+                served_by=self._served_by(client),
             )
             for key in self._workload.keys:
                 if await recording.perform(Get(key)) is None:

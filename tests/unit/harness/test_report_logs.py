@@ -36,6 +36,13 @@ def test_growth_is_recorded_without_changing_the_log(logs):
     assert (logs / "n1.log").read_bytes() == b"ready\n"
 
 
+def test_of_too_many_logs_that_of_the_serving_node_is_kept(logs):
+    for number in range(1, 21):
+        (logs / f"n{number}.log").write_text("ready\n")
+    assert "n9" not in {line.log for line in log_lines([logs], [0])}
+    assert "n9" in {line.log for line in log_lines([logs], [0], {"n9"})}
+
+
 def test_the_closest_lines_are_selected(logs):
     for time in range(400):
         log(logs, time, b"line %d\n" % time)

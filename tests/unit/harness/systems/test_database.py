@@ -2,6 +2,7 @@
 
 import sqlite3
 from contextlib import closing
+from types import SimpleNamespace
 
 import psycopg
 import pymysql
@@ -10,6 +11,8 @@ import pytest
 from gong.harness.systems import mariadb, postgres, sqlite
 from gong.harness.systems.builtin.cluster import StartError
 from gong.harness.systems.database import Aborted, Database, SqlClient
+
+NODE = SimpleNamespace(all=[None])
 
 STEPS = [["append", 1, 5], ["r", 1, None], ["append", 2, 5]]
 
@@ -42,7 +45,7 @@ def scripted(database: Database, errors: dict[str, Exception]) -> tuple[SqlClien
     """Return a connected client, and the first word of each statement that it sends later."""
     sent: list[str] = []
     database.connect = lambda _: Scripted(database.isolation, errors, sent)
-    client = database.client(None)
+    client = database.client(NODE)
     client.execute("DO")
     sent.clear()
     return client, sent
@@ -106,7 +109,7 @@ def test_a_database_that_ignores_the_isolation_level_is_not_tested() -> None:
     database = postgres.Transactions(isolation="SERIALIZABLE")
     database.connect = lambda _: Scripted("read committed", {}, [])
     with pytest.raises(StartError, match="is read-committed after setting serializable"):
-        database.begin([None])
+        database.begin([NODE])
 
 
 def test_lists_and_registers_are_read_back_and_garbage_is_kept() -> None:
