@@ -148,7 +148,8 @@ def _registers(wanted: _Wanted, *, has_cas: bool) -> Workload:
 
 def _kv(wanted: _Wanted) -> Workload:
     read, write = wanted.one_of("get", "read"), wanted.one_of("put", "write")
-    shares = {read: 0.45, write: 0.3, "cas": 0.2, "delete": 0.05, "append": 0.05}
+    # Appends are frequent because they reliably show a request that was applied twice.
+    shares = {read: 0.45, write: 0.3, "cas": 0.2, "delete": 0.05, "append": 0.2}
     shares = {f: share for f, share in shares.items() if f in (read, write) or wanted.has(f)}
     return Workload(
         name=wanted.name,
