@@ -3,8 +3,7 @@
     python -m benchmarks.scoreboard [--runs 10] [--jobs 4] [BUG…]
 
 Run n has seed n. The exit status is 1 if a bug is found in fewer than 9 of 10 runs, or if the
-correct server does not pass every run. A bug that gong is known to miss is run and shown like the
-others, but is labelled as a known limit and does not affect the exit status.
+correct server does not pass every run.
 """
 
 import argparse
@@ -20,8 +19,6 @@ from benchmarks.scoreboard.server import BUGS
 
 CORRECT: Final = "none"
 FOUND_SHARE_MIN: Final = 0.9
-KNOWN_LIMITS: Final = ("forgotten-vote",)
-"""The bugs that gong is known to miss. docs/faults.md explains why."""
 _ADAPTER: Final = Path(__file__).with_name("adapter.py")
 
 
@@ -44,13 +41,11 @@ def run(bug: str, seed: int, options: argparse.Namespace) -> str:
     return outcome
 
 
-def grade(bug: str, outcomes: Counter[str]) -> str:
-    """Return whether the runs of one row reach its target: "met", "missed" or "known limit"."""
+def meets_target(bug: str, outcomes: Counter[str]) -> bool:
+    """Return whether the runs of one row reach its target."""
     if bug == CORRECT:
-        return "met" if outcomes["passed"] == outcomes.total() else "missed"
-    if outcomes["violation"] >= FOUND_SHARE_MIN * outcomes.total():
-        return "met"
-    return "known limit" if bug in KNOWN_LIMITS else "missed"
+        return outcomes["passed"] == outcomes.total()
+    return outcomes["violation"] >= FOUND_SHARE_MIN * outcomes.total()
 
 
 def main() -> int:
@@ -71,7 +66,7 @@ def main() -> int:
     with ThreadPoolExecutor(options.jobs) as pool:
         runs = [(bug, pool.submit(run, bug, seed, options)) for seed in seeds for bug in bugs]
     tally = {bug: Counter(done.result() for each, done in runs if each == bug) for bug in bugs}
-    grades = {bug: grade(bug, outcomes) for bug, outcomes in tally.items()}
+    grades = {bug: "met" if meets_target(bug, tally[bug]) else "missed" for bug in bugs}
     print("| bug | description | violation found | passed | other | target |")
     print("|---|---|---|---|---|---|")
     for bug, outcomes in tally.items():

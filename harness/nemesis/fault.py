@@ -94,7 +94,7 @@ class Fault:
         assert self._fault is not None
         value = {**self._named(nodes), **(details or {})}
         if self._aim == "leader":
-            value["leader"] = True
+            value.setdefault("leader", True)
         value |= {"nemesis": self.name, "starts": self._fault.number}
         self._target.recorder.annotate("nemesis", f, value)
 

@@ -32,14 +32,14 @@ class FaultStats:
     """The number of injections of each fault."""
     kills: list[Kill] = field(default_factory=list)
     bites: dict[str, int] = field(default_factory=dict)
-    """For each network or disk fault, the number of packets or operations that it affected."""
+    """The number of packets, disk operations or elections that each fault affected, if known."""
 
     def count(self, fault: str) -> None:
         """Count one injection of this fault."""
         self.faults[fault] = self.faults.get(fault, 0) + 1
 
     def bite(self, fault: str, times: int) -> None:
-        """Count the packets or operations that this fault has affected."""
+        """Count the packets, disk operations or elections that this fault has affected."""
         self.bites[fault] = self.bites.get(fault, 0) + times
 
 
@@ -101,6 +101,9 @@ class Cluster(Protocol):
 
     def resume(self, node: int) -> None:
         """Send SIGCONT to all processes of the node, unless it is down."""
+
+    async def leaders(self) -> list[int]:
+        """Poll the running nodes once, and return those that claim to lead."""
 
     async def wait_leader(self) -> int:
         """Wait for a node that appears to lead. If several do, take them in turn."""

@@ -7,6 +7,7 @@ from typing import Final, TypeAlias
 
 from gong.harness.nemesis.clock import ClockDrift, ClockJump, ClockStrobe
 from gong.harness.nemesis.disk import Corrupt, DiskErrors, DiskFull, DiskSlow, PowerCut, PowerCutAll
+from gong.harness.nemesis.election import KillVoters
 from gong.harness.nemesis.fault import Fault
 from gong.harness.nemesis.links import (
     Break,
@@ -57,6 +58,8 @@ class Role(Enum):
 
     LEADER = auto()
     """It takes out the leader, and usually lasts until another node has taken over."""
+    ELECTION = auto()
+    """It takes out the leader and disturbs the election. Other faults would spoil its timing."""
     NODE = auto()
     """It takes out one node. A plan targets every node in turn."""
     SPLIT = auto()
@@ -83,6 +86,8 @@ class FaultKind:
     @property
     def affects(self) -> str:
         """What the fault acts on, for messages that say how often it had an effect."""
+        if self.role is Role.ELECTION:
+            return "elections"
         return "disk I/O" if Need.DISK in self.needs else "traffic"
 
     def why_not(self, lacks: Lacks) -> str:
@@ -105,6 +110,12 @@ KINDS: Final = {
         FaultKind(PauseOne, Role.NODE, (Need.PAUSE,)),
         FaultKind(PauseLeader, Role.LEADER, (Need.LEADER, Need.PAUSE), nodes_min=2),
         FaultKind(KillMain, Role.NODE, (Need.KILL, Need.CHILDREN)),
+        FaultKind(
+            KillVoters,
+            Role.ELECTION,
+            (Need.LEADER, Need.KILL, Ability.CUT, Ability.SLOW),
+            nodes_min=3,
+        ),
         _of_links(
             partition("partition", *(shape for shape in SHAPES if shape != "clients")),
             Role.SPLIT,

@@ -9,6 +9,7 @@ from typing import ClassVar, Final
 import trio
 
 from gong.harness.nemesis.fault import Fault
+from gong.harness.nemesis.interface import Target
 from gong.harness.nemesis.plan import Aim
 from gong.harness.nemesis.process import wait_crowd
 from gong.harness.network.interface import CLIENTS, Ability, Network
@@ -21,6 +22,16 @@ JITTER_S: Final = 0.1
 SHARE: Final = 0.2
 """The share of packets that are lost, duplicated or reordered. TCP still works at this rate, at a
 tenth of its speed."""
+
+
+def reset_links(target: Target) -> None:
+    """Restore all links, and then apply the effects that the active faults have on them."""
+    network = target.cluster.network
+    assert network is not None, "the system has no links"
+    network.heal()
+    for fault in target.active:
+        if fault.set_links is not None:
+            fault.set_links(network)
 
 
 class Links(Fault):
@@ -51,10 +62,7 @@ class Links(Fault):
         if self._fault is None:
             return
         self._fault.set_links = None
-        self._network.heal()
-        for other in self._target.active:
-            if other.set_links is not None:
-                other.set_links(self._network)
+        reset_links(self._target)
         await self._target.cluster.settle()
         self._annotate_end(f"heal-{self.name}")
         self._end()
@@ -103,13 +111,16 @@ class _Partition(Links):
     def _inject(self, network: Network) -> Mapping[str, object]:
         for source, end in self._cuts:
             network.cut(source, end)
-        cuts = [f"{self._name(source)}→{self._name(end)}" for source, end in self._cuts]
-        return {"shape": self._shape, "cut": cuts}
+        return describe_cuts(self._target, self._shape, self._cuts)
 
-    def _name(self, end: int) -> object:
-        if end == CLIENTS:
-            return "clients"
-        return self._target.cluster.named(end).get("node", f"n{end}")
+
+def describe_cuts(target: Target, shape: str, cuts: Iterable[Cut]) -> dict[str, object]:
+    """Return the details for the annotation of a partition."""
+
+    def name(end: int) -> object:
+        return "clients" if end == CLIENTS else target.cluster.named(end).get("node", f"n{end}")
+
+    return {"shape": shape, "cut": [f"{name(source)}→{name(end)}" for source, end in cuts]}
 
 
 def partition(name: str, *shapes: str) -> type[_Partition]:

@@ -27,6 +27,8 @@ _LONG: Final = (1.5, 2.25)
 """The length of a long fault in failover times. A new leader serves for a while before it ends."""
 _SHORT: Final = (0.1, 1.0)
 """The length of a short fault in failover times. It ends before or during the election."""
+_TWO_ELECTIONS: Final = 1.75
+"""The length in failover times of a fault that disturbs an election, and then awaits another."""
 _GAP: Final = (0.4, 0.8)
 """The length of a quiet gap in failover times."""
 _SHORT_PER_LONG: Final = 2
@@ -114,7 +116,8 @@ class _Planner:
         The share of the long faults thus does not depend on the number of kinds.
         """
         main = self._failovers()
-        rest = [name for name in self._kinds if name not in main]
+        elections = self._with_role(Role.ELECTION) if main else []
+        rest = [name for name in self._kinds if name not in main and name not in elections]
         if self._settings.overlaps and main:
             rest = [name for name in rest if name not in self._background]
         others = chain(
@@ -123,6 +126,7 @@ class _Planner:
         for name in cycle(main):
             yield name, True
             yield from ((other, False) for other in islice(others, _SHORT_PER_LONG))
+            yield from ((election, True) for election in elections)
         yield from ((other, True) for other in others)  # no fault can cause a failover
 
     def _failovers(self) -> list[str]:
@@ -141,8 +145,8 @@ class _Planner:
 
     def _episode(self, name: str, at: float, *, is_long: bool) -> list[PlannedFault]:
         kind, settings = KINDS[name], self._settings
-        takes_out_a_node = kind.role in {Role.LEADER, Role.NODE, Role.SPLIT}
-        aim: Aim = "leader" if kind.role is Role.LEADER else None
+        aim: Aim = "leader" if kind.role in {Role.LEADER, Role.ELECTION} else None
+        takes_out_a_node = aim is not None or kind.role in {Role.NODE, Role.SPLIT}
         if kind.role in {Role.NODE, Role.SPLIT}:
             aim = next(self._nodes[name])
         fault = self._fault(name, at, self._length(name, is_long=is_long), aim)
@@ -151,7 +155,7 @@ class _Planner:
             series, tries = ("leader", 1) if aim == "leader" else (name, settings.nodes)
             self._measured[series] += 1
             fault = replace(fault, awaits_failover=self._measured[series] <= tries)
-        if not settings.overlaps or kind.role is Role.BACKGROUND:
+        if not settings.overlaps or kind.role in {Role.BACKGROUND, Role.ELECTION}:
             return [fault]
         if not (is_long and takes_out_a_node):
             background = next(self._backgrounds, None) if self._random.random() < 0.7 else None
@@ -165,6 +169,9 @@ class _Planner:
 
     def _length(self, name: str, *, is_long: bool) -> float:
         kind, settings = KINDS[name], self._settings
+        if kind.role is Role.ELECTION:
+            interval_s = settings.interval_s
+            return _TWO_ELECTIONS * FAILOVER_S if interval_s is None else interval_s / 2
         if settings.interval_s is not None:
             return DOWN_MIN_S if Need.KILL in kind.needs else settings.interval_s / 2
         if Need.KILL in kind.needs:

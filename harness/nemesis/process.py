@@ -77,23 +77,29 @@ class Kills(_OfProcesses):
             if fault.keeps_down and fault is not self._fault
             for node in fault.nodes
         }
-        down = [n for n in cluster.nodes if not cluster.is_up(n) and target.host_of(n) not in held]
-        await cluster.start(*down)
+        await self._restart([node for node in cluster.nodes if target.host_of(node) not in held])
+        self._end()
+
+    async def _restart(self, nodes: Sequence[int]) -> None:
+        down = [node for node in nodes if not self._target.cluster.is_up(node)]
+        await self._target.cluster.start(*down)
         for node in down:
             self._annotate_end("restart", [node])
-        self._end()
 
     async def _kill(
         self, nodes: Sequence[int], details: Mapping[str, object] | None = None
     ) -> None:
-        for node in nodes:
-            if self._target.cluster.is_up(node):  # it may have shared a process with another node
-                self._signal(node)
+        self._signal_all(nodes)
         fault = self._begin(nodes)
         fault.keeps_down = fault.causes_failover = True
         await self._target.cluster.settle()
         for node in nodes:
             self._annotate_start("kill", [node], details)
+
+    def _signal_all(self, nodes: Sequence[int]) -> None:
+        for node in nodes:
+            if self._target.cluster.is_up(node):  # it may have shared a process with another node
+                self._signal(node)
 
     def _signal(self, node: int) -> None:
         self._target.cluster.kill(node)

@@ -13,12 +13,13 @@ PLAN = (
     PlannedFault(kind="partition-leader", start_s=0.5, length_s=1, target="leader"),
     PlannedFault(kind="kill", start_s=1.4, length_s=0.2, target="others"),
     PlannedFault(kind="kill-main", start_s=2, length_s=0.1, target=1),
+    PlannedFault(kind="kill-voters", start_s=2.5, length_s=1, target="leader"),
 )
 
 
 def test_a_given_plan_is_carried_out_and_stored(tmp_path):
     given = {"system": adapter.__file__, "network": "proxies", "rate": 60.0, "time_limit_s": 3.0}
     finished = launch(prepare(given | {"clients": 6, "seed": 1, "out": tmp_path}, plan=PLAN))
-    assert finished.result["faults"] == {"partition-leader": 1, "kill": 1, "kill-main": 1}
+    assert finished.result["faults"] == {fault.kind: 1 for fault in PLAN}
     assert finished.result["outcome"] != "failed", finished.result["reason"]
     assert finished.directory.read_plan() == PLAN

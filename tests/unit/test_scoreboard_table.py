@@ -14,8 +14,7 @@ from benchmarks.scoreboard import __main__ as scoreboard
         ("none", ["passed"] * 9 + ["other"], "| 0 | 9 | 1 | missed |"),
         ("early-ack", ["violation"] * 9 + ["passed"], "| 9 | 1 | 0 | met |"),
         ("early-ack", ["violation"] * 8 + ["other"] * 2, "| 8 | 0 | 2 | missed |"),
-        ("forgotten-vote", ["passed"] * 10, "| 0 | 10 | 0 | known limit |"),
-        ("forgotten-vote", ["violation"] * 10, "| 10 | 0 | 0 | met |"),
+        ("forgotten-vote", ["passed"] * 10, "| 0 | 10 | 0 | missed |"),
     ],
 )
 def test_a_row_says_whether_it_meets_its_target(bug, outcomes, ending, monkeypatch, capsys):

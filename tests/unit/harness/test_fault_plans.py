@@ -71,7 +71,14 @@ def test_all_partitions_the_leader_early_and_repeatedly():
         plan = make_plan(EVERY, replace(MIXED, seed=seed))
         starts = [fault.start_s for fault in plan if fault.kind == "partition-leader"]
         assert starts[0] < 5
-        assert len(starts) >= 3
+        assert len(starts) >= 2
+
+
+def test_all_disturbs_several_elections_while_no_other_fault_is_active():
+    for seed in SEEDS:
+        plan = make_plan(EVERY, replace(MIXED, seed=seed))
+        assert [fault.kind for fault in plan].count("kill-voters") >= 3
+        assert not any("kill-voters" in pair for pair in overlaps(plan))
 
 
 def test_without_a_known_leader_all_partitions_every_node():

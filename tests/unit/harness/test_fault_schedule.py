@@ -12,6 +12,7 @@ from gong.harness.nemesis.interface import Leadership
 from gong.harness.nemesis.plan import PlannedFault
 from gong.harness.nemesis.schedule import Schedule
 from gong.harness.network.direct import Direct
+from gong.harness.workloads.gate import Gate
 from gong.history import Recorder
 
 
@@ -77,14 +78,15 @@ class Run:
     def __init__(self, cluster, *plan, writes=trio.current_time, required=()):
         self.stored = plan
         self._recorder = Recorder(None, lambda: int(trio.current_time() * 1e9), keep_events=True)
+        self.stats, self.gate = FaultStats(), Gate()
         target = Target(
             cluster=cluster,
             recorder=self._recorder,
-            crowd=None,
+            crowd=self.gate,
             clients=0,
             interval_s=0,
             random=Random(),
-            toll=FaultStats(),
+            toll=self.stats,
         )
         self.schedule = Schedule(
             target,
@@ -209,3 +211,85 @@ async def test_writes_show_the_failover_if_the_target_is_not_known_to_lead(autoj
     run = Run(Cluster(), first, writes=lambda: trio.current_time() > 5)
     await run.schedule.run(60)
     assert run.stored[0].length_s == 8
+
+
+class Electing(Cluster):
+    """Node 2 leads. Node 3 takes over after `failover_s`, and node 2 again 1 s after a restart."""
+
+    def __init__(self, **times):
+        super().__init__(**times)
+        self._leads_from = {2: 0}
+
+    def kill(self, node):
+        super().kill(node)
+        if self._leads_from.pop(node, None) is not None:
+            self._leads_from[3] = trio.current_time() + self._failover_s
+
+    async def start(self, *nodes):
+        if 2 in nodes:
+            self._leads_from[2] = trio.current_time() + 1
+        await super().start(*nodes)
+
+    async def leaders(self):
+        return [node for node, time in self._leads_from.items() if time <= trio.current_time()]
+
+
+KILL_VOTERS = fault("kill-voters", 0, 5, "leader")
+
+
+async def test_the_voters_die_at_once_and_restart_after_the_old_leader(autojump_clock):
+    run = Run(Electing(failover_s=2), KILL_VOTERS)
+    await run.schedule.run(60)
+    assert run.events == [
+        (0, "kill", "n2"),
+        (2, "kill", "n1"),
+        (2, "partition-one", "n3"),
+        (2, "restart", "n2"),
+        (3, "restart", "n1"),
+        (4.1, "heal-partition-one", "n3"),
+        (4.1, "partition-bridge", "n3"),
+        (5.1, "heal-partition-bridge", "n3"),
+    ]
+    assert run.stats.bites == {"kill-voters": 1}
+
+
+@pytest.mark.parametrize(
+    ("time", "down", "slowed", "cuts"),
+    [
+        (1, {2}, 6, set()),
+        (2.5, {1}, 0, {(1, 3), (2, 3), (3, 1), (3, 2)}),
+        (4.5, set(), 0, {(2, 3), (3, 2)}),
+    ],
+)
+async def test_every_step_of_kill_voters_can_be_healed(autojump_clock, time, down, slowed, cuts):
+    cluster = Electing(failover_s=2)
+    links, run = cluster.network, Run(cluster, KILL_VOTERS)
+    with trio.move_on_after(time):
+        await run.schedule.run(60)
+    assert (cluster.down, len(links.slowed), links.cuts) == (down, slowed, cuts)
+    await run.schedule.heal()
+    assert not cluster.down | links.slowed | links.cuts
+
+
+@pytest.mark.parametrize(("failover_s", "released_s"), [(1, 1.5), (inf, 2.5)])
+async def test_clients_wait_for_the_disturbed_election(autojump_clock, failover_s, released_s):
+    run = Run(Electing(failover_s=failover_s), KILL_VOTERS)
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(run.schedule.run, 60)
+        await trio.sleep(0.1)
+        await run.gate.wait()
+        assert round(trio.current_time(), 1) == released_s
+
+
+async def test_kill_voters_counts_no_election_if_there_was_none(autojump_clock):
+    run = Run(Electing(failover_s=inf), KILL_VOTERS)
+    await run.schedule.run(60)
+    assert run.events == [(0, "kill", "n2"), (10, "restart", "n2")]
+    assert run.stats.bites == {"kill-voters": 0}
+
+
+async def test_kill_voters_heals_its_partition_although_a_restart_takes_long(autojump_clock):
+    """A node may become healthy only when it can reach all others."""
+    run = Run(Electing(failover_s=2, restart_s=20), KILL_VOTERS)
+    await run.schedule.run(60)
+    assert [f for _, f, _ in run.events[-3:]] == ["heal-partition-bridge", "restart", "restart"]

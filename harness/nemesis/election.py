@@ -1,0 +1,179 @@
+"""The fault `kill-voters`, which crashes the voters of an election just after they have voted.
+
+A node that forgets its vote does harm only in a narrow case, which faults at random moments almost
+never produce. It must crash before it hears from the winner, and a second candidate must then ask
+for its vote in the same term. This fault arranges that without knowing the protocol:
+
+1. It kills the leader, which therefore stays one term behind.
+2. When a successor appears, it kills all other nodes and isolates the successor. The links have a
+   small delay, so the successor's first messages have not arrived yet.
+3. It restarts the old leader and then the voters. The old leader times out first, and runs for the
+   term that the successor has won.
+4. After the restarted nodes have served for a while, it lets the successor reach the voters, but
+   not its rival. If both lead the same term, the voters now follow both.
+
+The clients are held back during the first three steps. The nodes then have equal logs, so the first
+candidate wins, and the machine is idle, so gong notices the winner quickly.
+"""
+
+from collections.abc import Callable, Collection, Sequence
+from functools import partial
+from itertools import permutations
+from statistics import median
+from sys import maxsize
+from typing import ClassVar, Final
+
+import trio
+
+from gong.harness.nemesis.fault import ELECTION_TIMEOUT_S
+from gong.harness.nemesis.links import describe_cuts, reset_links
+from gong.harness.nemesis.plan import Aim
+from gong.harness.nemesis.process import Kills
+from gong.harness.network.interface import Network
+from gong.harness.network.partitions import Cut, alone, apart
+
+_POLL_PAUSE_S: Final = 0.004
+_DELAY_S: Final = (0.02, 0.075)
+"""The range of the links' delay, which must leave time to notice the successor. A longer delay
+causes more split votes, after which the old leader is too many terms behind."""
+_SERVING_SHARE: Final = 0.2
+"""The share of the planned length for which the rivals serve, first apart and then together."""
+
+
+class KillVoters(Kills):
+    """Kills the leader, and then the nodes that have just elected its successor."""
+
+    name = "kill-voters"
+    default_aim: ClassVar[Aim] = "leader"
+    _partitioned: tuple[str, int] | None = None
+    """The name and the target of the partition that is in place."""
+
+    async def strike(self) -> None:
+        """Go through the four steps. If no successor appears, only the leader is killed."""
+        leaders = await self._choose()
+        if not leaders:
+            return
+        hold_clients = partial(self._target.crowd.gather, maxsize, timeout_s=self._length_s / 2)
+        async with trio.open_nursery() as background:
+            async with trio.open_nursery() as quiet:
+                quiet.start_soon(hold_clients)
+                successor = await self._crash_election(leaders[0], background)
+                quiet.cancel_scope.cancel()
+            if successor is not None:
+                await self._let_rivals_serve(successor)
+            self._set_links(None)  # a restarted node may need all links to become healthy
+        await self.heal()
+
+    async def heal(self) -> None:
+        """Restore the links, and start the nodes that are still down."""
+        self._set_links(None)
+        await super().heal()
+
+    async def _wait_moment(self) -> None:
+        """Return at once, because this fault needs no requests in flight."""
+
+    async def _crash_election(self, leader: int, background: trio.Nursery) -> int | None:
+        """Perform the first three steps, and return the successor if there was one."""
+        target = self._target
+        delay_s = await self._time_to_notice()
+        leaders = [leader, *await target.cluster.leaders()]
+        old = self._running(self._on_hosts([target.host_of(leader)]))
+        if not old:
+            return None
+        await self._kill(old)
+        killed_at = trio.current_time()
+        self._set_links(partial(self._delay, delay_s))
+        background.start_soon(self._hold)
+        successor = await self._wait_leader(other_than=leaders, pause_s=_POLL_PAUSE_S)
+        target.toll.bite(self.name, int(successor is not None))
+        if successor is not None:
+            # The election began after one election timeout, which randomization at most doubles.
+            # With half of that as a head start, the old leader times out after the voters have
+            # restarted, but usually before they time out.
+            head_start_s = max(0.0, trio.current_time() - killed_at - 2 * delay_s) / 2
+            voters = await self._kill_voters(successor, old, delay_s)
+            background.start_soon(self._restart, old)
+            await trio.sleep(head_start_s)
+            background.start_soon(self._restart, voters)
+        return successor
+
+    async def _time_to_notice(self) -> float:
+        """Measure how long it can take to notice a new leader, within the range of the delay."""
+        polls_s = []
+        for _ in range(3):
+            began = trio.current_time()
+            await self._target.cluster.leaders()
+            polls_s.append(trio.current_time() - began)
+        # A node may win just after it has answered, and half of that poll is then still to come.
+        shortest_s, longest_s = _DELAY_S
+        return min(max(shortest_s, 1.5 * median(polls_s) + _POLL_PAUSE_S), longest_s)
+
+    async def _wait_leader(self, *, other_than: Collection[int], pause_s: float) -> int | None:
+        """Return the host of a node that has begun to lead, or None if there is none in time."""
+        with trio.move_on_after(max(ELECTION_TIMEOUT_S, self._length_s)):
+            while True:
+                for node in await self._target.cluster.leaders():
+                    if node not in other_than:
+                        return self._target.host_of(node)
+                await trio.sleep(pause_s)
+        return None
+
+    async def _kill_voters(self, successor: int, old: Sequence[int], delay_s: float) -> list[int]:
+        """Kill all running nodes but the successor, isolate it, and return the killed nodes."""
+        assert self._fault is not None
+        target = self._target
+        voters = self._running(self._on_hosts([h for h in target.hosts if h != successor]))
+        self._signal_all(voters)
+        self._fault.nodes = (*old, *voters)
+        for node in voters:
+            self._annotate_start(
+                "kill", [node], {"leader": False, "delay_ms": round(delay_s * 1000)}
+            )
+        self._partition("one", successor, alone(successor, target.hosts))
+        await target.cluster.settle()
+        return voters
+
+    async def _let_rivals_serve(self, successor: int) -> None:
+        """Wait for a second leader, and later let the successor reach every node but that one."""
+        serving_s = _SERVING_SHARE * self._length_s
+        isolated = self._on_hosts([successor])
+        rival = await self._wait_leader(other_than=isolated, pause_s=serving_s / 10)
+        if rival is not None:
+            await trio.sleep(serving_s)
+            self._partition("bridge", successor, apart([successor], [rival]))
+            await trio.sleep(serving_s)
+
+    def _partition(self, shape: str, node: int, cuts: Sequence[Cut]) -> None:
+        """Replace the delay or the previous partition with a partition around `node`."""
+
+        def cut(network: Network) -> None:
+            for link in cuts:
+                network.cut(*link)
+
+        self._set_links(cut)
+        self._partitioned = (f"partition-{shape}", node)
+        self._annotate_start(f"partition-{shape}", [node], describe_cuts(self._target, shape, cuts))
+
+    def _delay(self, delay_s: float, network: Network) -> None:
+        for link in permutations(self._target.hosts, 2):
+            network.slow(*link, delay_s=delay_s)
+
+    def _set_links(self, effect: Callable[[Network], None] | None) -> None:
+        """Replace this fault's effect on the links."""
+        if self._fault is None or self._fault.set_links is effect:
+            return
+        self._fault.set_links = effect
+        reset_links(self._target)
+        if self._partitioned is not None:
+            name, node = self._partitioned
+            self._annotate_end(f"heal-{name}", [node])
+            self._partitioned = None
+
+    def _on_hosts(self, hosts: Collection[int]) -> list[int]:
+        target = self._target
+        return [node for node in target.cluster.nodes if target.host_of(node) in hosts]
+
+    @property
+    def _length_s(self) -> float:
+        planned = self._target.planned
+        return planned.length_s if planned else self._target.interval_s / 2
