@@ -19,7 +19,8 @@ DRAWN_MAX: Final = 24
 LISTED_MAX: Final = 200
 
 LINE: Final = 24
-LEFT: Final = 150
+LEFT: Final = 200
+"""The room for names such as `#1234567 · process 1234`. In the template, they end at 190."""
 WIDTH: Final = 1300
 CHARACTER: Final = 7.3
 """The approximate width of a character in the picture's font."""
