@@ -61,7 +61,7 @@ class KillVoters(Kills):
                 quiet.cancel_scope.cancel()
             if successor is not None:
                 await self._let_rivals_serve(successor)
-            self._set_links(None)  # a restarted node may need all links to become healthy
+            self._set_links(None)  # the restarts may not finish before this
         await self.heal()
 
     async def heal(self) -> None:
@@ -92,9 +92,12 @@ class KillVoters(Kills):
             # restarted, but usually before they time out.
             head_start_s = max(0.0, trio.current_time() - killed_at - 2 * delay_s) / 2
             voters = await self._kill_voters(successor, old, delay_s)
-            background.start_soon(self._restart, old)
+            # A node may become healthy only after the partitions have healed.
+            grace_s = head_start_s + self._election_timeout_s + 2 * _SERVING_SHARE * self._length_s
+            restart = partial(self._restart, grace_s=grace_s)
+            background.start_soon(restart, old)
             await trio.sleep(head_start_s)
-            background.start_soon(self._restart, voters)
+            background.start_soon(restart, voters)
         return successor
 
     async def _time_to_notice(self) -> float:
@@ -110,7 +113,7 @@ class KillVoters(Kills):
 
     async def _wait_leader(self, *, other_than: Collection[int], pause_s: float) -> int | None:
         """Return the host of a node that has begun to lead, or None if there is none in time."""
-        with trio.move_on_after(max(ELECTION_TIMEOUT_S, self._length_s)):
+        with trio.move_on_after(self._election_timeout_s):
             while True:
                 for node in await self._target.cluster.leaders():
                     if node not in other_than:
@@ -172,6 +175,10 @@ class KillVoters(Kills):
     def _on_hosts(self, hosts: Collection[int]) -> list[int]:
         target = self._target
         return [node for node in target.cluster.nodes if target.host_of(node) in hosts]
+
+    @property
+    def _election_timeout_s(self) -> float:
+        return max(ELECTION_TIMEOUT_S, self._length_s)
 
     @property
     def _length_s(self) -> float:

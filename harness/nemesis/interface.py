@@ -93,8 +93,11 @@ class Cluster(Protocol):
     async def settle(self) -> None:
         """Wait until the kills, pauses, resumes, cuts and heals so far have taken effect."""
 
-    async def start(self, *nodes: int) -> None:
-        """Start servers that are down, and wait until each is healthy; raises StartError."""
+    async def start(self, *nodes: int, grace_s: float = 0.0) -> None:
+        """Start servers that are down, and wait until each is healthy; raises StartError.
+
+        `grace_s` extends the time limit, for a fault that may keep them from becoming healthy.
+        """
 
     def pause(self, node: int) -> None:
         """Send SIGSTOP to all processes of the node."""

@@ -80,9 +80,9 @@ class Kills(_OfProcesses):
         await self._restart([node for node in cluster.nodes if target.host_of(node) not in held])
         self._end()
 
-    async def _restart(self, nodes: Sequence[int]) -> None:
+    async def _restart(self, nodes: Sequence[int], **limits: float) -> None:
         down = [node for node in nodes if not self._target.cluster.is_up(node)]
-        await self._target.cluster.start(*down)
+        await self._target.cluster.start(*down, **limits)
         for node in down:
             self._annotate_end("restart", [node])
 

@@ -146,8 +146,12 @@ class SystemCluster:
             await self.start(*(node.number for node in nodes))
         await prepare(system, system.begin, self.places)
 
-    async def start(self, *nodes: int) -> None:
-        """Start nodes that are down, and wait until each is healthy; raises StartError."""
+    async def start(self, *nodes: int, grace_s: float = 0.0) -> None:
+        """Start nodes that are down, and wait until each is healthy; raises StartError.
+
+        `grace_s` is added to the adapter's `start_timeout_s`.
+        """
+        limit_s = self.system.start_timeout_s + grace_s
         with bare_errors(StartError):
             async with trio.open_nursery() as starting:
                 for number in nodes:
@@ -158,7 +162,7 @@ class SystemCluster:
                         await self._launch(member)
             async with trio.open_nursery() as waiting:
                 for number in nodes:
-                    waiting.start_soon(self._wait_healthy, self._members[number])
+                    waiting.start_soon(self._wait_healthy, self._members[number], limit_s)
 
     async def _launch(self, member: _Member) -> None:
         assert not member.is_up, f"{member.node.name} is already running"
@@ -342,9 +346,9 @@ class SystemCluster:
                 f"{member.server.last_words()}"
             )
 
-    async def _wait_healthy(self, member: _Member) -> None:
+    async def _wait_healthy(self, member: _Member, limit_s: float) -> None:
         node, server = member.node, member.server
-        with trio.move_on_after(self.system.start_timeout_s):
+        with trio.move_on_after(limit_s):
             while member.is_up and server.exit_status() is None:
                 if await self.is_healthy(node.number) and await ask(self._is_in_reach, node):
                     return None
@@ -354,12 +358,12 @@ class SystemCluster:
             if member.has_orphans:  # they may hold a lock that the server needs
                 self._end_orphans(member)
                 await server.launch(is_first=False)
-                return await self._wait_healthy(member)
+                return await self._wait_healthy(member, limit_s)
             raise StartError(f"{node.name} did not start: {server.last_words()}")
         why = f" ({member.last_error})" if member.last_error else ""
         if isinstance(server, RemoteServer) and not await ask(listens, node.host, node.port()):
             why = f" ({reason})" if (reason := await server.why_unreachable()) else why
-        within = f"within {self.system.start_timeout_s:.0f} s"
+        within = f"within {limit_s:.0f} s"
         raise StartError(f"{node.name} was not healthy {within}{why}: {server.last_words()}")
 
     async def stop(self) -> None:

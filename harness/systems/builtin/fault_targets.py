@@ -91,8 +91,9 @@ class Replicas:
     async def settle(self) -> None:
         """Return at once, because signals need no waiting."""
 
-    async def start(self, *nodes: int) -> None:
+    async def start(self, *nodes: int, grace_s: float = 0.0) -> None:
         """Start nodes that are down, and wait until each responds. Raises StartError."""
+        del grace_s  # a replica responds even if it cannot reach the others
         await self._cluster.start(*map(ReplicaId, nodes))
 
     def pause(self, node: int) -> None:

@@ -36,7 +36,7 @@ class Cluster:
     nodes = (1, 2, 3)
 
     def __init__(self, *, failover_s=1.0, restart_s=0.0):
-        self.network, self.down = Links(), set()
+        self.network, self.down, self.graces_s = Links(), set(), []
         self._failover_s, self._restart_s = failover_s, restart_s
 
     def named(self, node):
@@ -48,7 +48,8 @@ class Cluster:
     def kill(self, node):
         self.down.add(node)
 
-    async def start(self, *nodes):
+    async def start(self, *nodes, grace_s=0):
+        self.graces_s += [grace_s] * len(nodes)
         await trio.sleep(self._restart_s if nodes else 0)
         self.down -= set(nodes)
 
@@ -225,10 +226,10 @@ class Electing(Cluster):
         if self._leads_from.pop(node, None) is not None:
             self._leads_from[3] = trio.current_time() + self._failover_s
 
-    async def start(self, *nodes):
+    async def start(self, *nodes, grace_s=0):
         if 2 in nodes:
             self._leads_from[2] = trio.current_time() + 1
-        await super().start(*nodes)
+        await super().start(*nodes, grace_s=grace_s)
 
     async def leaders(self):
         return [node for node, time in self._leads_from.items() if time <= trio.current_time()]
@@ -290,6 +291,8 @@ async def test_kill_voters_counts_no_election_if_there_was_none(autojump_clock):
 
 async def test_kill_voters_heals_its_partition_although_a_restart_takes_long(autojump_clock):
     """A node may become healthy only when it can reach all others."""
-    run = Run(Electing(failover_s=2, restart_s=20), KILL_VOTERS)
+    cluster = Electing(failover_s=2, restart_s=20)
+    run = Run(cluster, KILL_VOTERS)
     await run.schedule.run(60)
+    assert cluster.graces_s == [pytest.approx(1 + 10 + 2, abs=0.1)] * 2
     assert [f for _, f, _ in run.events[-3:]] == ["heal-partition-bridge", "restart", "restart"]

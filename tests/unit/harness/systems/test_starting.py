@@ -3,6 +3,7 @@
 from random import Random
 
 import pytest
+import trio
 
 from gong.harness.network.direct import Direct
 from gong.harness.systems import System
@@ -66,6 +67,24 @@ async def test_a_failed_start_shows_the_error_that_precedes_the_last_lines(tmp_p
     shown = [line.strip() for line in str(raised.value).splitlines()]
     assert shown[0] == "n1 did not start: n1.log says:"
     assert shown[1:] == ["[ERROR] no provider", "…", "49", "50", "Aborting"]
+
+
+class SlowToRecover(Joining):
+    start_timeout_s = 0.1
+
+    async def is_healthy(self, node):
+        await trio.sleep(0.2)
+        return True
+
+
+@pytest.mark.slow
+async def test_a_grace_period_extends_the_time_limit_of_a_start(tmp_path):
+    async with open_system(SlowToRecover(), directory=tmp_path, random=Random()) as cluster:
+        for node in cluster.places:
+            node.data.mkdir(parents=True)
+        await cluster.start(1, grace_s=60)
+        with pytest.raises(StartError, match="n2 was not healthy"):
+            await cluster.start(2)
 
 
 async def test_clients_get_no_route_to_a_port_that_only_peers_use(tmp_path):
