@@ -1,10 +1,14 @@
 """Warn about faults that proved nothing, because a pass then says less than it seems to."""
 
 from collections.abc import Iterator, Sequence
+from typing import Final
 
 from gong.harness.plurals import times
 from gong.harness.report.coverage import READS, Coverage, coverage
 from gong.history import History
+
+_OF_FOLLOWERS: Final = "lag"
+"""The fault that is meant to miss the leader."""
 
 
 def fault_warnings(history: History) -> Iterator[str]:
@@ -30,7 +34,7 @@ def run_warnings(covered: Sequence[Coverage], history: History) -> list[str]:
         # Nothing can succeed while all nodes are down. Such a fault tests the recovery.
         if not all(len(each.nodes) == size and each.nodes for each in faults):
             gaps += _missing_operations(faults, names)
-        if all(each.hit_leader is False for each in faults):
+        if all(each.hit_leader is False for each in faults) and kind != _OF_FOLLOWERS:
             gaps.append("it never hit the leader, so no failover was tested")
         elif all(each.leader_changed is False for each in faults) and any(
             each.hit_leader and each.nodes and len(each.nodes) != size for each in faults

@@ -51,10 +51,6 @@ class Client:
         """Set the key."""
         self.call("put", key=key, value=value)
 
-    def append(self, key: str, value: str) -> None:
-        """Add to the end of the key's value."""
-        self.call("append", key=key, value=value)
-
     def cas(self, key: str, old: str | None, new: str) -> object:
         """Set the key if it has the value `old`, and return whether it did."""
         return self.call("cas", key=key, old=old, value=new)

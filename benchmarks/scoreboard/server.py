@@ -190,8 +190,7 @@ class Server:
             return self.values.get(key)
         if f == "cas" and self.values.get(key) != request["old"]:
             return False
-        before = self.values.get(key, "") if f == "append" else ""
-        self.values[key] = before + request["value"]
+        self.values[key] = request["value"]
         return True if f == "cas" else None
 
     # Elections

@@ -12,6 +12,7 @@ from gong.harness.nemesis.fault import Fault
 from gong.harness.nemesis.links import (
     Break,
     Duplicate,
+    Lag,
     Links,
     Lose,
     PartitionLeader,
@@ -131,6 +132,7 @@ KINDS: Final = {
             partition("partition-clients", "clients"), Role.CLUSTER, Need.CLIENT_LINKS, nodes_min=1
         ),
         _of_links(Slow, Role.BACKGROUND),
+        _of_links(Lag, Role.BACKGROUND),
         _of_links(Break, Role.BACKGROUND, nodes_min=1),
         _of_links(Lose, Role.BACKGROUND),
         _of_links(Duplicate, Role.BACKGROUND),

@@ -19,6 +19,9 @@ SLOW_S: Final = 0.15
 """Half the election timeout of gong's replicas, and about a third of etcd's. Messages still arrive,
 but timeouts become likely."""
 JITTER_S: Final = 0.1
+LAG_MAX_S: Final = 3.0
+_LAG_STEP_S: Final = 0.04
+"""A lag grows in steps that are much shorter than any election timeout."""
 SHARE: Final = 0.2
 """The share of packets that are lost, duplicated or reordered. TCP still works at this rate, at a
 tenth of its speed."""
@@ -160,6 +163,45 @@ class Slow(Links):
         for source, end in self._pairs():
             network.slow(source, end, delay_s=SLOW_S, jitter_s=JITTER_S)
         return {"delay_ms": SLOW_S * 1000, "jitter_ms": JITTER_S * 1000}
+
+
+class Lag(Links):
+    """Delays what one node receives from the others, by a time that keeps growing.
+
+    Heartbeats keep arriving, so the node starts no election, and the others serve at full speed.
+    The node falls behind, and resends the requests whose responses are late.
+    """
+
+    name = "lag"
+    ability = Ability.SLOW
+
+    async def strike(self) -> None:
+        """Let the target, by default a follower, fall behind for the planned length."""
+        target = self._target
+        if self._aim is None:
+            shuffled = target.random.sample(target.hosts, len(target.hosts))
+            self._nodes = [min(shuffled, key=target.cluster.leads)]  # the first follower
+        else:
+            self._nodes = [target.host_of(node) for node in await self._choose()]
+        self._began = trio.current_time()
+        if self._nodes:
+            async with trio.open_nursery() as growing:
+                growing.start_soon(self._grow)
+                await self._disturb(self._nodes)
+                growing.cancel_scope.cancel()
+
+    async def _grow(self) -> None:
+        while True:
+            await trio.sleep(_LAG_STEP_S)
+            if self._fault is not None and self._fault.set_links is not None:
+                self._inject(self._network)
+
+    def _inject(self, network: Network) -> Mapping[str, object]:
+        delay_s = min(trio.current_time() - self._began, LAG_MAX_S)
+        for source, end in self._pairs():
+            if end in self._nodes:
+                network.slow(source, end, delay_s=delay_s)
+        return {}
 
 
 class Break(Links):

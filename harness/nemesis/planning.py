@@ -31,6 +31,8 @@ _TWO_ELECTIONS: Final = 1.75
 """The length in failover times of a fault that disturbs an election, and then awaits another."""
 _GAP: Final = (0.4, 0.8)
 """The length of a quiet gap in failover times."""
+_LAG: Final = (1.0, 1.25)
+"""The time in failover times for which a lag grows before another fault starts."""
 _SHORT_PER_LONG: Final = 2
 _TIMEOUT_MAX_S: Final = 10.0
 """No fault is planned to outlast a longer client timeout, which would use up the run."""
@@ -87,6 +89,7 @@ class _Planner:
         self._long_faults = count()
         self._measured = Counter[str]()
         self._crashes = self._shuffled((True, True, False))
+        self._lags = cycle((True, False))
         self._background = self._with_role(Role.BACKGROUND)
         self._backgrounds = self._shuffled(self._background)
 
@@ -160,12 +163,20 @@ class _Planner:
         if not (is_long and takes_out_a_node):
             background = next(self._backgrounds, None) if self._random.random() < 0.7 else None
             return self._after(background, fault)
-        # Slow links keep many requests at every stage of replication when the failover begins.
-        is_slow = "slow" in self._kinds and self._random.random() < 0.75
-        episode = self._after("slow" if is_slow else None, fault)
+        episode = self._after(self._delay_before(fault), fault)
         if Ability.CUT in kind.needs and "kill" in self._kinds and next(self._crashes):
             episode += self._crash_of_the_others(episode[-1])
         return episode
+
+    def _delay_before(self, fault: PlannedFault) -> str | None:
+        """Choose the kind of delay, if any, that is in place when a failover begins.
+
+        Slow links keep many requests at every stage of replication, and a lag leaves one candidate
+        far behind. A lag also delays the election, so it would distort a measured failover time.
+        """
+        if "lag" in self._kinds and not fault.awaits_failover and next(self._lags):
+            return "lag"
+        return "slow" if "slow" in self._kinds and self._random.random() < 0.75 else None
 
     def _length(self, name: str, *, is_long: bool) -> float:
         kind, settings = KINDS[name], self._settings
@@ -206,7 +217,7 @@ class _Planner:
         """Start a background fault first, which ends soon after `fault` has started."""
         if background is None:
             return [fault]
-        lead_s = self._seconds(_GAP)
+        lead_s = self._seconds(_LAG if background == "lag" else _GAP)
         if self._settings.interval_s is not None:
             lead_s = self._settings.interval_s / 4
         length_s = lead_s + min(lead_s, fault.length_s) / 4

@@ -81,6 +81,14 @@ def test_all_disturbs_several_elections_while_no_other_fault_is_active():
         assert not any("kill-voters" in pair for pair in overlaps(plan))
 
 
+def test_all_lets_a_follower_lag_repeatedly_but_not_while_a_failover_is_measured():
+    for seed in SEEDS:
+        plan = make_plan(EVERY, replace(MIXED, seed=seed))
+        after_lags = [after for before, after in pairwise(plan) if before.kind == "lag"]
+        assert len(after_lags) >= 2
+        assert not any(fault.awaits_failover for fault in after_lags)
+
+
 def test_without_a_known_leader_all_partitions_every_node():
     kinds = all_kinds({Need.LEADER: "unknown"}, 3)
     for seed in SEEDS:

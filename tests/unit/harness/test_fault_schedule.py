@@ -18,16 +18,16 @@ from gong.history import Recorder
 
 class Links(Direct):
     def __init__(self):
-        self.cuts, self.slowed = set(), set()
+        self.cuts, self.slowed = set(), {}
 
     def cut(self, source, target):
         self.cuts.add((source, target))
 
-    def slow(self, source, target, **_):
-        self.slowed.add((source, target))
+    def slow(self, source, target, *, delay_s, **_):
+        self.slowed[source, target] = delay_s
 
     def heal(self):
-        self.cuts, self.slowed = set(), set()
+        self.cuts, self.slowed = set(), {}
 
 
 class Cluster:
@@ -129,10 +129,24 @@ async def test_the_end_of_one_network_fault_leaves_the_other_in_place(autojump_c
     run = Run(cluster, fault("slow", 0, 2), fault("partition-one", 1, 3, 3))
     with trio.move_on_after(3):
         await run.schedule.run(60)
-    assert cluster.network.slowed == set()
+    assert cluster.network.slowed == {}
     assert cluster.network.cuts == {(1, 3), (2, 3), (3, 1), (3, 2)}
     await run.schedule.heal()
     assert cluster.network.cuts == set()
+
+
+@pytest.mark.parametrize("seed", range(4))
+async def test_a_lag_grows_on_the_links_to_one_follower(autojump_clock, seed):
+    cluster = Cluster()
+    run = Run(cluster, fault("lag", 0, 5, seed=seed))
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(run.schedule.run, 60)
+        for time, delay_s in (0.5, 0.5), (2, 2), (4.5, 3):
+            await trio.sleep(time - trio.current_time())
+            follower = {"n1": 1, "n3": 3}[run.values[0]["node"]]
+            links = [(node, follower) for node in cluster.nodes if node != follower]
+            assert cluster.network.slowed == pytest.approx(dict.fromkeys(links, delay_s), abs=0.05)
+    assert cluster.network.slowed == {}
 
 
 async def test_a_fault_lasts_until_one_that_overlaps_it_is_in_place(autojump_clock):
@@ -269,7 +283,7 @@ async def test_every_step_of_kill_voters_can_be_healed(autojump_clock, time, dow
         await run.schedule.run(60)
     assert (cluster.down, len(links.slowed), links.cuts) == (down, slowed, cuts)
     await run.schedule.heal()
-    assert not cluster.down | links.slowed | links.cuts
+    assert (cluster.down, links.slowed, links.cuts) == (set(), {}, set())
 
 
 @pytest.mark.parametrize(("failover_s", "released_s"), [(1, 1.5), (inf, 2.5)])
