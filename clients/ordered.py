@@ -18,6 +18,7 @@ new session is unaffected.
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
+from functools import partial
 from random import Random
 from typing import Any, Final, TypeVar
 
@@ -85,11 +86,11 @@ class OrderedSession:
                 random=random,
                 token=token,
                 answered=lambda: self._answered,
-                settle=self._on_settled,
+                settle=partial(self._on_settled, shard),
                 is_dispatched=is_dispatched,
                 tls=tls,
             )
-            for replicas in shards
+            for shard, replicas in enumerate(shards)
         ]
         self._running: dict[int, None] = {}
         """The shards whose connections have been started."""
@@ -217,7 +218,8 @@ class OrderedSession:
             handle.settle(Indeterminate(why) if left_us else Rejected(why))
         self._hand_over()
 
-    def _on_settled(self, messages: list[Settled], responder: Address) -> None:
+    def _on_settled(self, shard: int, messages: list[Settled]) -> None:
+        responder = self._connections[shard].replica
         for message in messages:
             # The operations in flight have consecutive numbers.
             place = message.number - 1 - self._answered

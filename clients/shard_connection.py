@@ -71,14 +71,14 @@ class ShardConnection(Caller):
         random: Random,
         token: ClientId,
         answered: Callable[[], RequestNumber],
-        settle: Callable[[list[Settled], Address], None],
+        settle: Callable[[list[Settled]], None],
         is_dispatched: bool = True,
         tls: Trust | None = None,
     ) -> None:
         """Create the connection's state; `run` connects.
 
         `is_dispatched` says whether the shard orders sessions. `answered` returns the number up to
-        which the session's operations have completed. `settle` receives responses and their sender,
+        which the session's operations have completed. `settle` receives the responses of `replica`,
         and must not raise.
         """
         super().__init__(cluster, replicas, random, tls)
@@ -101,6 +101,11 @@ class ShardConnection(Caller):
         """Why the last attempt failed."""
         self.retries = 0
         """The number of times that an operation was sent again."""
+
+    @property
+    def replica(self) -> Address:
+        """The address of the replica that requests currently go to."""
+        return self._callees.callee
 
     def ask(self, operation: Operation) -> None:
         """Queue an operation, which the next `flush` sends."""
@@ -211,7 +216,7 @@ class ShardConnection(Caller):
             self._attempt_timeout.answered(now - max(self._heard_at, self._asked_at))
         self._heard_at = now
         if settled:
-            self._settle(settled, self._callees.callee)
+            self._settle(settled)
 
     def _hear(self, message: object) -> None:
         """Handle a message that settles no operation."""

@@ -299,10 +299,13 @@ class _Adapted:
             gate=gate,
             played=Played(keeps_latencies=False),  # the history has them
             heard=self._hear,
+            served=self._note_served,
         )
 
-    def _hear(self, client: Client, response: Response) -> None:
+    def _hear(self, response: Response) -> None:
         is_ok = isinstance(response, Ok)
         self._around.progress.count(is_ok, isinstance(response, Info), is_read=response.f in READS)
-        if is_ok and not self._around.observed.toll.faults:
+
+    def _note_served(self, client: Client) -> None:
+        if not self._around.observed.toll.faults:
             self._served.add(client.node.number)

@@ -7,7 +7,7 @@ import trio
 
 from gong.harness.systems.clients import Client
 from gong.harness.workloads import Gate, Load, Played, Request, Worker, play
-from gong.history import Response
+from gong.history import Ok, Response
 
 
 async def play_with(
@@ -18,14 +18,20 @@ async def play_with(
     stop: trio.Event | None = None,
     gate: Gate | None = None,
     played: Played | None = None,
-    heard: Callable[[Client, Response], None] = lambda _client, _response: None,
+    heard: Callable[[Response], None] = lambda _: None,
+    served: Callable[[Client], None] = lambda _: None,
 ) -> Played:
-    """Run `play` with these clients and then close them. `heard` is called with each response."""
+    """Run `play` with these clients and then close them.
+
+    `heard` is called with each response, and `served` with the client of each successful one.
+    """
 
     def worker(client: Client) -> Worker:
         async def perform(request: Request) -> Response:
             response = await client.perform(request)
-            heard(client, response)
+            heard(response)
+            if isinstance(response, Ok):
+                served(client)
             return response
 
         return perform

@@ -41,7 +41,7 @@ from gong.harness.workloads.load import TXN
 from gong.harness.workloads.objects import ObjectsLoad
 from gong.harness.workloads.pace import stagger
 from gong.harness.workloads.transactions import TransactionsLoad, too_little_contention
-from gong.history import MISMATCH, Event, Fail, Info, Ok, Response, pair
+from gong.history import MISMATCH, Event, Fail, Info, Ok, pair
 
 ASKING: Final = 10
 """The default number of clients of a load."""
@@ -399,11 +399,11 @@ class RunningSystem:
     ) -> Played:
         random = Random(SystemRandom().getrandbits(64))
         return await play_with(
-            clients, load, random=random, stop=stop, played=played, heard=self._hear
+            clients, load, random=random, stop=stop, played=played, served=self._note_served
         )
 
-    def _hear(self, client: Client, response: Response) -> None:
-        if isinstance(response, Ok) and not self._has_had_fault:
+    def _note_served(self, client: Client) -> None:
+        if not self._has_had_fault:
             self._served.add(client.node.number)
 
     def _refuse_ends(self) -> None:

@@ -69,3 +69,18 @@ async def test_which_nodes_are_stuck(tmp_path, autojump_clock, gets, has_seconda
             limit_s=11,
             has_secondaries=has_secondaries,
         )
+
+
+async def test_heard_gets_each_response_and_served_only_the_clients_that_succeed(
+    tmp_path, autojump_clock
+):
+    system, final = Nodes((serves, refuses)), find_workload("kv").final(["k0"])
+    heard, served = [], []
+    async with open_system(system, directory=tmp_path, nodes=2, random=Random()) as cluster:
+        for node in cluster.places:
+            client = Client(system, node, Recorder(None), number=node.number, concurrency=5)
+            await play_with(
+                [client], final, random=Random(0), heard=heard.append, served=served.append
+            )
+    assert {response.node for response in heard} == {"n1", "n2"}
+    assert [client.node.name for client in served] == ["n1"]
