@@ -128,10 +128,9 @@ class KillVoters(Kills):
         voters = self._running(self._on_hosts([h for h in target.hosts if h != successor]))
         self._signal_all(voters)
         self._fault.nodes = (*old, *voters)
+        details = {"leader": False, "delay_ms": round(delay_s * 1000)}
         for node in voters:
-            self._annotate_start(
-                "kill", [node], {"leader": False, "delay_ms": round(delay_s * 1000)}
-            )
+            self._annotate_start("kill", [node], details)
         self._partition("one", successor, alone(successor, target.hosts))
         await target.cluster.settle()
         return voters
@@ -178,6 +177,8 @@ class KillVoters(Kills):
 
     @property
     def _election_timeout_s(self) -> float:
+        if self._target.toll.bites.get(self.name) == 0:
+            return self._length_s  # this system has not failed over so far, and may never do so
         return max(ELECTION_TIMEOUT_S, self._length_s)
 
     @property

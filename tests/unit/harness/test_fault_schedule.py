@@ -297,9 +297,10 @@ async def test_clients_wait_for_the_disturbed_election(autojump_clock, failover_
 
 
 async def test_kill_voters_counts_no_election_if_there_was_none(autojump_clock):
-    run = Run(Electing(failover_s=inf), KILL_VOTERS)
+    run = Run(Electing(failover_s=inf), KILL_VOTERS, fault("kill-voters", 20, 5, "leader"))
     await run.schedule.run(60)
-    assert run.events == [(0, "kill", "n2"), (10, "restart", "n2")]
+    assert run.events[:2] == [(0, "kill", "n2"), (10, "restart", "n2")]
+    assert run.events[2:] == [(20, "kill", "n2"), (25, "restart", "n2")]  # it waits no longer
     assert run.stats.bites == {"kill-voters": 0}
 
 

@@ -96,6 +96,16 @@ def test_an_operation_that_outlasts_a_fault_does_not_count(run):
     assert covered(run)[0][4:] == (0, 0)
 
 
+def test_a_lag_is_not_expected_to_hit_the_leader(run):
+    run.mark("lag", node="n2", starts=1)
+    run.put(1)
+    run.get(1)
+    run.mark("heal-lag", ends=1)
+    result, _ = result_of(run)
+    assert [fault["hit_leader"] for fault in result["coverage"]] == [False]
+    assert result["warnings"] == []
+
+
 def test_a_pass_warns_about_faults_that_proved_little(run):
     run.mark("pause", node="n2")
     run.get(0)
