@@ -75,10 +75,10 @@ async def test_heard_gets_each_response_and_served_only_the_clients_that_succeed
     tmp_path, autojump_clock
 ):
     system, final = Nodes((serves, refuses)), find_workload("kv").final(["k0"])
-    heard, served = [], []
+    recorder, heard, served = Recorder(None, keep_events=True), [], []
     async with open_system(system, directory=tmp_path, nodes=2, random=Random()) as cluster:
         for node in cluster.places:
-            client = Client(system, node, Recorder(None), number=node.number, concurrency=5)
+            client = Client(system, node, recorder, number=node.number, concurrency=5)
             await play_with(
                 [client], final, random=Random(0), heard=heard.append, served=served.append
             )
