@@ -1,6 +1,6 @@
 """Print how often `gong run --nemesis all` finds each injected bug of a small Raft server.
 
-    python -m benchmarks.scoreboard [--runs 10] [--jobs 4] [BUG…]
+    python -m benchmarks.scoreboard [--runs 10] [--jobs 2] [BUG…]
 
 Run n has seed n. The exit status is 1 if a bug is found in fewer than 9 of 10 runs, or if the
 correct server does not pass every run.
@@ -53,7 +53,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("bugs", nargs="*", metavar="BUG", help=", ".join([CORRECT, *BUGS]))
     parser.add_argument("--runs", type=int, default=10, help="runs for each bug")
-    parser.add_argument("--jobs", type=int, default=4, help="runs at the same time")
+    parser.add_argument("--jobs", type=int, default=2, help="runs at the same time")
     parser.add_argument("--time-limit", type=float, default=60, help="seconds of load in a run")
     parser.add_argument("--rate", type=float, default=50, help="operations per second")
     parser.add_argument("--out", type=Path, default=Path("runs/scoreboard"))

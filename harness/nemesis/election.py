@@ -16,10 +16,10 @@ The clients are held back during the first three steps. The nodes then have equa
 candidate wins, and the machine is idle, so gong notices the winner quickly.
 """
 
+from collections import deque
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from itertools import permutations
-from statistics import median
 from sys import maxsize
 from typing import ClassVar, Final
 
@@ -33,9 +33,13 @@ from gong.harness.network.interface import Network
 from gong.harness.network.partitions import Cut, alone, apart
 
 _POLL_PAUSE_S: Final = 0.004
-_DELAY_S: Final = (0.02, 0.075)
-"""The range of the links' delay, which must leave time to notice the successor. A longer delay
-causes more split votes, after which the old leader is too many terms behind."""
+_POLLS_REMEMBERED: Final = 8
+_DELAY_MIN_S: Final = 0.02
+_DELAY_SHARE_MAX: Final = 0.15
+"""The limit on the links' delay, as a share of the time that the election has taken. A longer delay
+causes too many split votes, after which the old leader is several terms behind."""
+_DRAIN_S: Final = 0.1
+"""The time that the requests in flight get to reach all nodes before the leader is killed."""
 _SERVING_SHARE: Final = 0.2
 """The share of the planned length for which the rivals serve, first apart and then together."""
 
@@ -45,6 +49,8 @@ class KillVoters(Kills):
 
     name = "kill-voters"
     default_aim: ClassVar[Aim] = "leader"
+    _delay_s = 0.0
+    """The latest delay of the links."""
     _partitioned: tuple[str, int] | None = None
     """The name and the target of the partition that is in place."""
 
@@ -75,23 +81,22 @@ class KillVoters(Kills):
     async def _crash_election(self, leader: int, background: trio.Nursery) -> int | None:
         """Perform the first three steps, and return the successor if there was one."""
         target = self._target
-        delay_s = await self._time_to_notice()
+        await trio.sleep(_DRAIN_S)
         leaders = [leader, *await target.cluster.leaders()]
         old = self._running(self._on_hosts([target.host_of(leader)]))
         if not old:
             return None
         await self._kill(old)
         killed_at = trio.current_time()
-        self._set_links(partial(self._delay, delay_s))
         background.start_soon(self._hold)
-        successor = await self._wait_leader(other_than=leaders, pause_s=_POLL_PAUSE_S)
+        successor = await self._wait_successor(leaders)
         target.toll.bite(self.name, int(successor is not None))
         if successor is not None:
             # The election began after one election timeout, which randomization at most doubles.
             # With half of that as a head start, the old leader times out after the voters have
             # restarted, but usually before they time out.
-            head_start_s = max(0.0, trio.current_time() - killed_at - 2 * delay_s) / 2
-            voters = await self._kill_voters(successor, old, delay_s)
+            head_start_s = max(0.0, (trio.current_time() - killed_at) / 2 - self._delay_s)
+            voters = await self._kill_voters(successor, old)
             # A node may become healthy only after the partitions have healed.
             grace_s = head_start_s + self._election_timeout_s + 2 * _SERVING_SHARE * self._length_s
             restart = partial(self._restart, grace_s=grace_s)
@@ -100,35 +105,39 @@ class KillVoters(Kills):
             background.start_soon(restart, voters)
         return successor
 
-    async def _time_to_notice(self) -> float:
-        """Measure how long it can take to notice a new leader, within the range of the delay."""
-        polls_s = []
-        for _ in range(3):
-            began = trio.current_time()
-            await self._target.cluster.leaders()
-            polls_s.append(trio.current_time() - began)
-        # A node may win just after it has answered, and half of that poll is then still to come.
-        shortest_s, longest_s = _DELAY_S
-        return min(max(shortest_s, 1.5 * median(polls_s) + _POLL_PAUSE_S), longest_s)
-
-    async def _wait_leader(self, *, other_than: Collection[int], pause_s: float) -> int | None:
-        """Return the host of a node that has begun to lead, or None if there is none in time."""
+    async def _wait_successor(self, leaders: Collection[int]) -> int | None:
+        """Return the host of the next leader, before its first messages have arrived if possible."""
+        began = trio.current_time()
+        polls_s = deque[float](maxlen=_POLLS_REMEMBERED)
+        self._delay_s = _DELAY_MIN_S
+        self._set_links(self._delay)
         with trio.move_on_after(self._election_timeout_s):
             while True:
-                for node in await self._target.cluster.leaders():
-                    if node not in other_than:
-                        return self._target.host_of(node)
-                await trio.sleep(pause_s)
+                asked_at = trio.current_time()
+                if (successor := await self._poll(other_than=leaders)) is not None:
+                    return successor
+                await trio.sleep(_POLL_PAUSE_S)
+                polls_s.append(trio.current_time() - asked_at)
+                # A node may win just after it has answered, when half of that poll is still to come.
+                to_notice_s = 1.5 * max(polls_s)
+                limit_s = _DELAY_SHARE_MAX * min(trio.current_time() - began, self._length_s / 4)
+                self._delay_s = max(_DELAY_MIN_S, min(to_notice_s, limit_s))
+                self._delay(self._target.cluster.network)
         return None
 
-    async def _kill_voters(self, successor: int, old: Sequence[int], delay_s: float) -> list[int]:
+    async def _poll(self, *, other_than: Collection[int]) -> int | None:
+        """Return the host of a node that has begun to lead, if there is one."""
+        new = [node for node in await self._target.cluster.leaders() if node not in other_than]
+        return self._target.host_of(new[0]) if new else None
+
+    async def _kill_voters(self, successor: int, old: Sequence[int]) -> list[int]:
         """Kill all running nodes but the successor, isolate it, and return the killed nodes."""
         assert self._fault is not None
         target = self._target
         voters = self._running(self._on_hosts([h for h in target.hosts if h != successor]))
         self._signal_all(voters)
         self._fault.nodes = (*old, *voters)
-        details = {"leader": False, "delay_ms": round(delay_s * 1000)}
+        details = {"leader": False, "delay_ms": round(self._delay_s * 1000)}
         for node in voters:
             self._annotate_start("kill", [node], details)
         self._partition("one", successor, alone(successor, target.hosts))
@@ -139,7 +148,10 @@ class KillVoters(Kills):
         """Wait for a second leader, and later let the successor reach every node but that one."""
         serving_s = _SERVING_SHARE * self._length_s
         isolated = self._on_hosts([successor])
-        rival = await self._wait_leader(other_than=isolated, pause_s=serving_s / 10)
+        rival = None
+        with trio.move_on_after(self._election_timeout_s):
+            while (rival := await self._poll(other_than=isolated)) is None:  # noqa: ASYNC110
+                await trio.sleep(serving_s / 10)
         if rival is not None:
             await trio.sleep(serving_s)
             self._partition("bridge", successor, apart([successor], [rival]))
@@ -156,9 +168,10 @@ class KillVoters(Kills):
         self._partitioned = (f"partition-{shape}", node)
         self._annotate_start(f"partition-{shape}", [node], describe_cuts(self._target, shape, cuts))
 
-    def _delay(self, delay_s: float, network: Network) -> None:
+    def _delay(self, network: Network | None) -> None:
+        assert network is not None, f"{self.name} needs a network"
         for link in permutations(self._target.hosts, 2):
-            network.slow(*link, delay_s=delay_s)
+            network.slow(*link, delay_s=self._delay_s)
 
     def _set_links(self, effect: Callable[[Network], None] | None) -> None:
         """Replace this fault's effect on the links."""

@@ -106,7 +106,7 @@ class Cluster(Protocol):
         """Send SIGCONT to all processes of the node, unless it is down."""
 
     async def leaders(self) -> list[int]:
-        """Poll the running nodes once, and return those that claim to lead."""
+        """Return the running nodes that currently claim to lead."""
 
     async def wait_leader(self) -> int:
         """Wait for a node that appears to lead. If several do, take them in turn."""

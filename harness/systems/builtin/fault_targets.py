@@ -18,7 +18,7 @@ from gong.harness.clocks import Clock
 from gong.harness.nemesis.interface import Leadership
 from gong.harness.network.interface import Network
 from gong.harness.systems.builtin.cluster import LocalCluster
-from gong.harness.systems.builtin.leader_observer import POLL_INTERVAL_S, Observer
+from gong.harness.systems.builtin.leader_observer import Observer
 from gong.node.types import ReplicaId
 
 _GUARD: Final = "import os, sys; sys.stdin.read(); os.kill(int(sys.argv[1]), int(sys.argv[2]))"
@@ -110,8 +110,8 @@ class Replicas:
             self._guards.pop(node).communicate()
 
     async def leaders(self) -> list[int]:
-        """Wait for a fresh status of every replica, and return the latest leader of each shard."""
-        await trio.sleep(POLL_INTERVAL_S)
+        """Return the latest leader of each shard, which the observer keeps polling for."""
+        await trio.lowlevel.checkpoint()
         return [seen.leader for seen in self._observer.shards if seen.leader is not None]
 
     async def wait_leader(self) -> int:

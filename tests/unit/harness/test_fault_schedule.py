@@ -231,6 +231,8 @@ async def test_writes_show_the_failover_if_the_target_is_not_known_to_lead(autoj
 class Electing(Cluster):
     """Node 2 leads. Node 3 takes over after `failover_s`, and node 2 again 1 s after a restart."""
 
+    poll_s = 0
+
     def __init__(self, **times):
         super().__init__(**times)
         self._leads_from = {2: 0}
@@ -246,6 +248,7 @@ class Electing(Cluster):
         await super().start(*nodes, grace_s=grace_s)
 
     async def leaders(self):
+        await trio.sleep(self.poll_s)
         return [node for node, time in self._leads_from.items() if time <= trio.current_time()]
 
 
@@ -256,14 +259,14 @@ async def test_the_voters_die_at_once_and_restart_after_the_old_leader(autojump_
     run = Run(Electing(failover_s=2), KILL_VOTERS)
     await run.schedule.run(60)
     assert run.events == [
-        (0, "kill", "n2"),
-        (2, "kill", "n1"),
-        (2, "partition-one", "n3"),
-        (2, "restart", "n2"),
-        (3, "restart", "n1"),
-        (4.1, "heal-partition-one", "n3"),
-        (4.1, "partition-bridge", "n3"),
-        (5.1, "heal-partition-bridge", "n3"),
+        (0.1, "kill", "n2"),
+        (2.1, "kill", "n1"),
+        (2.1, "partition-one", "n3"),
+        (2.1, "restart", "n2"),
+        (3.1, "restart", "n1"),
+        (4.2, "heal-partition-one", "n3"),
+        (4.2, "partition-bridge", "n3"),
+        (5.2, "heal-partition-bridge", "n3"),
     ]
     assert run.stats.bites == {"kill-voters": 1}
 
@@ -286,7 +289,7 @@ async def test_every_step_of_kill_voters_can_be_healed(autojump_clock, time, dow
     assert (cluster.down, links.slowed, links.cuts) == (set(), {}, set())
 
 
-@pytest.mark.parametrize(("failover_s", "released_s"), [(1, 1.5), (inf, 2.5)])
+@pytest.mark.parametrize(("failover_s", "released_s"), [(1, 1.6), (inf, 2.5)])
 async def test_clients_wait_for_the_disturbed_election(autojump_clock, failover_s, released_s):
     run = Run(Electing(failover_s=failover_s), KILL_VOTERS)
     async with trio.open_nursery() as nursery:
@@ -296,11 +299,24 @@ async def test_clients_wait_for_the_disturbed_election(autojump_clock, failover_
         assert round(trio.current_time(), 1) == released_s
 
 
+@pytest.mark.parametrize(
+    ("poll_s", "failover_s", "delay_ms"), [(0.001, 1, 20), (0.056, 1, 90), (0.096, 0.45, 60)]
+)
+async def test_links_are_delayed_by_the_time_to_notice_a_leader_unless_elections_are_faster(
+    autojump_clock, poll_s, failover_s, delay_ms
+):
+    cluster = Electing(failover_s=failover_s)
+    cluster.poll_s = poll_s
+    run = Run(cluster, KILL_VOTERS)
+    await run.schedule.run(60)
+    assert run.values[1]["delay_ms"] == delay_ms
+
+
 async def test_kill_voters_counts_no_election_if_there_was_none(autojump_clock):
     run = Run(Electing(failover_s=inf), KILL_VOTERS, fault("kill-voters", 20, 5, "leader"))
     await run.schedule.run(60)
-    assert run.events[:2] == [(0, "kill", "n2"), (10, "restart", "n2")]
-    assert run.events[2:] == [(20, "kill", "n2"), (25, "restart", "n2")]  # it waits no longer
+    assert run.events[:2] == [(0.1, "kill", "n2"), (10.1, "restart", "n2")]
+    assert run.events[2:] == [(20.1, "kill", "n2"), (25.1, "restart", "n2")]  # a shorter wait
     assert run.stats.bites == {"kill-voters": 0}
 
 
