@@ -9,8 +9,9 @@ The cluster knows which nodes are up, paused, healthy and leading. It leaves sta
 to a `gong.harness.systems.servers.Server` for each node.
 """
 
+import socket
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from random import Random
@@ -22,6 +23,7 @@ from gong.harness.clocks import Clock
 from gong.harness.nemesis.interface import Leadership
 from gong.harness.network.direct import Direct
 from gong.harness.network.interface import CLIENTS, Network
+from gong.harness.network.namespaces import Namespaces
 from gong.harness.network.ports import free_ports
 from gong.harness.systems.builtin.cluster import StartError
 from gong.harness.systems.calling import ask
@@ -38,6 +40,8 @@ from gong.node.runtime.nursery import bare_errors
 _LOOK_AGAIN_S: Final = 0.05
 _ANSWER_TIMEOUT_S: Final = 3.0
 """The time limit for one call of `is_healthy` or `leads`."""
+_RESET_TIMEOUT_S: Final = 0.5
+"""How long a relay may take to find out that its port is closed."""
 
 
 @dataclass(slots=True)
@@ -166,6 +170,8 @@ class SystemCluster:
 
     async def _launch(self, member: _Member) -> None:
         assert not member.is_up, f"{member.node.name} is already running"
+        if member.was_launched and isinstance(self.network, Namespaces):
+            await ask(self._close_stale_relays, member.node)
         if member.has_orphans and await ask(self._listens, member.node):
             self._end_orphans(member)  # the main process was only a wrapper around the server
         await member.server.launch(is_first=not member.was_launched)
@@ -190,9 +196,24 @@ class SystemCluster:
         member.server.kill_main()
         member.is_up, member.has_orphans = False, True
 
+    def _ports_of(self, node: Node) -> list[int]:
+        return [port for (number, _), port in self.ports.items() if number == node.number]
+
     def _listens(self, node: Node) -> bool:
-        ports = [port for (number, _), port in self.ports.items() if number == node.number]
-        return any(listens(node.host, port) for port in ports)
+        return any(listens(node.host, port) for port in self._ports_of(node))
+
+    def _close_stale_relays(self, node: Node) -> None:
+        """Make the node's addresses refuse connections where no process listens any more.
+
+        gong reaches a port in a namespace through a relay, which accepts connections until the port
+        has refused one. The relay then stops listening, and resets that connection.
+        """
+        for port in self._ports_of(node):
+            with (
+                suppress(OSError),
+                socket.create_connection((node.host, port), _RESET_TIMEOUT_S) as probe,
+            ):
+                probe.recv(1)
 
     @staticmethod
     def _end_orphans(member: _Member) -> None:

@@ -1,12 +1,16 @@
 """Killing only the main process of a server, whose children live on."""
 
 import sys
+from contextlib import asynccontextmanager
 from pathlib import Path
 from random import SystemRandom
 
 import pytest
 
 import gong
+from gong.harness.network.namespaces import why_not
+from gong.harness.network.opening import open_network
+from gong.harness.systems.builtin.cluster import StartError
 from gong.harness.systems.cluster import open_system
 from tests.support.processes import wait_until
 
@@ -46,12 +50,24 @@ def is_alive(process):
         return False
 
 
+@asynccontextmanager
+async def one_node(system, directory, network):
+    if network == "namespaces" and why_not():
+        pytest.skip(f"no network namespaces: {why_not()}")
+    random = SystemRandom()
+    async with (
+        open_network(network, nodes=1, random=random) as links,
+        open_system(system, directory=directory, nodes=1, random=random, network=links) as cluster,
+    ):
+        yield cluster
+
+
+@pytest.mark.parametrize("network", ["proxies", "namespaces"])
 @pytest.mark.parametrize(
     ("child", "survives"), [("idles", True), ("serves", False), ("holds the lock", False)]
 )
-async def test_a_child_lives_on_unless_it_prevents_the_restart(tmp_path, child, survives):
-    opened = open_system(Forking(child), directory=tmp_path, nodes=1, random=SystemRandom())
-    async with opened as cluster:
+async def test_a_child_lives_on_unless_it_prevents_the_restart(tmp_path, child, survives, network):
+    async with one_node(Forking(child), tmp_path, network) as cluster:
         await cluster.start_all()
         main, orphan = cluster.processes(1)
         cluster.kill_main(1)
@@ -62,3 +78,16 @@ async def test_a_child_lives_on_unless_it_prevents_the_restart(tmp_path, child, 
         cluster.check_alive()
         assert (cluster.is_up(1), cluster.unexpected_ends) == (True, [])
     assert not is_alive(orphan)
+
+
+async def test_a_node_in_a_namespace_is_not_healthy_before_it_listens_again(tmp_path):
+    system = Forking("idles")
+    async with one_node(system, tmp_path, "namespaces") as cluster:
+        await cluster.start_all()
+        processes = cluster.processes(1)
+        cluster.kill(1)
+        await wait_until(lambda: not any(map(is_alive, processes)), what="the server ends")
+        system.command = lambda _: ["sleep", "1000"]
+        system.start_timeout_s = 0.3
+        with pytest.raises(StartError, match="n1 was not healthy"):
+            await cluster.start(1)
