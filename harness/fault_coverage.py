@@ -8,7 +8,7 @@ from gong.harness.report.coverage import READS, Coverage, coverage
 from gong.history import History
 
 _OF_FOLLOWERS: Final = "lag"
-"""The fault that is meant to miss the leader."""
+"""The fault that is not meant to cause a failover."""
 
 
 def fault_warnings(history: History) -> Iterator[str]:
@@ -34,12 +34,8 @@ def run_warnings(covered: Sequence[Coverage], history: History) -> list[str]:
         # Nothing can succeed while all nodes are down. Such a fault tests the recovery.
         if not all(len(each.nodes) == size and each.nodes for each in faults):
             gaps += _missing_operations(faults, names)
-        if all(each.hit_leader is False for each in faults) and kind != _OF_FOLLOWERS:
-            gaps.append("it never hit the leader, so no failover was tested")
-        elif all(each.leader_changed is False for each in faults) and any(
-            each.hit_leader and each.nodes and len(each.nodes) != size for each in faults
-        ):
-            gaps.append("it hit the leader but no other node took over, so no failover was tested")
+        if kind != _OF_FOLLOWERS:
+            gaps += _missing_failover(faults, size)
         if kind in unread:
             gaps.append("the server never read its wall clock while it lasted")
         if gaps:
@@ -55,6 +51,17 @@ def _unread_clocks(history: History) -> set[str]:
         if isinstance(event.value, dict) and "clock_was_read" in event.value
     ]
     return {kind for kind, _ in ends} - {kind for kind, was_read in ends if was_read}
+
+
+def _missing_failover(faults: Sequence[Coverage], size: object) -> list[str]:
+    """Say why these faults tested no failover in a cluster of this size, if they did not."""
+    if all(each.hit_leader is False for each in faults):
+        return ["it never hit the leader, so no failover was tested"]
+    if all(each.leader_changed is False for each in faults) and any(
+        each.hit_leader and each.nodes and len(each.nodes) != size for each in faults
+    ):
+        return ["it hit the leader but no other node took over, so no failover was tested"]
+    return []
 
 
 def _missing_operations(faults: Sequence[Coverage], names: set[str]) -> list[str]:

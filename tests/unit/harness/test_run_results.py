@@ -96,13 +96,14 @@ def test_an_operation_that_outlasts_a_fault_does_not_count(run):
     assert covered(run)[0][4:] == (0, 0)
 
 
-def test_a_lag_is_not_expected_to_hit_the_leader(run):
-    run.mark("lag", node="n2", starts=1)
+@pytest.mark.parametrize(("node", "hit_leader"), [("n2", False), ("n1", True)])
+def test_a_lag_is_not_expected_to_cause_a_failover(run, node, hit_leader):
+    run.mark("lag", node=node, starts=1)
     run.put(1)
     run.get(1)
     run.mark("heal-lag", ends=1)
     result, _ = result_of(run)
-    assert [fault["hit_leader"] for fault in result["coverage"]] == [False]
+    assert [fault["hit_leader"] for fault in result["coverage"]] == [hit_leader]
     assert result["warnings"] == []
 
 
