@@ -89,8 +89,10 @@ class KillVoters(Kills):
         await self._kill(old)
         killed_at = trio.current_time()
         background.start_soon(self._hold)
+        hits = self._network.hits
         successor = await self._wait_successor(leaders)
-        target.toll.bite(self.name, int(successor is not None))
+        # An election whose messages bypass the links cannot be disturbed, so it does not count.
+        target.toll.bite(self.name, int(successor is not None and self._network.hits > hits))
         if successor is not None:
             # The election began after one election timeout, which randomization at most doubles.
             # With half of that as a head start, the old leader times out after the voters have
@@ -122,7 +124,7 @@ class KillVoters(Kills):
                 to_notice_s = 1.5 * max(polls_s)
                 limit_s = _DELAY_SHARE_MAX * min(trio.current_time() - began, self._length_s / 4)
                 self._delay_s = max(_DELAY_MIN_S, min(to_notice_s, limit_s))
-                self._delay(self._target.cluster.network)
+                self._delay(self._network)
         return None
 
     async def _poll(self, *, other_than: Collection[int]) -> int | None:
@@ -168,8 +170,7 @@ class KillVoters(Kills):
         self._partitioned = (f"partition-{shape}", node)
         self._annotate_start(f"partition-{shape}", [node], describe_cuts(self._target, shape, cuts))
 
-    def _delay(self, network: Network | None) -> None:
-        assert network is not None, f"{self.name} needs a network"
+    def _delay(self, network: Network) -> None:
         for link in permutations(self._target.hosts, 2):
             network.slow(*link, delay_s=self._delay_s)
 
@@ -189,9 +190,15 @@ class KillVoters(Kills):
         return [node for node in target.cluster.nodes if target.host_of(node) in hosts]
 
     @property
+    def _network(self) -> Network:
+        network = self._target.cluster.network
+        assert network is not None, f"{self.name} needs a network"
+        return network
+
+    @property
     def _election_timeout_s(self) -> float:
         if self._target.toll.bites.get(self.name) == 0:
-            return self._length_s  # this system has not failed over so far, and may never do so
+            return self._length_s  # no election has been affected so far, and maybe none will be
         return max(ELECTION_TIMEOUT_S, self._length_s)
 
     @property

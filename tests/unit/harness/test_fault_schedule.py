@@ -232,6 +232,7 @@ class Electing(Cluster):
     """Node 2 leads. Node 3 takes over after `failover_s`, and node 2 again 1 s after a restart."""
 
     poll_s = 0
+    uses_links = True
 
     def __init__(self, **times):
         super().__init__(**times)
@@ -249,6 +250,7 @@ class Electing(Cluster):
 
     async def leaders(self):
         await trio.sleep(self.poll_s)
+        self.network.hits += self.uses_links and bool(self.network.slowed)
         return [node for node, time in self._leads_from.items() if time <= trio.current_time()]
 
 
@@ -317,6 +319,14 @@ async def test_kill_voters_counts_no_election_if_there_was_none(autojump_clock):
     await run.schedule.run(60)
     assert run.events[:2] == [(0.1, "kill", "n2"), (10.1, "restart", "n2")]
     assert run.events[2:] == [(20.1, "kill", "n2"), (25.1, "restart", "n2")]  # a shorter wait
+    assert run.stats.bites == {"kill-voters": 0}
+
+
+async def test_kill_voters_counts_no_election_that_bypasses_the_links(autojump_clock):
+    cluster = Electing(failover_s=2)
+    cluster.uses_links = False
+    run = Run(cluster, KILL_VOTERS)
+    await run.schedule.run(60)
     assert run.stats.bites == {"kill-voters": 0}
 
 
