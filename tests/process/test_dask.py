@@ -3,7 +3,6 @@
 import json
 import os
 import shutil
-import signal
 import subprocess
 import sys
 from importlib.util import find_spec
@@ -39,6 +38,7 @@ class Cluster(NamedTuple):
     address: str
     scratch: Path
     start_worker: object
+    client: object
 
 
 @pytest.fixture
@@ -76,7 +76,7 @@ def cluster(tmp_path):
     try:
         start("scheduler", "--port=0")
         with Client(scheduler_file=str(scratch / "scheduler.json"), timeout=120) as client:
-            yield Cluster(client.scheduler.address, scratch, start_worker)
+            yield Cluster(client.scheduler.address, scratch, start_worker, client)
     finally:
         for process in processes:
             process.kill()
@@ -112,7 +112,7 @@ async def test_simulations_and_checks_give_the_local_results(cluster, tmp_path):
 
 
 async def test_a_suite_redoes_the_run_of_a_killed_worker(cluster, tmp_path):
-    victim, _ = cluster.start_worker(2)
+    (victim,) = cluster.start_worker()
     (user := tmp_path / "user").mkdir()
     store = shutil.copy(small_store.__file__, user / "store.py")
     command = ["suite", "--system", f"{store}:System", "--system", f"{store}:Stale", "--json"]
@@ -120,10 +120,12 @@ async def test_a_suite_redoes_the_run_of_a_killed_worker(cluster, tmp_path):
     command += ["--junit", user / "junit.xml", "--scheduler", cluster.address]
     async with background(*command, log=tmp_path / "log", stdout=tmp_path / "out") as suite:
         await wait_until(
-            lambda: sum("/values" in c for c in processes_naming(cluster.scratch).values()) >= 4,
-            what="a keeper and a server run on each worker",
+            lambda: sum("/values" in c for c in processes_naming(cluster.scratch).values()) >= 2,
+            what="a keeper and a server run on the worker",
         )
-        victim.send_signal(signal.SIGKILL)
+        victim.kill()
+        await wait_until(lambda: not cluster.client.nthreads(), what="Dask notices the loss")
+        cluster.start_worker()
         assert await suite.wait_end(within_s=180) == 1, suite.said
     result = json.loads((tmp_path / "out").read_text())
     assert [cell["outcome"] for cell in result["cells"]] == ["passed", "failed"]
