@@ -89,9 +89,10 @@ class _Planner:
         self._long_faults = count()
         self._measured = Counter[str]()
         self._crashes = self._shuffled((True, True, False))
-        self._lags = cycle((True, False))
+        self._long_lags = cycle((True, False))
+        self._short_lags = cycle((False, True, False))
         self._background = self._with_role(Role.BACKGROUND)
-        self._backgrounds = self._shuffled(self._background)
+        self._backgrounds = self._shuffled([name for name in self._background if name != "lag"])
 
     def episodes(self) -> Iterator[list[PlannedFault]]:
         """Yield the faults of each episode, in the order of their starts."""
@@ -161,12 +162,20 @@ class _Planner:
         if not settings.overlaps or kind.role in {Role.BACKGROUND, Role.ELECTION}:
             return [fault]
         if not (is_long and takes_out_a_node):
-            background = next(self._backgrounds, None) if self._random.random() < 0.7 else None
-            return self._after(background, fault)
+            return self._after(self._background_before_short(), fault)
         episode = self._after(self._delay_before(fault), fault)
         if Ability.CUT in kind.needs and "kill" in self._kinds and next(self._crashes):
             episode += self._crash_of_the_others(episode[-1])
         return episode
+
+    def _background_before_short(self) -> str | None:
+        """Choose the background fault, if any, that is in place when a short fault begins.
+
+        Lags have a fixed share, because one lag makes a follower resend only a few requests.
+        """
+        if "lag" in self._kinds and next(self._short_lags):
+            return "lag"
+        return next(self._backgrounds, None) if self._random.random() < 0.7 else None
 
     def _delay_before(self, fault: PlannedFault) -> str | None:
         """Choose the kind of delay, if any, that is in place when a failover begins.
@@ -174,7 +183,7 @@ class _Planner:
         Slow links keep many requests at every stage of replication, and a lag leaves one candidate
         far behind. A lag also delays the election, so it would distort a measured failover time.
         """
-        if "lag" in self._kinds and not fault.awaits_failover and next(self._lags):
+        if "lag" in self._kinds and not fault.awaits_failover and next(self._long_lags):
             return "lag"
         return "slow" if "slow" in self._kinds and self._random.random() < 0.75 else None
 

@@ -85,7 +85,7 @@ def test_all_lets_a_follower_lag_repeatedly_but_not_while_a_failover_is_measured
     for seed in SEEDS:
         plan = make_plan(EVERY, replace(MIXED, seed=seed))
         after_lags = [after for before, after in pairwise(plan) if before.kind == "lag"]
-        assert len(after_lags) >= 2
+        assert len(after_lags) >= 3
         assert not any(fault.awaits_failover for fault in after_lags)
 
 
