@@ -7,8 +7,8 @@ from gong.harness.plurals import times
 from gong.harness.report.coverage import READS, Coverage, coverage
 from gong.history import History
 
-_OF_FOLLOWERS: Final = "lag"
-"""The fault that is not meant to cause a failover."""
+_WITHOUT_FAILOVER: Final = frozenset({"lag", "partition-clients"})
+"""The faults that hit one node, but are not meant to cause a failover."""
 
 
 def fault_warnings(history: History) -> Iterator[str]:
@@ -34,7 +34,7 @@ def run_warnings(covered: Sequence[Coverage], history: History) -> list[str]:
         # Nothing can succeed while all nodes are down. Such a fault tests the recovery.
         if not all(len(each.nodes) == size and each.nodes for each in faults):
             gaps += _missing_operations(faults, names)
-        if kind != _OF_FOLLOWERS:
+        if kind not in _WITHOUT_FAILOVER:
             gaps += _missing_failover(faults, size)
         if kind in unread:
             gaps.append("the server never read its wall clock while it lasted")

@@ -10,12 +10,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import compress, count, filterfalse, pairwise
 from math import inf
-from operator import and_
+from operator import and_, not_
 from typing import Any, Final
 
 from msgspec.structs import replace
 
-from gong.harness.report.faults import CLUSTER, Band, Leader, read_faults
+from gong.harness.report.faults import CLUSTER, CRASHES, Band, Leader, read_faults
 from gong.harness.report.text import name_text
 from gong.history import Event, History, Invocation, Operation, Outcome
 from gong.history.analysis import NS_PER_S, Timings
@@ -25,7 +25,8 @@ READS: Final = frozenset({"contains", "final-read", "get", "peek", "read"})
 """The operations that count as reads. So do read-only transactions, and operations that returned
 false, such as a cas mismatch."""
 FAILOVER_S: Final = 10.0
-"""A new leader is attributed to a fault until this long after its end, or until the next fault."""
+"""A new leader is attributed to a fault until this long after its end, or until the next fault that
+does not start during the election."""
 COVERAGE_COLUMNS: Final = {
     "fault": False,
     "target": False,
@@ -59,6 +60,7 @@ class Fault:
     end: float
     """Infinity if nothing ended the fault."""
     value: Mapping[str, Any]
+    is_crash: bool = False
 
     def __str__(self) -> str:
         return f"{self.name} on {', '.join(self.nodes)}" if self.nodes else self.name
@@ -104,6 +106,7 @@ def faults_of(history: History) -> list[Fault]:
             in_place=in_place.get(bands[0].start, bands[0].start),
             end=max(inf if band.end is None else band.end for band in bands),
             value=bands[0].value,
+            is_crash=bands[0].kind in CRASHES,
         )
         for bands in injections.values()
     ]
@@ -138,12 +141,13 @@ def coverage(history: History, timings: Timings | None = None) -> list[Coverage]
     origin = timings.calls[0] if timings.calls else faults[0].start
     leaders = read_faults(_timed(history)).leaders
     reads, writes = _successes(history, timings)
-    starts = [fault.start for fault in faults]
+    vacant = _vacancies(faults, leaders, writes)
+    starts = [fault.start for fault in compress(faults, map(not_, vacant))]
     found = []
-    for fault in faults:
+    for fault, is_vacant in zip(faults, vacant, strict=True):
         following = bisect_left(starts, fault.end)
         until = min([fault.end + FAILOVER_S * NS_PER_S, *starts[following : following + 1]])
-        before = {leader.shard: leader.name for leader in leaders if leader.time <= fault.start}
+        before = _last_seen(leaders, fault.start)
         after = [leader for leader in leaders if fault.start < leader.time <= until]
         found.append(
             Coverage(
@@ -153,7 +157,7 @@ def coverage(history: History, timings: Timings | None = None) -> list[Coverage]
                 seconds=None
                 if fault.end == inf
                 else round((fault.end - fault.start) / NS_PER_S, 3),
-                hit_leader=_hit_leader(fault, before),
+                hit_leader=_hit_leader(fault, before, is_vacant=is_vacant),
                 leader_changed=_has_changed(before, after),
                 reads=reads.between(fault.in_place, fault.end),
                 writes=writes.between(fault.in_place, fault.end),
@@ -162,13 +166,43 @@ def coverage(history: History, timings: Timings | None = None) -> list[Coverage]
     return found
 
 
-def _hit_leader(fault: Fault, leaders: Mapping[str, str]) -> bool | None:
+def _last_seen(leaders: Sequence[Leader], time: float) -> dict[str, str]:
+    """Return the node that was last seen as the leader of each shard."""
+    return {leader.shard: leader.name for leader in leaders if leader.time <= time}
+
+
+def _vacancies(
+    faults: Sequence[Fault], leaders: Sequence[Leader], writes: "_Successes"
+) -> list[bool]:
+    """Return for each fault whether it started after the leader's crash, with no successor yet.
+
+    A leader that is elected again is not annotated again, but a successful write reveals it.
+    """
+    vacant = []
+    crash: Fault | None = None
+    for fault in faults:
+        seen = _last_seen(leaders, fault.start)
+        if crash is not None and (
+            fault.value.get("leader") is True
+            or seen != _last_seen(leaders, crash.start)
+            or writes.between(crash.start, fault.start)
+        ):
+            crash = None
+        vacant.append(crash is not None)
+        if fault.is_crash and _hit_leader(fault, seen, is_vacant=vacant[-1]):
+            crash = fault
+    return vacant
+
+
+def _hit_leader(fault: Fault, leaders: Mapping[str, str], *, is_vacant: bool) -> bool | None:
     if isinstance(recorded := fault.value.get("leader"), bool):
         return recorded
     if not leaders:
         return None
     if not fault.nodes:
         return "cut" not in fault.value  # such a partition left every node with a majority
+    if is_vacant:
+        return False
     return not {*map(_number, fault.nodes)}.isdisjoint(map(_number, leaders.values()))
 
 

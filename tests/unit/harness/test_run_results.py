@@ -74,6 +74,23 @@ def test_a_late_election_belongs_to_the_fault_before_it(run):
     assert [fault[3] for fault in covered(run)] == [False, True]
 
 
+@pytest.mark.parametrize("is_reelected", [False, True])
+def test_a_killed_leader_leads_again_only_once_a_write_succeeds(run, is_reelected):
+    run.mark("kill", starts=1, node="n1")
+    run.mark("restart", ends=1, node="n1")
+    run.get(0)
+    if is_reelected:
+        run.put(1)
+    run.mark("pause", starts=2, node="n1")
+    run.mark("resume", ends=2)
+    run.mark("leader", node="n2")
+    run.mark("pause", starts=3, node="n2")
+    kill, pause, next_pause = (fault[2:4] for fault in covered(run))
+    assert kill == (True, not is_reelected)
+    assert pause == (is_reelected, True)
+    assert next_pause == (True, False)
+
+
 @pytest.mark.parametrize(
     ("cut", "nodes", "hit"),
     [
@@ -96,12 +113,13 @@ def test_an_operation_that_outlasts_a_fault_does_not_count(run):
     assert covered(run)[0][4:] == (0, 0)
 
 
+@pytest.mark.parametrize("fault", ["lag", "partition-clients"])
 @pytest.mark.parametrize(("node", "hit_leader"), [("n2", False), ("n1", True)])
-def test_a_lag_is_not_expected_to_cause_a_failover(run, node, hit_leader):
-    run.mark("lag", node=node, starts=1)
+def test_some_faults_are_not_expected_to_cause_a_failover(run, fault, node, hit_leader):
+    run.mark(fault, node=node, starts=1)
     run.put(1)
     run.get(1)
-    run.mark("heal-lag", ends=1)
+    run.mark(f"heal-{fault}", ends=1)
     result, _ = result_of(run)
     assert [fault["hit_leader"] for fault in result["coverage"]] == [hit_leader]
     assert result["warnings"] == []
