@@ -170,8 +170,8 @@ class SystemCluster:
 
     async def _launch(self, member: _Member) -> None:
         assert not member.is_up, f"{member.node.name} is already running"
-        if member.was_launched and isinstance(self.network, Namespaces):
-            await ask(self._close_stale_relays, member.node)
+        if member.was_launched:
+            await self.close_stale_relays(member.node.number)
         if member.has_orphans and await ask(self._listens, member.node):
             self._end_orphans(member)  # the main process was only a wrapper around the server
         await member.server.launch(is_first=not member.was_launched)
@@ -202,12 +202,16 @@ class SystemCluster:
     def _listens(self, node: Node) -> bool:
         return any(listens(node.host, port) for port in self._ports_of(node))
 
-    def _close_stale_relays(self, node: Node) -> None:
+    async def close_stale_relays(self, node: int) -> None:
         """Make the node's addresses refuse connections where no process listens any more.
 
         gong reaches a port in a namespace through a relay, which accepts connections until the port
         has refused one. The relay then stops listening, and resets that connection.
         """
+        if isinstance(self.network, Namespaces):
+            await ask(self._probe_relays, self._members[node].node)
+
+    def _probe_relays(self, node: Node) -> None:
         for port in self._ports_of(node):
             with (
                 suppress(OSError),

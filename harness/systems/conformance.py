@@ -233,7 +233,7 @@ class Examination:
         """Check that no part of a server survives a kill."""
         self._need_command()
         place = self._cluster.places[0]
-        self._cluster.kill(place.number)
+        await self._kill(place.number)
         for (node, name), port in self._cluster.ports.items():
             if node == place.number and listens(place.host, port):
                 raise Wrong(
@@ -455,7 +455,7 @@ class Examination:
 
     async def closing(self) -> None:
         """Check that closing a client twice raises no error."""
-        if "close" not in await self._methods():
+        if not {"close", "aclose"} & await self._methods():
             raise NotTried("the client has no close()")
         caller = Caller(self._system, self._places[self._serving])
         await caller.methods()
@@ -481,6 +481,8 @@ class Examination:
         for node in nodes:
             self._cluster.kill(node)
         await self._cluster.settle()
+        for node in nodes:
+            await self._cluster.close_stale_relays(node)
 
     async def _methods(self) -> set[str]:
         caller = Caller(self._system, self._places[self._serving])

@@ -1,11 +1,13 @@
 """`gong run --conformance`: adapters that break a rule are caught, and told what to do."""
 
 import json
+import sys
 from pathlib import Path
 from random import Random
 
 import pytest
 
+from gong.harness.network.namespaces import why_not
 from gong.harness.systems.conformance import RULES, Finding, examine
 from gong.harness.systems.interface import System
 from tests.support import bad_adapters as bad
@@ -18,10 +20,12 @@ STORE = "tests.support.small_store:System"
 ALWAYS = ("the system starts", "methods return what the model says")
 
 
-async def found(system: System, tmp_path: Path, rule: str) -> Finding:
+async def found(system: System, tmp_path: Path, rule: str, network=None) -> Finding:
     """What becomes of one rule; those that others rest on are tried, too."""
     rules = {name: method for name, method in RULES.items() if name in (*ALWAYS, rule)}
-    findings = await examine(system, directory=tmp_path, random=Random(), rules=rules)
+    findings = await examine(
+        system, directory=tmp_path, network=network, random=Random(), rules=rules
+    )
     assert processes_naming(tmp_path) == {} or isinstance(system, bad.StartsElsewhere)
     (finding,) = (finding for finding in findings if finding.rule == rule)
     return finding
@@ -132,6 +136,39 @@ class OnlyTheSecondServes(bad.System):
 )
 async def test_a_correct_adapter_for_a_real_system_is_not_failed(tmp_path, system, rule):
     finding = await found(system(), tmp_path, rule)
+    assert finding.result == "ok", finding
+
+
+class ListensOnItsOwnHost(System):
+    """It has the default `is_healthy`, which only connects."""
+
+    nodes = 1
+
+    def command(self, node):
+        return [sys.executable, "-m", "http.server", "--bind", node.host, node.port()]
+
+    def client(self, node):
+        return ClosesAsynchronously()
+
+
+class ClosesAsynchronously:
+    async def aclose(self):
+        pass
+
+
+@pytest.mark.parametrize(
+    ("rule", "result"),
+    [("is_healthy is false for a paused or dead node", "advice"), ("a kill leaves nothing", "ok")],
+)
+async def test_a_relay_into_a_namespace_is_not_taken_for_the_server(tmp_path, rule, result):
+    if reason := why_not():
+        pytest.skip(f"no network namespaces: {reason}")
+    finding = await found(ListensOnItsOwnHost(), tmp_path, rule, "namespaces")
+    assert finding.result == result, finding
+
+
+async def test_a_client_with_aclose_is_closed_twice(tmp_path):
+    finding = await found(ListensOnItsOwnHost(), tmp_path, "closing a client twice is harmless")
     assert finding.result == "ok", finding
 
 
