@@ -158,8 +158,9 @@ def _(found: findings.Overwritten, timeline: Timeline) -> Words:
 @words_for.register
 def _(found: findings.WronglyRefused, timeline: Timeline) -> Words:
     value, before = show(found.culprit.action.value[0]), timeline.step(found.before)
+    missed = "the delete" if found.before.operation.f == "delete" else f"the write of {value}"
     anomaly, summary, closing = missing_write(
-        found.culprit, found.before, found.seen_later, f"the write of {value}", timeline
+        found.culprit, found.before, found.seen_later, missed, timeline
     )
     reason = (
         f"The value was {value} after {before}, and nothing can have changed it since, so the cas "

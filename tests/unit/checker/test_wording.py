@@ -16,6 +16,7 @@ from gong.checker.explain.findings import (
     NoPlace,
     Scope,
     TooLate,
+    WronglyRefused,
     mention,
 )
 from gong.checker.explain.wording import explanation_of, tell
@@ -101,3 +102,10 @@ def test_steps_give_overlap_outcome_node_and_place() -> None:
         (1, None, 3),
         (2, "n2", None),
     ]
+
+
+def test_a_lost_delete_is_called_a_delete() -> None:
+    model = find_model("kv")
+    delete = mention(operation(0, "delete", None, call=0, return_=1), model)
+    cas = mention(operation(1, "cas", [None, "a"], False, call=2, return_=3), model)
+    assert "the delete was acknowledged" in tell(WronglyRefused(cas, delete))
