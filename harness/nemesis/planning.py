@@ -31,8 +31,9 @@ _TWO_ELECTIONS: Final = 1.75
 """The length in failover times of a fault that disturbs an election, and then awaits another."""
 _GAP: Final = (0.4, 0.8)
 """The length of a quiet gap in failover times."""
-_LAG: Final = (1.0, 1.25)
-"""The time in failover times for which a lag grows before another fault starts."""
+_LAG: Final = (1.6, 1.8)
+"""The time in failover times for which a lag is in place before another fault starts. A follower
+resends a request only after its own timeout, so a shorter lag makes it resend few."""
 _SHORT_PER_LONG: Final = 2
 _TIMEOUT_MAX_S: Final = 10.0
 """No fault is planned to outlast a longer client timeout, which would use up the run."""
@@ -90,7 +91,7 @@ class _Planner:
         self._measured = Counter[str]()
         self._crashes = self._shuffled((True, True, False))
         self._long_lags = cycle((True, False))
-        self._short_lags = cycle((False, True, False))
+        self._short_lags = cycle((False, False, False, True))
         self._background = self._with_role(Role.BACKGROUND)
         self._backgrounds = self._shuffled([name for name in self._background if name != "lag"])
 

@@ -6,6 +6,7 @@ from itertools import pairwise
 import pytest
 
 from gong.harness.nemesis.kinds import KINDS, Need, all_kinds
+from gong.harness.nemesis.links import LAG_MAX_S
 from gong.harness.nemesis.planning import FAILOVER_S, Settings, make_plan
 from gong.harness.network.interface import Ability
 
@@ -86,6 +87,7 @@ def test_all_lets_a_follower_lag_repeatedly_but_not_while_a_failover_is_measured
         plan = make_plan(EVERY, replace(MIXED, seed=seed))
         after_lags = [after for before, after in pairwise(plan) if before.kind == "lag"]
         assert len(after_lags) >= 3
+        assert all(fault.length_s > LAG_MAX_S for fault in plan if fault.kind == "lag")
         assert not any(fault.awaits_failover for fault in after_lags)
 
 
