@@ -75,7 +75,7 @@ def summary(result: Mapping[str, Any], figures: Sequence[str] = ()) -> str:
         f"  throughput   {result['throughput']:,.0f} per second for {result['seconds']:.1f} s",
         (
             f"  latency      p50 {latency['p50']:.1f} ms, p99 {latency['p99']:.1f} ms, "
-            f"max {latency['max']:.0f} ms"
+            f"max {latency['max']:.{1 if latency['max'] < 10 else 0}f} ms"
         ),
     ]
     if result["faults"]:

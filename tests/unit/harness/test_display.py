@@ -82,6 +82,11 @@ def test_a_summary_begins_with_the_verdict_and_ends_with_the_report() -> None:
     assert lines[-1].endswith("runs/kv-1/report.html")
 
 
+def test_a_short_maximum_latency_is_not_rounded_below_the_percentiles() -> None:
+    fast = RESULT | {"latency_ms": {"p50": 0.2, "p99": 0.4, "max": 0.44}}
+    assert "p99 0.4 ms, max 0.4 ms" in summary(fast)
+
+
 def test_a_count_of_one_is_singular() -> None:
     text = summary(RESULT | {"retries": 1, "leader_changes": 1})
     assert "unknown), 1 retry\n" in text
