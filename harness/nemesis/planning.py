@@ -33,7 +33,7 @@ _GAP: Final = (0.4, 0.8)
 """The length of a quiet gap in failover times."""
 _LAG: Final = (1.6, 1.8)
 """The time in failover times for which a lag is in place before another fault starts. A follower
-resends a request only after its own timeout, so a shorter lag makes it resend few."""
+resends a request only after its own timeout, so a shorter lag causes few resends."""
 _SHORT_PER_LONG: Final = 2
 _TIMEOUT_MAX_S: Final = 10.0
 """No fault is planned to outlast a longer client timeout, which would use up the run."""
@@ -90,8 +90,8 @@ class _Planner:
         self._long_faults = count()
         self._measured = Counter[str]()
         self._crashes = self._shuffled((True, True, False))
-        self._long_lags = cycle((True, False))
-        self._short_lags = cycle((False, False, False, True))
+        self._lag_before_long = cycle((True, False))
+        self._lag_before_short = cycle((False, False, False, True))
         self._background = self._with_role(Role.BACKGROUND)
         self._backgrounds = self._shuffled([name for name in self._background if name != "lag"])
 
@@ -174,7 +174,7 @@ class _Planner:
 
         Lags have a fixed share, because one lag makes a follower resend only a few requests.
         """
-        if "lag" in self._kinds and next(self._short_lags):
+        if "lag" in self._kinds and next(self._lag_before_short):
             return "lag"
         return next(self._backgrounds, None) if self._random.random() < 0.7 else None
 
@@ -184,7 +184,7 @@ class _Planner:
         Slow links keep many requests at every stage of replication, and a lag leaves one candidate
         far behind. A lag also delays the election, so it would distort a measured failover time.
         """
-        if "lag" in self._kinds and not fault.awaits_failover and next(self._long_lags):
+        if "lag" in self._kinds and not fault.awaits_failover and next(self._lag_before_long):
             return "lag"
         return "slow" if "slow" in self._kinds and self._random.random() < 0.75 else None
 
