@@ -26,7 +26,6 @@ class Store(ThreadingHTTPServer):
     def __init__(
         self, port: int, file: Path, *, is_stale: bool, is_slow: bool, serves_at: float
     ) -> None:
-        super().__init__(("127.0.0.1", port), Handler)
         self.is_slow = is_slow
         self.lock = threading.Lock()
         self.is_stale = is_stale
@@ -36,6 +35,8 @@ class Store(ThreadingHTTPServer):
         for line in file.read_text().splitlines() if file.exists() else ():
             self.values |= json.loads(line)
         self.file = file.open("a", buffering=1)
+        # Listen last, because faults may begin as soon as the port is open.
+        super().__init__(("127.0.0.1", port), Handler)
 
     def get(self, key: str) -> Any:  # noqa: ANN401
         at, value = self.cached.get(key, (0.0, None))
