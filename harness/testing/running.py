@@ -51,6 +51,8 @@ _READ_S: Final = 0.1
 """The additional time for each final read. It is a guess; most reads take about 1 ms."""
 _REACHABLE_TIMEOUT_S: Final = 5.0
 """Bounds `wait_reachable`, because a node is never reachable if the test has cut its links."""
+_WARM_UP_TIMEOUT_S: Final = 10.0
+"""How long a load may run before its block begins, if some kind of operation gets no response."""
 _LOOK_AGAIN_S: Final = 0.02
 _CLIENTS_MAX: Final = 1000
 """The limit for all loads of a test together. After an unknown outcome, a client's process number
@@ -306,8 +308,9 @@ class RunningSystem:
     ) -> AsyncIterator[Played]:
         """Run a workload during the block, and then read every key from each node.
 
-        If a fault is still active at the end, such as a node that is down, only the healthy nodes
-        are read.
+        Unless a fault is active, the block begins when each kind of operation has been answered
+        once, or after ten seconds. If a fault is still active at the end, such as a node that is
+        down, only the healthy nodes are read.
 
         Args:
             workload: the name of the workload, as for `gong run --workload`. It also determines the
@@ -337,10 +340,13 @@ class RunningSystem:
         played, stop = Played(), trio.Event()
         # Each earlier request used at most one number and recorded at least one event, so the
         # numbers from here on are unused.
-        load = numbered_from(len(self.recording.load.events), found.load)
+        earlier_events = len(self.recording.load.events)
+        load = numbered_from(earlier_events, found.load)
         load = stagger(load, rate=rate) if rate else load
         async with trio.open_nursery() as loading:
             loading.start_soon(self._play, load, asking, stop, played)
+            if not self._has_active_fault():
+                await self._warm_up(found, earlier_events)
             yield played
             stop.set()
         await self.settle()
@@ -351,6 +357,23 @@ class RunningSystem:
         await self._read_finally(found, tuple(played.keys))
         self._refuse_silence(found)
 
+    async def _warm_up(self, workload: Workload, seen: int) -> None:
+        """Wait for a response to each kind of operation, among the events after the first `seen`.
+
+        The first fault then has data to damage, and a short block is not inconclusive by chance.
+        """
+        events, unanswered = self.recording.load.events, set(workload.operations)
+        with trio.move_on_after(_WARM_UP_TIMEOUT_S):
+            while unanswered:
+                await trio.sleep(_LOOK_AGAIN_S)
+                new = events[seen:]
+                seen += len(new)
+                unanswered -= _answered(new)
+
+    def _has_active_fault(self) -> bool:
+        is_down = not all(map(self.cluster.is_up, self.nodes))
+        return bool(is_down or self._is_cut or self._paused or self._disks.failures)
+
     async def _read_finally(self, workload: Workload, keys: Sequence[Any]) -> None:
         """Read every key from each node or, during a fault, once from each healthy node."""
 
@@ -360,8 +383,7 @@ class RunningSystem:
             return played
 
         limit_s = ANSWER_TIMEOUT_S + len(keys) * _READ_S
-        has_fault = self._is_cut or self._paused or self._disks.failures
-        if has_fault or not all(map(self.cluster.is_up, self.nodes)):
+        if self._has_active_fault():
             # A node that cannot reach the others may be right not to respond.
             nodes = await self.cluster.healthy()
             for node in (*nodes, *nodes[: len(nodes) > 1]):
@@ -415,7 +437,7 @@ class RunningSystem:
     def _refuse_silence(self, workload: Workload) -> None:
         """Raise NotJudged if so little happened that the history would pass vacuously."""
         events = self.recording.load.events
-        answered = {event.f for event in events if isinstance(event, Ok) or _is_mismatch(event)}
+        answered = _answered(events)
         for f in workload.operations:
             if f not in answered:
                 raise NotJudged(
@@ -484,6 +506,11 @@ def _refuse_defects(clients: Sequence[Client]) -> None:
     defects = dict.fromkeys(defect for client in clients for defect in client.defects)
     if defects:
         raise NotJudged(f"the adapter has a bug: {'; '.join(defects)}")
+
+
+def _answered(events: Sequence[Event]) -> set[str]:
+    """Return the kinds of operation that received a response."""
+    return {event.f for event in events if isinstance(event, Ok) or _is_mismatch(event)}
 
 
 def _is_mismatch(event: Event) -> bool:

@@ -1,17 +1,21 @@
 """A running system as the fixture `system` gives it, without processes."""
 
+from contextlib import asynccontextmanager
 from dataclasses import replace
+from random import Random
 from types import SimpleNamespace
 from typing import cast
 
 import pytest
+import trio
 
 from gong.harness.systems import Node, System
-from gong.harness.systems.cluster import SystemCluster
+from gong.harness.systems.cluster import SystemCluster, open_system
+from gong.harness.testing.errors import NotJudged
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.running import RunningSystem, numbered_from
 from gong.harness.workloads import WORKLOADS, Workload, find_workload, simulate
-from gong.history import Outcome
+from gong.history import Ok, Outcome
 
 WITHOUT_VALUES = ("counter", "mutex", "eventual-counter", "unique-ids")
 TAKE_OFFSETS = ("poll", "commit_offset", "log_read")
@@ -48,6 +52,73 @@ def test_the_adapter_decides_which_errors_of_a_client_are_definite() -> None:
             client.put("x", value)
     outcomes = [operation.outcome for operation in recording.operations]
     assert outcomes == [Outcome.FAILED, Outcome.UNKNOWN, Outcome.UNKNOWN]
+
+
+class InMemory(System):
+    """A store that responds after a moment, and refuses the operations in `refused`."""
+
+    nodes = 1
+    definite = (PermissionError,)
+    unique_keys = False
+
+    def __init__(self, *refused):
+        self.refused = refused
+
+    async def client(self, _node):
+        def method(f):
+            async def call(*_):
+                await trio.sleep(0.01)
+                if f in self.refused:
+                    raise PermissionError(f"no {f}")
+
+            return call
+
+        return SimpleNamespace(get=method("get"), put=method("put"), delete=method("delete"))
+
+    async def pause(self, _node):
+        pass
+
+    async def resume(self, _node):
+        pass
+
+
+@asynccontextmanager
+async def running(system, directory, clock):
+    async with open_system(system, directory=directory, random=Random()) as cluster:
+        await cluster.start_all()
+        clock.autojump_threshold = 0  # not earlier, because starting waits for threads
+        yield RunningSystem(cluster, SharedRecording())
+        clock.autojump_threshold = float("inf")
+
+
+async def test_the_block_of_each_load_begins_when_every_operation_has_been_answered(
+    tmp_path, mock_clock
+):
+    async with running(InMemory(), tmp_path, mock_clock) as store:
+        events = store.recording.load.events
+        for _ in range(2):
+            earlier, started = len(events), trio.current_time()
+            async with store.load():
+                answered = {event.f for event in events[earlier:] if isinstance(event, Ok)}
+                assert answered == {"get", "put", "delete"}
+                assert trio.current_time() - started < 10
+
+
+async def test_a_load_is_inconclusive_if_an_operation_is_never_answered(tmp_path, mock_clock):
+    async with running(InMemory("delete"), tmp_path, mock_clock) as store:
+        with pytest.raises(NotJudged, match=r"no delete was ever answered; .*no delete"):
+            async with store.load(rate=100):
+                waited_s = trio.current_time()
+    assert 10 <= waited_s < 20
+
+
+async def test_a_block_begins_at_once_during_a_fault(tmp_path, mock_clock):
+    async with running(InMemory(), tmp_path, mock_clock) as store:
+        store.pause()
+        async with store.load() as played:
+            assert played.ok == 0
+            store.resume()
+            await trio.sleep(1)
 
 
 def written(workload: Workload, number: int) -> set[str]:
