@@ -1,5 +1,6 @@
 """The Trio API with which a test injects faults into a system, calls it and runs loads."""
 
+from collections import Counter
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import (
     asynccontextmanager,
@@ -328,7 +329,7 @@ class RunningSystem:
         """
         asking = [self._loader(number) for number in range(clients)]
         try:
-            methods = await asking[0].methods()
+            methods = await self._methods(asking)
             found = find_workload(workload, methods=methods, keys=keys)
         except (OSError, WorkloadError) as why:
             raise NotJudged(f"cannot run the workload: {why}") from why
@@ -356,6 +357,21 @@ class RunningSystem:
             await trio.sleep(self.cluster.system.settle_s)
         await self._read_finally(found, tuple(played.keys))
         self._refuse_silence(found)
+
+    async def _methods(self, clients: Sequence[Client]) -> set[str]:
+        """Return the methods of the adapter's client, asking a node that is running if possible."""
+        running = set(filter(self.cluster.is_up, self.nodes)) - self._paused
+        client = next((each for each in clients if each.node.number in running), clients[0])
+        try:
+            return await client.methods()
+        except Exception as why:
+            await client.close()
+            if not self._has_active_fault():
+                raise
+            raise NotJudged(
+                f"cannot run the workload: creating a client of {client.node.name} during a fault "
+                f"raised {type(why).__name__}: {why}; begin the load before the fault"
+            ) from why
 
     async def _warm_up(self, workload: Workload, seen: int) -> None:
         """Wait for a response to each kind of operation, among the events after the first `seen`.
@@ -440,8 +456,14 @@ class RunningSystem:
         answered = _answered(events)
         for f in workload.operations:
             if f not in answered:
+                errors = Counter(
+                    event.error
+                    for event in events
+                    if isinstance(event, Fail | Info) and event.f == f and event.error
+                )
+                why = "".join(f"; its usual error was: {text}" for text, _ in errors.most_common(1))
                 raise NotJudged(
-                    f"the load is inconclusive: no {f} was ever answered{self._last_error()}"
+                    f"the load is inconclusive: no {f} was ever answered{why or self._last_error()}"
                 )
         if TXN in workload.operations:
             operations = pair(enumerate(events, start=1)).operations

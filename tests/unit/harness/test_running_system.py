@@ -57,17 +57,23 @@ def test_the_adapter_decides_which_errors_of_a_client_are_definite() -> None:
 class InMemory(System):
     """A store that responds after a moment, and refuses the operations in `refused`."""
 
-    nodes = 1
+    nodes = 2
     definite = (PermissionError,)
     unique_keys = False
 
     def __init__(self, *refused):
         self.refused = refused
+        self.paused = set()
 
-    async def client(self, _node):
+    async def client(self, node):
+        if node.number in self.paused:
+            raise RuntimeError("cannot connect")
+
         def method(f):
             async def call(*_):
                 await trio.sleep(0.01)
+                if node.number in self.paused:
+                    raise PermissionError("paused")
                 if f in self.refused:
                     raise PermissionError(f"no {f}")
 
@@ -75,11 +81,11 @@ class InMemory(System):
 
         return SimpleNamespace(get=method("get"), put=method("put"), delete=method("delete"))
 
-    async def pause(self, _node):
-        pass
+    async def pause(self, node):
+        self.paused.add(node.number)
 
-    async def resume(self, _node):
-        pass
+    async def resume(self, node):
+        self.paused.discard(node.number)
 
 
 @asynccontextmanager
@@ -106,19 +112,35 @@ async def test_the_block_of_each_load_begins_when_every_operation_has_been_answe
 
 async def test_a_load_is_inconclusive_if_an_operation_is_never_answered(tmp_path, mock_clock):
     async with running(InMemory("delete"), tmp_path, mock_clock) as store:
-        with pytest.raises(NotJudged, match=r"no delete was ever answered; .*no delete"):
+        with pytest.raises(NotJudged, match=r"no delete was ever answered; .*no delete"):  # noqa: PT012
             async with store.load(rate=100):
                 waited_s = trio.current_time()
+                await pause_all(store)  # the errors that follow are not the cause
+                await trio.sleep(0.1)
     assert 10 <= waited_s < 20
 
 
 async def test_a_block_begins_at_once_during_a_fault(tmp_path, mock_clock):
     async with running(InMemory(), tmp_path, mock_clock) as store:
-        store.pause()
+        store.pause(1)
+        await store.settle()
         async with store.load() as played:
             assert played.ok == 0
-            store.resume()
+            store.resume(1)
             await trio.sleep(1)
+
+
+async def test_a_load_that_cannot_create_any_client_says_when_to_begin(tmp_path, mock_clock):
+    async with running(InMemory(), tmp_path, mock_clock) as store:
+        await pause_all(store)
+        with pytest.raises(NotJudged, match="cannot connect; begin the load before the fault"):
+            await store.load().__aenter__()
+
+
+async def pause_all(store):
+    for node in store.nodes:
+        store.pause(node)
+    await store.settle()
 
 
 def written(workload: Workload, number: int) -> set[str]:
