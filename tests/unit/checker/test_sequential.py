@@ -23,6 +23,8 @@ from gong.history import Operation
 from tests.support.strategies import operation, timeline
 from tests.support.time_limits import SLACK_S
 
+pytestmark = pytest.mark.usefixtures("patient_weaker_orders")
+
 REGISTER = find_model("register")
 
 STALE = str(Path(__file__).parents[2] / "data" / "histories" / "bad" / "register-stale-read.jsonl")
