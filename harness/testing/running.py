@@ -530,7 +530,7 @@ def _refuse_defects(clients: Sequence[Client]) -> None:
         raise NotJudged(f"the adapter has a bug: {'; '.join(defects)}")
 
 
-def _answered(events: Sequence[Event]) -> set[str]:
+def _answered(events: Sequence[Event]) -> set[str | None]:
     """Return the kinds of operation that received a response."""
     return {event.f for event in events if isinstance(event, Ok) or _is_mismatch(event)}
 
