@@ -17,8 +17,12 @@ def too_few_successes(
     for f in wanted:
         if succeeded[f] < at_least:
             count = f"only {succeeded[f]}" if succeeded[f] else "no"
-            tried = sum(operation.f == f for operation in operations)
-            return f"too quiet: {count} {f} succeeded, of {tried} attempted"
+            tried = [operation for operation in operations if operation.f == f]
+            reason = f"too quiet: {count} {f} succeeded, of {len(tried)} attempted"
+            mismatches = sum(operation.is_mismatch for operation in tried)
+            if mismatches > len(tried) / 2:
+                reason += f"; {mismatches} found another value, so try more keys or fewer clients"
+            return reason
     return None
 
 

@@ -15,7 +15,11 @@ async def test_reads_are_late(tmp_path: Path) -> None:
 
 async def test_reads_after_a_sync_are_fresh_while_the_leader_stays(tmp_path: Path) -> None:
     """Slow links keep the leader. After a pause it could be replaced, and serve stale reads."""
-    done = await judge(
-        "zookeeper:sync", "--workload", "kv", "--nemesis", "slow", "--time-limit", 5, out=tmp_path
-    )
+    done = await judge("zookeeper:sync", "--nemesis", "slow", out=tmp_path)
+    assert done.code == 0, done.out + done.err
+
+
+async def test_cas_and_delete_are_linearizable(tmp_path: Path) -> None:
+    """With the adapter's two keys, so few cas succeed that a slow machine may see none."""
+    done = await judge("zookeeper:sync", "--workload", "kv", "--keys", 12, out=tmp_path)
     assert done.code == 0, done.out + done.err

@@ -47,6 +47,15 @@ def test_a_cas_that_found_another_value_has_not_succeeded() -> None:
     assert too_few_successes([operation("contains", output=False)], ("contains",)) is None
 
 
+def test_contention_is_named_as_the_cause_if_most_cas_found_another_value() -> None:
+    mismatch, timeout = operation("cas", output=False), operation("cas", Outcome.UNKNOWN)
+    reason = "too quiet: no cas succeeded, of 3 attempted"
+    assert too_few_successes([mismatch, timeout, timeout], ("cas",)) == reason
+    assert too_few_successes([mismatch, mismatch, timeout], ("cas",)) == (
+        f"{reason}; 2 found another value, so try more keys or fewer clients"
+    )
+
+
 def test_a_fault_has_to_hit_a_busy_system() -> None:
     done = [operation("read", at=second / 10) for second in range(100)]
     assert too_slow_before(done, 5e9, rate=9) is None
