@@ -12,8 +12,8 @@ from gong.harness.systems.catalogue import find_system
 from tests.support.needed import is_missing
 from tests.support.processes import Finished, processes_naming
 
-TRIES: Final = 3
-"""A bug of somebody else shows itself nine times of ten, so not in one run of a thousand like this."""
+TRIES: Final = 5
+"""The most runs in which to find a known bug. Some are races, which about one run in ten misses."""
 TIMEOUT_S: Final = 300
 """Of one run. They take half a minute, and minutes where many share two processors."""
 
