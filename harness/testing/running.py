@@ -461,10 +461,11 @@ class RunningSystem:
                     for event in events
                     if isinstance(event, Fail | Info) and event.f == f and event.error
                 )
-                why = "".join(f"; its usual error was: {text}" for text, _ in errors.most_common(1))
-                raise NotJudged(
-                    f"the load is inconclusive: no {f} was ever answered{why or self._last_error()}"
-                )
+                if errors:
+                    why = f"; its usual error was: {errors.most_common(1)[0][0]}"
+                else:
+                    why = self._last_error()
+                raise NotJudged(f"the load is inconclusive: no {f} was ever answered{why}")
         if TXN in workload.operations:
             operations = pair(enumerate(events, start=1)).operations
             if reason := too_little_contention(operations):

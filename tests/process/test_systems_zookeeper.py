@@ -20,6 +20,6 @@ async def test_reads_after_a_sync_are_fresh_while_the_leader_stays(tmp_path: Pat
 
 
 async def test_cas_and_delete_are_linearizable(tmp_path: Path) -> None:
-    """With the adapter's two keys, so few cas succeed that a slow machine may see none."""
+    """The test uses 12 keys, because with the default of two a slow run may have no successful cas."""
     done = await judge("zookeeper:sync", "--workload", "kv", "--keys", 12, out=tmp_path)
     assert done.code == 0, done.out + done.err

@@ -13,7 +13,7 @@ from tests.support.needed import is_missing
 from tests.support.processes import Finished, processes_naming
 
 TRIES: Final = 5
-"""The most runs in which to find a known bug. Some are races, which about one run in ten misses."""
+"""The maximum number of runs in which to find a known bug, because one run can miss a race."""
 TIMEOUT_S: Final = 300
 """Of one run. They take half a minute, and minutes where many share two processors."""
 
