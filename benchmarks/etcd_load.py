@@ -10,8 +10,8 @@ from contextlib import ExitStack
 from pathlib import Path
 from random import Random
 
-from gong.harness.bench.meter import cpu_s
-from gong.harness.network.ports import free_ports
+from gong.harness.cluster.network.ports import free_ports
+from gong.harness.own_store.bench.meter import cpu_s
 
 WARM_UP_S = 1.0
 GO_PACKAGES = Path("/usr/share/gocode")

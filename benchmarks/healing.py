@@ -22,10 +22,10 @@ from benchmarks.sustained import leader_of
 from gong.clients import KvClient, open_client
 from gong.clients.connection import CannotConnect, ask_status
 from gong.clients.errors import ClientError
-from gong.harness.network.interface import Network
-from gong.harness.network.opening import open_network
-from gong.harness.network.partitions import alone
-from gong.harness.systems.builtin.cluster import LocalCluster, open_cluster
+from gong.harness.cluster.network.interface import Network
+from gong.harness.cluster.network.opening import open_network
+from gong.harness.cluster.network.partitions import alone
+from gong.harness.own_store.cluster import LocalCluster, open_cluster
 from gong.node.types import Address
 
 GOAL_S: Final = 2.0

@@ -18,9 +18,9 @@ from typing import Final
 
 import trio
 
-from gong.harness.network.interface import CLIENTS, CannotIsolate
-from gong.harness.network.opening import Kind, open_network
-from gong.harness.network.ports import free_ports
+from gong.harness.cluster.network.interface import CLIENTS, CannotIsolate
+from gong.harness.cluster.network.opening import Kind, open_network
+from gong.harness.cluster.network.ports import free_ports
 
 TICKS_PER_S: Final = 100
 
@@ -76,7 +76,7 @@ def _processes() -> Iterator[Path]:
     """Yield this process, and the child processes that forward its traffic."""
     yield Path("/proc/self")
     for command in Path("/proc").glob("[0-9]*/cmdline"):
-        if b"gong.harness.network" in _read(command):
+        if b"gong.harness.cluster.network" in _read(command):
             _, parent = _stat(command.parent)[:2]
             if int(parent) == os.getpid():
                 yield command.parent

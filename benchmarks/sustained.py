@@ -25,8 +25,8 @@ import trio
 
 from gong.clients.connection import CannotConnect, ask_status
 from gong.clients.pipeline import Pipeline
-from gong.harness.bench.load import LoadClient, Samples
-from gong.harness.systems.builtin.cluster import LocalCluster, open_cluster
+from gong.harness.own_store.bench.load import LoadClient, Samples
+from gong.harness.own_store.cluster import LocalCluster, open_cluster
 from gong.history.analysis import nearest_rank
 from gong.node.readers import Readers
 from gong.node.types import ReplicaId

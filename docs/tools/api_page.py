@@ -16,8 +16,8 @@ import gong
 
 PACKAGES: Final = (
     "gong.checker", "gong.history", "gong.clients", "gong.node.embedded", "gong.node.errors",
-    "gong.harness.systems", "gong.harness.workloads", "gong.harness.nemesis",
-    "gong.harness.network", "gong.harness.report", "gong.harness.simulation.programs",
+    "gong.harness.adapters", "gong.harness.workloads", "gong.harness.faults",
+    "gong.harness.cluster.network", "gong.harness.report", "gong.harness.simulation.programs",
 )  # fmt: skip
 """The modules besides `gong` whose names are public."""
 

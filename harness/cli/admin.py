@@ -15,12 +15,12 @@ import click
 import trio
 
 from gong.clients.connection import CannotConnect, ConnectionLost, connect
-from gong.harness.admin import compare_replicas
-from gong.harness.admin.cluster_status import View, all_to_json, all_to_lines, look
-from gong.harness.admin.discovery import ANSWER_TIMEOUT_S, Contact, Found, status_of
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.backup import backup, describe, rescue, restore
 from gong.harness.cli.cluster_options import address_of, admin_options, options_of, shared_option
+from gong.harness.own_store.admin import compare_replicas
+from gong.harness.own_store.admin.cluster_status import View, all_to_json, all_to_lines, look
+from gong.harness.own_store.admin.discovery import ANSWER_TIMEOUT_S, Contact, Found, status_of
 from gong.node.protocols import PROTOCOLS
 from gong.node.types import Address, ReplicaId, ReplicaInfo
 from gong.node.wire.messages import (

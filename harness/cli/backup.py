@@ -1,6 +1,6 @@
 """`gong admin backup`, `describe`, `restore` and `rescue`: the commands for backup files.
 
-The logic is in `gong.harness.admin`.
+The logic is in `gong.harness.own_store.admin`.
 """
 
 import json
@@ -14,13 +14,13 @@ import click
 import trio
 
 from gong.clients.connection import CannotConnect
-from gong.harness.admin.backup_file import Description, Writer, check
-from gong.harness.admin.discovery import Contact, Found
-from gong.harness.admin.rescue import check_is_lost, state_on_disk
-from gong.harness.admin.restore import NotRestored, check_is_new, holds, put_all
-from gong.harness.admin.shard_copy import copying
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.cluster_options import admin_options, options_of
+from gong.harness.own_store.admin.backup_file import Description, Writer, check
+from gong.harness.own_store.admin.discovery import Contact, Found
+from gong.harness.own_store.admin.rescue import check_is_lost, state_on_disk
+from gong.harness.own_store.admin.restore import NotRestored, check_is_new, holds, put_all
+from gong.harness.own_store.admin.shard_copy import copying
 from gong.node.config import ClusterConfig, load_config
 from gong.node.errors import ConfigError, NodeError
 from gong.node.types import Address, ReplicaId

@@ -9,15 +9,15 @@ import msgspec
 import trio
 
 from gong.clients.ordered import WINDOW_MAX
-from gong.harness.bench.delays import DelaysError, read_delays
-from gong.harness.bench.meter import MEMORY_FILESYSTEMS, filesystem
-from gong.harness.bench.runner import BenchError, BenchOptions, BenchResult, measure
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.numbers import POSITIVE
 from gong.harness.cli.protocols import ProtocolName
-from gong.harness.layout import check_layout
-from gong.harness.systems.builtin.certificates import why_not
-from gong.harness.systems.builtin.cluster import StartError
+from gong.harness.errors import StartError
+from gong.harness.own_store.bench.delays import DelaysError, read_delays
+from gong.harness.own_store.bench.meter import MEMORY_FILESYSTEMS, filesystem
+from gong.harness.own_store.bench.runner import BenchError, BenchOptions, BenchResult, measure
+from gong.harness.own_store.certificates import why_not
+from gong.harness.own_store.layout import check_layout
 from gong.node.protocols import find_protocol
 from gong.node.runtime.descriptors import raise_limit
 

@@ -9,9 +9,9 @@ from typing import Any, Final, TypeVar
 import click
 
 from gong.clients.trust import speaking_tls
-from gong.harness.admin.discovery import Contact
 from gong.harness.cli import InputError
 from gong.harness.cli.numbers import POSITIVE
+from gong.harness.own_store.admin.discovery import Contact
 from gong.node.errors import ConfigError
 from gong.node.types import Address
 

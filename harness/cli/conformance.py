@@ -15,13 +15,13 @@ import msgspec
 import trio
 from click.core import ParameterSource
 
+from gong.harness.adapters.catalogue import UnknownSystem, find_system
 from gong.harness.cli import ExitCode, InputError
-from gong.harness.network.namespaces import why_not
-from gong.harness.network.opening import Kind
-from gong.harness.systems.catalogue import UnknownSystem, find_system
-from gong.harness.systems.conformance import NO_NODES, Finding, examine
-from gong.harness.systems.hooks import NO_NETWORK
-from gong.harness.systems.interface import System
+from gong.harness.cluster.hooks import NO_NETWORK
+from gong.harness.cluster.interface import System
+from gong.harness.cluster.network.namespaces import why_not
+from gong.harness.cluster.network.opening import Kind
+from gong.harness.conformance.rules import NO_NODES, Finding, examine
 from gong.node.runtime.nursery import bare_errors
 
 _TAKEN: Final = {"conformance", "system", "replicas", "network", "out", "as_json"}

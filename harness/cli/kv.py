@@ -11,9 +11,9 @@ import trio
 
 from gong.clients import ClientError, Indeterminate, KvClient, open_client
 from gong.clients.connection import CannotConnect
-from gong.harness.admin.discovery import Contact, client_of
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.cluster_options import CommandT, cluster_options, options_of, shared_option
+from gong.harness.own_store.admin.discovery import Contact, client_of
 from gong.node.wire.kv import PAGE_KEYS_MAX
 from gong.node.wire.messages import COMMAND_BYTES_MAX
 

@@ -10,22 +10,22 @@ import click
 import msgspec
 from click.core import ParameterSource
 
+from gong.harness.adapters.catalogue import MAELSTROM_TEST
+from gong.harness.adapters.maelstrom.network import LATENCIES
+from gong.harness.adapters.maelstrom.settings import NODES_MAX, Settings
+from gong.harness.adapters.maelstrom.topologies import TOPOLOGIES
+from gong.harness.adapters.maelstrom.workloads import WORKLOADS
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.maelstrom_options import read_settings
 from gong.harness.cli.numbers import NOT_NEGATIVE, POSITIVE
-from gong.harness.launch import FinishedRun, perform, save
-from gong.harness.preparation import PreparedRun
 from gong.harness.run.display import summary
+from gong.harness.run.launch import FinishedRun, perform, save
+from gong.harness.run.maelstrom.diagram import write_message_diagram
+from gong.harness.run.maelstrom.exercise import Exercise
+from gong.harness.run.maelstrom.planning import FAULTS, plan_faults
+from gong.harness.run.maelstrom.results import conclude, figures
 from gong.harness.run.options import RunOptions
-from gong.harness.systems.catalogue import MAELSTROM_TEST
-from gong.harness.systems.maelstrom.diagram import write_message_diagram
-from gong.harness.systems.maelstrom.exercise import Exercise
-from gong.harness.systems.maelstrom.network import LATENCIES
-from gong.harness.systems.maelstrom.planning import FAULTS, plan_faults
-from gong.harness.systems.maelstrom.results import conclude, figures
-from gong.harness.systems.maelstrom.settings import NODES_MAX, Settings
-from gong.harness.systems.maelstrom.topologies import TOPOLOGIES
-from gong.harness.systems.maelstrom.workloads import WORKLOADS
+from gong.harness.run.preparation import PreparedRun
 
 _EPILOG = """\b
 Example:

@@ -8,13 +8,13 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from gong.checker import CheckerError, find_model
+from gong.harness.adapters.maelstrom.adapter import Program
+from gong.harness.adapters.maelstrom.journal import is_client
+from gong.harness.adapters.maelstrom.services import SERVICES
+from gong.harness.adapters.maelstrom.settings import DEFAULT_NODES, NODES_MAX, Settings
+from gong.harness.adapters.maelstrom.workloads import WORKLOADS, Workload
 from gong.harness.errors import InputError
-from gong.harness.systems.maelstrom.adapter import Program
-from gong.harness.systems.maelstrom.journal import is_client
-from gong.harness.systems.maelstrom.planning import FAULTS, kinds_of
-from gong.harness.systems.maelstrom.services import SERVICES
-from gong.harness.systems.maelstrom.settings import DEFAULT_NODES, NODES_MAX, Settings
-from gong.harness.systems.maelstrom.workloads import WORKLOADS, Workload
+from gong.harness.run.maelstrom.planning import FAULTS, kinds_of
 
 CLIENTS_MAX: Final = 1000
 _OF_SSH: Final = ("username", "password", "ssh_private_key", "strict_host_key_checking", "no_ssh")

@@ -8,18 +8,18 @@ import click
 import msgspec
 from click.core import ParameterSource
 
+from gong.harness.adapters.catalogue import SYSTEMS
 from gong.harness.cli import ExitCode
 from gong.harness.cli.conformance import check_conformance
 from gong.harness.cli.numbers import POSITIVE
 from gong.harness.cli.protocols import ProtocolName
 from gong.harness.cli.workload_names import WorkloadName
-from gong.harness.launch import FinishedRun, launch, launch_and_keep
-from gong.harness.nemesis.kinds import KINDS
-from gong.harness.preparation import OWN, prepare, prepare_replay
+from gong.harness.faults.kinds import KINDS
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import kept_cluster, summary
+from gong.harness.run.launch import FinishedRun, launch, launch_and_keep
 from gong.harness.run.options import RunOptions
-from gong.harness.systems.catalogue import SYSTEMS
+from gong.harness.run.preparation import OWN, prepare, prepare_replay
 
 _EPILOG = """\b
 Examples:

@@ -16,8 +16,8 @@ import trio
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.numbers import POSITIVE
 from gong.harness.plurals import count_of
-from gong.harness.preparation import prepare_replay
 from gong.harness.report.text import visible
+from gong.harness.run.preparation import prepare_replay
 from gong.harness.shrink.attempts import perform, read_failure
 from gong.harness.shrink.candidates import Candidate
 from gong.harness.shrink.search import Attempt, Search

@@ -6,7 +6,7 @@ import msgspec
 
 from gong.harness.cli import InputError
 from gong.harness.cli.files import keep_apart
-from gong.harness.layout import refuse_foreign_option
+from gong.harness.own_store.layout import refuse_foreign_option
 from gong.harness.simulation.protocols import UnknownMutant, planted_in, possible_mutants
 from gong.harness.simulation.worlds.world import World
 from gong.history import HistoryError

@@ -15,7 +15,7 @@ from gong.harness.cli import ExitCode, InputError, run as run_command
 from gong.harness.cli.numbers import POSITIVE
 from gong.harness.cli.scheduler import connect, scheduler_options
 from gong.harness.errors import WorkLost
-from gong.harness.preparation import prepare
+from gong.harness.run.preparation import prepare
 from gong.harness.simulation.campaigns.pool import processors, result_of
 from gong.harness.suite.child import run_in_child
 from gong.harness.suite.definition import Definition, SuiteFile, define, read_suite_file

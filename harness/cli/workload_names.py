@@ -4,7 +4,7 @@ from typing import Any
 
 import click
 
-from gong.harness.systems.maelstrom import NOT_JUDGED
+from gong.harness.adapters.maelstrom import NOT_JUDGED
 from gong.harness.workloads.catalogue import WORKLOADS
 
 

@@ -2,10 +2,10 @@
 
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 
-from gong.harness.clocks import Clock, open_clocks
-from gong.harness.disk.mount import Disk, open_disks
-from gong.harness.nemesis.kinds import KINDS, Need
-from gong.harness.nemesis.plan import Plan
+from gong.harness.cluster.clocks import Clock, open_clocks
+from gong.harness.cluster.disk.mount import Disk, open_disks
+from gong.harness.faults.kinds import KINDS, Need
+from gong.harness.faults.plan import Plan
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import RunOptions
 

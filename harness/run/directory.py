@@ -24,7 +24,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from gong.harness.errors import InputError
-from gong.harness.nemesis.plan import Plan
+from gong.harness.faults.plan import Plan
 from gong.harness.run.options import RunOptions
 
 _Stored = TypeVar("_Stored")

@@ -10,7 +10,7 @@ from rich.console import Console
 from rich.live import Live
 from rich.text import Text
 
-from gong.harness.nemesis.kinds import KINDS
+from gong.harness.faults.kinds import KINDS
 from gong.harness.plurals import count_of, times
 from gong.harness.report.coverage import COVERAGE_COLUMNS, coverage_row
 from gong.harness.report.text import visible

@@ -12,7 +12,7 @@ class RunOptions(Struct, frozen=True, kw_only=True):
     """The options of a run. They determine its plan of faults and each client's requests."""
 
     system: str = "gong"
-    """"gong" for gong's own store, or a name that `gong.harness.systems.catalogue` resolves."""
+    """"gong" for gong's own store, or a name that `gong.harness.adapters.catalogue` resolves."""
     protocol: str = "multipaxos"
     replicas: int = 5
     """The number of replicas per shard, or the number of nodes of another system."""
@@ -43,7 +43,7 @@ class RunOptions(Struct, frozen=True, kw_only=True):
     fail_fast: bool = False
     """Whether the streaming checker watches the run, and stops it at the first violation."""
     network: Literal["direct", "proxies", "namespaces"] = "direct"
-    """How the nodes are connected; see `gong.harness.network`."""
+    """How the nodes are connected; see `gong.harness.cluster.network`."""
     hosts: tuple[str, ...] = ()
     """The machine of each node, as NAME or NAME=ADDRESS. Without any, the nodes run locally."""
     transport: str | None = None

@@ -7,7 +7,7 @@ from random import Random
 from typing import Any, Protocol, runtime_checkable
 
 from gong.harness.client_errors import Tracebacks
-from gong.harness.nemesis.interface import ClientBarrier, Cluster, FaultStats
+from gong.harness.faults.interface import ClientBarrier, Cluster, FaultStats
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import RunOptions
 from gong.history import Recorder

@@ -34,14 +34,14 @@ from gong.checker import (
 )
 from gong.harness.client_errors import error_groups, write_tracebacks
 from gong.harness.exit_codes import ExitCode
-from gong.harness.fault_coverage import run_warnings
-from gong.harness.nemesis.kinds import KINDS
-from gong.harness.nemesis.process import CROWD_MIN
+from gong.harness.faults.kinds import KINDS
+from gong.harness.faults.process import CROWD_MIN
 from gong.harness.plurals import count_of
 from gong.harness.report.coverage import coverage
 from gong.harness.report.fault_context import with_faults
 from gong.harness.report.faults import read_faults
 from gong.harness.run.directory import RunDirectory
+from gong.harness.run.fault_coverage import run_warnings
 from gong.harness.run.leftovers import leftover_hint
 from gong.harness.run.options import RunOptions
 from gong.harness.run.system_under_test import Observed

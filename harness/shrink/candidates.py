@@ -8,7 +8,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from gong.harness.nemesis.plan import Plan, PlannedFault
+from gong.harness.faults.plan import Plan, PlannedFault
 
 MARGIN_S: Final = 1.0
 """The time without faults that is left around a fault, and the shortest time limit."""

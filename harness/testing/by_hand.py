@@ -13,8 +13,8 @@ from inspect import iscoroutinefunction
 from typing import Any, Final
 
 from gong.checker import find_model
-from gong.harness.systems.run_keys import keys_of
-from gong.harness.systems.session import Session
+from gong.harness.cluster.run_keys import keys_of
+from gong.harness.cluster.session import Session
 from gong.harness.testing.loop import LoopThread
 from gong.harness.testing.recording import has_key, warning_first
 from gong.harness.workloads import Request

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import trio
 
-from gong.harness.clocks import Clock, Skew, open_clocks
+from gong.harness.cluster.clocks import Clock, Skew, open_clocks
 from gong.harness.testing.errors import Misuse
 from gong.harness.testing.recording import SharedRecording
 from gong.node.runtime.nursery import bare_errors

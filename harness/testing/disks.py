@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from random import SystemRandom
 from typing import Final, Literal, TypeAlias, get_args
 
-from gong.harness.disk.mount import Disk
-from gong.harness.systems.cluster import SystemCluster
+from gong.harness.cluster.disk.mount import Disk
+from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.testing.errors import Misuse
 from gong.harness.testing.recording import SharedRecording
 

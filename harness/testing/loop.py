@@ -9,8 +9,8 @@ from typing import Final, Generic, ParamSpec, Self, TypeVar
 
 import trio
 
-from gong.harness.systems.builtin.cluster import StartError
-from gong.harness.systems.catalogue import UnknownSystem
+from gong.harness.adapters.catalogue import UnknownSystem
+from gong.harness.errors import StartError
 from gong.harness.testing.errors import Misuse, NotJudged, ServerEnded
 
 P = ParamSpec("P")

@@ -15,21 +15,21 @@ from typing import Any, Final
 import trio
 
 from gong.checker import find_model
-from gong.harness.clocks import Skew
-from gong.harness.disk.mount import Disk
-from gong.harness.network.interface import CLIENTS, Ability
-from gong.harness.network.partitions import apart
-from gong.harness.systems.adapter_run import HEAL_TIMEOUT_S, Adapted
-from gong.harness.systems.calling import ask
-from gong.harness.systems.clients import Client
-from gong.harness.systems.cluster import SystemCluster
-from gong.harness.systems.database import Database
-from gong.harness.systems.final_reads import read_each_node
-from gong.harness.systems.hooks import missing_hooks
-from gong.harness.systems.hosts.network import NO_CLIENT_LINKS, HostNetwork
-from gong.harness.systems.interface import Node, System
-from gong.harness.systems.load_runner import play_with
-from gong.harness.systems.session import Session
+from gong.harness.adapters.database import Database
+from gong.harness.cluster.calling import ask
+from gong.harness.cluster.clients import Client
+from gong.harness.cluster.clocks import Skew
+from gong.harness.cluster.disk.mount import Disk
+from gong.harness.cluster.final_reads import read_each_node
+from gong.harness.cluster.hooks import missing_hooks
+from gong.harness.cluster.hosts.network import NO_CLIENT_LINKS, HostNetwork
+from gong.harness.cluster.interface import Node, System
+from gong.harness.cluster.load_runner import play_with
+from gong.harness.cluster.network.interface import CLIENTS, Ability
+from gong.harness.cluster.network.partitions import apart
+from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.cluster.session import Session
+from gong.harness.run.adapter_run import HEAL_TIMEOUT_S, Adapted
 from gong.harness.testing.by_hand import CheckedClient, SessionClient
 from gong.harness.testing.clocks import SkewedClocks
 from gong.harness.testing.disks import DiskFailure, FailingDisks

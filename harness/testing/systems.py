@@ -32,19 +32,19 @@ from typing import Any, Self
 import pytest
 import trio
 
-from gong.harness.clocks import why_immovable, why_not as why_no_clocks
-from gong.harness.disk.mount import open_disks, why_not as why_no_disks
+from gong.harness.adapters.catalogue import UnknownSystem, find_system
+from gong.harness.cluster.clocks import why_immovable, why_not as why_no_clocks
+from gong.harness.cluster.disk.mount import open_disks, why_not as why_no_disks
+from gong.harness.cluster.hooks import NO_NETWORK
+from gong.harness.cluster.hosts.network import HostNetwork, open_hosts
+from gong.harness.cluster.hosts.transport import find_transport, parse_hosts
+from gong.harness.cluster.interface import Node, System
+from gong.harness.cluster.network.interface import Network
+from gong.harness.cluster.network.opening import Kind, open_network
+from gong.harness.cluster.nodes import open_system
 from gong.harness.errors import InputError
 from gong.harness.log_times import timing_logs
-from gong.harness.network.interface import Network
-from gong.harness.network.opening import Kind, open_network
-from gong.harness.systems.catalogue import UnknownSystem, find_system
-from gong.harness.systems.cluster import open_system
-from gong.harness.systems.hooks import NO_NETWORK
-from gong.harness.systems.hosts.network import HostNetwork, open_hosts
-from gong.harness.systems.hosts.requirements import count_nodes
-from gong.harness.systems.hosts.transport import find_transport, parse_hosts
-from gong.harness.systems.interface import Node, System
+from gong.harness.run.host_requirements import count_nodes
 from gong.harness.testing.clocks import open_skewed_clocks
 from gong.harness.testing.disks import DiskFailure
 from gong.harness.testing.errors import Misuse, NotJudged

@@ -45,9 +45,9 @@ if TYPE_CHECKING:
         Rejected as Rejected,
         open_client as open_client,
     )
+    from gong.harness.adapters import Node as Node, System as System
+    from gong.harness.adapters.database import Database as Database
     from gong.harness.simulation.programs import Simulation as Simulation, simulate as simulate
-    from gong.harness.systems import Node as Node, System as System
-    from gong.harness.systems.database import Database as Database
     from gong.history import (
         Call as Call,
         History as History,
@@ -69,8 +69,8 @@ else:
             "VerdictKind assert_consistent assert_linearizable check find_model",
             "clients": "Client ClientError Indeterminate Rejected open_client",
             "harness.simulation.programs": "Simulation simulate",
-            "harness.systems": "Node System",
-            "harness.systems.database": "Database",
+            "harness.adapters": "Node System",
+            "harness.adapters.database": "Database",
             "node.embedded": "LogEntry open_log",
             "history": "Call History HistoryError Operation Outcome Recorder Recording load record",
         },

@@ -9,6 +9,7 @@ copy.
 import sys
 import warnings
 from collections.abc import Sequence
+from functools import partial
 from importlib import import_module
 from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec
@@ -26,7 +27,7 @@ _MOVED: Final = {
     "harness.cli.keeping": "harness.cli.outputs",
     "harness.store": "harness.run.directory",
     "harness.report.counterexample": "harness.report.drawing",
-    "harness.workload": "harness.systems.builtin.pacer",
+    "harness.workload": "harness.own_store.pacer",
     "node.direct": "node.nonblocking",
     "history.whole": "history.files.atomic_file",
     "checker.evidence.looking": "checker.shrink.recheck",
@@ -147,6 +148,13 @@ _RENAMED: Final = {
     "checker.streaming.suspect_answers": {"Riddles": "StreamValidator"},
     "clients.session": {"ATTEMPT_TIMEOUT_S": "clients.attempt_timeout:ATTEMPT_TIMEOUT_S"},
     "clients.shard_connection": {"Lane": "ShardConnection"},
+    "harness.cluster": {
+        name: f"harness.own_store.cluster:{name}"
+        for name in (
+            "START_TIMEOUT_S", "STOP_TIMEOUT_S", "LocalCluster", "Server", "StartError",
+            "open_cluster",
+        )
+    },
     "harness.simulation.campaigns.finished_seeds": {
         "Book": "FinishedSeeds", "BookError": "FinishedSeedsError",
     },
@@ -188,18 +196,18 @@ _RENAMED: Final = {
         "precedence": "checker.explain.findings:precedence",
         "refuted": "checker.engines.interface:refuted",
     },
-    "harness.bench.runner": {"FIRST_LEADER_PATIENCE_S": "FIRST_LEADER_TIMEOUT_S"},
-    "harness.nemesis.process": {"ELECTION_PATIENCE_S": "ELECTION_TIMEOUT_S"},
-    "harness.systems.builtin.pacer": {
-        name: f"harness.systems.builtin.kv_workload:{name}"
+    "harness.own_store.bench.runner": {"FIRST_LEADER_PATIENCE_S": "FIRST_LEADER_TIMEOUT_S"},
+    "harness.faults.process": {"ELECTION_PATIENCE_S": "ELECTION_TIMEOUT_S"},
+    "harness.own_store.pacer": {
+        name: f"harness.own_store.kv_workload:{name}"
         for name in ("GET_SHARE", "PUT_SHARE", "KvWorkload")
     },
-    "harness.systems.builtin.placement": {"SPREAD_PATIENCE_S": "SPREAD_TIMEOUT_S"},
-    "harness.runner": {
-        "FIRST_LEADER_PATIENCE_S": "harness.systems.builtin.system:FIRST_LEADER_TIMEOUT_S",
-        "HEAL_PATIENCE_S": "harness.systems.builtin.system:HEAL_TIMEOUT_S",
+    "harness.own_store.placement": {"SPREAD_PATIENCE_S": "SPREAD_TIMEOUT_S"},
+    "harness.run.runner": {
+        "FIRST_LEADER_PATIENCE_S": "harness.run.own_store:FIRST_LEADER_TIMEOUT_S",
+        "HEAL_PATIENCE_S": "harness.run.own_store:HEAL_TIMEOUT_S",
         **{
-            name: f"harness.systems.builtin.system:{name}"
+            name: f"harness.run.own_store:{name}"
             for name in (
                 "FINAL_READ_TIMEOUT_S", "FIRST_LEADER_TIMEOUT_S", "HEAL_TIMEOUT_S",
                 "OPERATION_TIMEOUT_S", "SESSION_OPERATION_TIMEOUT_S",
@@ -290,9 +298,10 @@ def find_moved(name: str) -> ModuleSpec | None:
     `gong/__init__.py` installs a finder that calls this after the normal import has failed.
     """
     old = name.removeprefix("gong.")
-    if old in MOVED:
-        return ModuleSpec(name, _Alias(f"gong.{MOVED[old]}"))
     was_package = any(module.startswith(f"{old}.") for module in MOVED)
+    if old in MOVED:
+        loader = _MovedPackage if was_package else _Alias
+        return ModuleSpec(name, loader(f"gong.{MOVED[old]}"), is_package=was_package)
     return ModuleSpec(name, None, is_package=True) if was_package else None
 
 
@@ -312,6 +321,23 @@ class _Alias(Loader):
     def exec_module(self, module: ModuleType) -> None:
         module.__spec__ = self._spec
         add_old_names(module)
+
+
+class _MovedPackage(Loader):
+    """Offers the names of a package under its old path.
+
+    An alias would share the package's `__path__`, through which Python would load second copies of
+    its modules.
+    """
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def exec_module(self, module: ModuleType) -> None:
+        new = import_module(self._name)
+        vars(module).update(__getattr__=partial(getattr, new), __dir__=partial(dir, new))
+        public = [name for name in dir(new) if not name.startswith("_")]
+        vars(module)["__all__"] = getattr(new, "__all__", public)
 
 
 def _later_finders() -> list[Any]:
@@ -427,16 +453,18 @@ def add_old_names(module: ModuleType) -> None:
         renamed or any(g.startswith(f"{name}.") for g in _GONE)
     ):
         return
+    vars(module)["__getattr__"] = partial(find_renamed, module.__name__)
 
-    def find(attribute: str) -> Any:  # noqa: ANN401 - any attribute
-        if attribute in renamed:
-            place, _, new = renamed[attribute].rpartition(":")
-            return attrgetter(new)(import_module(f"gong.{place}") if place else module)
-        if instead := _GONE.get(f"{name}.{attribute}"):
-            raise ImportError(f"{name}.{attribute} has been removed: {instead}")
-        raise AttributeError(f"module {module.__name__!r} has no attribute {attribute!r}")
 
-    vars(module)["__getattr__"] = find
+def find_renamed(module: str, attribute: str) -> Any:  # noqa: ANN401 - any attribute
+    """Return what a module used to offer under this name, or raise AttributeError."""
+    name = module.removeprefix("gong.")
+    if new := _RENAMED.get(name, {}).get(attribute):
+        place, _, new = new.rpartition(":")
+        return attrgetter(new)(import_module(f"gong.{place or name}"))
+    if instead := _GONE.get(f"{name}.{attribute}"):
+        raise ImportError(f"{name}.{attribute} has been removed: {instead}")
+    raise AttributeError(f"module {module!r} has no attribute {attribute!r}")
 
 
 def _empty_plugin(name: str) -> ModuleType:

@@ -15,12 +15,23 @@ from gong.moved_modules import MOVED
 assert MOVED
 for old, new in MOVED.items():
     module = import_module(f"{sys.argv[1]}{old}")
+    if any(other.startswith(f"{old}.") for other in MOVED):  # it was a package
+        assert set(dir(import_module(f"gong.{new}"))) <= set(dir(module)), old
+        continue
     assert module is sys.modules[f"gong.{new}"], old
     assert module.__spec__.name == f"gong.{new}", old
 
 from gong.checker.evidence import verify
 from gong.history.file import FORMAT
+from gong.harness.cluster import open_cluster
+from gong.harness.nemesis import KillLeader
+from gong.harness.network import partitions
+from gong.harness.systems import System, etcd
 
+assert open_cluster is gong.harness.own_store.cluster.open_cluster
+assert KillLeader is gong.harness.faults.KillLeader
+assert partitions is sys.modules["gong.harness.cluster.network.partitions"]
+assert issubclass(etcd.System, System)
 assert FORMAT == "gong"
 assert verify is gong.checker.verifier.verify
 assert gong.history.kept.Instance is gong.history.Instance

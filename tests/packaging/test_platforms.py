@@ -17,13 +17,13 @@ from typing import Final
 import pytest
 import trio
 
-from gong.harness.network import switch_process
-from gong.harness.network.interface import CannotIsolate
-from gong.harness.network.opening import open_network
+from gong.harness.cluster.network import switch_process
+from gong.harness.cluster.network.interface import CannotIsolate
+from gong.harness.cluster.network.opening import open_network
+from gong.harness.cluster.nodes import open_system
+from gong.harness.errors import StartError
 from gong.harness.simulation import pytest_plugin
 from gong.harness.simulation.campaigns.pool import processors
-from gong.harness.systems.builtin.cluster import StartError
-from gong.harness.systems.cluster import open_system
 from gong.node.runtime.network.handshake import keep_alive
 from gong.node.runtime.persistence.disk import sync_data
 from tests.support.small_store import System
@@ -58,7 +58,7 @@ def test_every_module_is_imported_without_the_names_that_only_linux_has() -> Non
         [sys.executable, "-c", IMPORT_EVERYTHING], capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stderr
-    assert {"gong.node.readers", "gong.harness.systems.maelstrom.network"} <= set(
+    assert {"gong.node.readers", "gong.harness.adapters.maelstrom.network"} <= set(
         done.stdout.split()
     )
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from gong.harness.clocks import Skew, open_clocks, why_immovable, why_not
+from gong.harness.cluster.clocks import Skew, open_clocks, why_immovable, why_not
 from tests.support.needed import is_missing
 from tests.support.processes import gong
 

@@ -7,9 +7,9 @@ from random import Random
 
 import pytest
 
-from gong.harness.network.namespaces import why_not
-from gong.harness.systems.conformance import RULES, Finding, examine
-from gong.harness.systems.interface import System
+from gong.harness.cluster.interface import System
+from gong.harness.cluster.network.namespaces import why_not
+from gong.harness.conformance.rules import RULES, Finding, examine
 from tests.support import bad_adapters as bad
 from tests.support.processes import gong, processes_naming
 
@@ -63,7 +63,7 @@ async def test_a_broken_rule_is_told_with_what_to_do(
     tmp_path: Path, system: type[System], rule: str, says: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # These adapters know at once who leads, or never will.
-    monkeypatch.setattr("gong.harness.systems.conformance.LEADER_TIMEOUT_S", 1.0)
+    monkeypatch.setattr("gong.harness.conformance.rules.LEADER_TIMEOUT_S", 1.0)
     finding = await found(system(), tmp_path, rule)
     assert finding.result == "wrong", finding
     assert finding.says is not None

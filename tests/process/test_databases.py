@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from gong.harness.systems import mariadb, postgres
-from gong.harness.systems.programs import find_program
+from gong.harness.adapters import mariadb, postgres
+from gong.harness.adapters.programs import find_program
 from tests.support.needed import is_missing
 from tests.support.processes import processes_naming
 

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from gong.harness.disk import mount
-from gong.harness.disk.mount import DiskError, open_disks
+from gong.harness.cluster.disk import mount
+from gong.harness.cluster.disk.mount import DiskError, open_disks
 from gong.harness.errors import InputError
-from gong.harness.preparation import prepare
+from gong.harness.run.preparation import prepare
 from tests.support import small_store
 from tests.support.disks import need_disks
 from tests.support.processes import background, gong, processes_naming, wait_until

@@ -8,7 +8,7 @@ import pytest
 import trio
 
 from gong.checker import VerdictKind
-from gong.harness.systems.builtin.cluster import StartError
+from gong.harness.errors import StartError
 from gong.node.failpoints import NAMES, OF_SNAPSHOTS, VARIABLE
 from gong.node.types import ReplicaId
 from tests.process.load import loaded, lost_writes

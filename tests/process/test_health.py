@@ -7,7 +7,7 @@ from random import Random
 import pytest
 import trio
 
-from gong.harness.network.ports import free_ports
+from gong.harness.cluster.network.ports import free_ports
 from gong.node.types import Address, ReplicaId
 from tests.support.processes import (
     LOOK_AGAIN_S,

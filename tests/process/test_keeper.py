@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from gong.harness.systems.keeper import children_of
+from gong.harness.cluster.keeper import children_of
 from tests.support.processes import wait_until
 
 pytestmark = pytest.mark.process

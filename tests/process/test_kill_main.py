@@ -8,10 +8,10 @@ from random import SystemRandom
 import pytest
 
 import gong
-from gong.harness.network.namespaces import why_not
-from gong.harness.network.opening import open_network
-from gong.harness.systems.builtin.cluster import StartError
-from gong.harness.systems.cluster import open_system
+from gong.harness.cluster.network.namespaces import why_not
+from gong.harness.cluster.network.opening import open_network
+from gong.harness.cluster.nodes import open_system
+from gong.harness.errors import StartError
 from tests.support.processes import wait_until
 
 pytestmark = pytest.mark.process

@@ -11,14 +11,14 @@ from typing import Any
 import pytest
 import trio
 
+from gong.harness.adapters.maelstrom import System
+from gong.harness.cluster.nodes import open_system
+from gong.harness.errors import StartError
+from gong.harness.run.adapter_run import Adapted
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import RunOptions
+from gong.harness.run.runner import run_cluster
 from gong.harness.run.system_under_test import Progress
-from gong.harness.runner import run_cluster
-from gong.harness.systems.adapter_run import Adapted
-from gong.harness.systems.builtin.cluster import StartError
-from gong.harness.systems.cluster import open_system
-from gong.harness.systems.maelstrom import System
 from tests.support.processes import (
     TIMEOUT_S,
     Finished,
@@ -105,7 +105,7 @@ async def test_a_bad_node_gets_one_clear_sentence(tmp_path: Path, how: str, reas
 async def test_a_run_ends_also_when_nobody_ever_answers_the_final_reads(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("gong.harness.systems.adapter_run.HEAL_TIMEOUT_S", 1.0)
+    monkeypatch.setattr("gong.harness.run.adapter_run.HEAL_TIMEOUT_S", 1.0)
     options = RunOptions(replicas=1, clients=2, keys=1, time_limit_s=0.5, seed=1, out=tmp_path)
     directory = RunDirectory.create(options, model="kv")
     system = Adapted(System(f"{NODES} busy"))

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from gong.harness.systems.maelstrom import exercise
+from gong.harness.run.maelstrom import exercise
 from gong.harness.workloads import limit
 from tests.support.command_line import caller
 from tests.support.processes import processes_naming

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from gong.checker import VerdictKind
-from gong.harness.network.ports import free_ports
+from gong.harness.cluster.network.ports import free_ports
 from gong.node.types import ReplicaId
 from tests.process.load import loaded
 from tests.support.processes import PATIENT, Running, background, gong, running_cluster, wait_until

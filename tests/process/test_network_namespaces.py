@@ -16,9 +16,9 @@ from typing import Final
 import pytest
 import trio
 
-from gong.harness.network.interface import CLIENTS, Ability, CannotIsolate, Network
-from gong.harness.network.namespaces import why_not
-from gong.harness.network.opening import open_network
+from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsolate, Network
+from gong.harness.cluster.network.namespaces import why_not
+from gong.harness.cluster.network.opening import open_network
 from tests.support.processes import TIMEOUT_S, processes_naming, started, wait_until
 
 pytestmark = pytest.mark.process
@@ -325,7 +325,7 @@ def _alive() -> set[str]:
 RUN: Final = f"""
 import json, subprocess, sys, trio
 from random import Random
-from gong.harness.network.opening import open_network
+from gong.harness.cluster.network.opening import open_network
 from tests.process.test_network_namespaces import _own
 
 async def main():

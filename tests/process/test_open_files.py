@@ -11,7 +11,7 @@ import pytest
 import trio
 
 from gong.clients import KvClient, open_client
-from gong.harness.network.ports import free_ports
+from gong.harness.cluster.network.ports import free_ports
 from gong.node.config import load_config
 from gong.node.runtime.descriptors import raise_limit
 from gong.node.types import Address

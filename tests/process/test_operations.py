@@ -15,7 +15,7 @@ import trio
 
 from gong.clients import ClientError, KvClient, open_client
 from gong.clients.connection import ask_status
-from gong.harness.network.ports import free_ports
+from gong.harness.cluster.network.ports import free_ports
 from gong.node.config import load_config
 from gong.node.types import Address
 from gong.node.wire.messages import PeerState

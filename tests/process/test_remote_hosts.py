@@ -72,8 +72,8 @@ def test_a_host_with_an_unknown_key_is_refused_without_a_prompt(hosts, tmp_path)
 
 
 ADAPTER = """
-from gong.harness.systems import redis_single
-from gong.harness.systems.hosts import shell
+from gong.harness.adapters import redis_single
+from gong.harness.cluster.hosts import shell
 
 shell.SILENCE_S = {silence_s}
 

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import trio
 
-from gong.harness.network.ports import free_ports
+from gong.harness.cluster.network.ports import free_ports
 from gong.node.core.settings import Settings
 from gong.node.embedded import Conflict, LogClosed, LogEntry, ReplicatedLog, open_log
 from gong.node.embedded.log import PROPOSALS_MAX

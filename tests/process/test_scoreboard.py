@@ -3,9 +3,9 @@
 import pytest
 
 from benchmarks.scoreboard import adapter
-from gong.harness.launch import launch
-from gong.harness.nemesis.plan import PlannedFault
-from gong.harness.preparation import prepare
+from gong.harness.faults.plan import PlannedFault
+from gong.harness.run.launch import launch
+from gong.harness.run.preparation import prepare
 
 pytestmark = pytest.mark.process
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from gong.checker import VerdictKind
-from gong.harness.systems.builtin.cluster import StartError
+from gong.harness.errors import StartError
 from gong.node.types import ReplicaId
 from tests.process.load import loaded, lost_writes
 from tests.support.processes import Running, running_cluster, wait_until

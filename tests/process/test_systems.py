@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 import trio
 
-from gong.harness.systems.builtin.cluster import StartError
-from gong.harness.systems.cluster import SystemCluster, open_system
+from gong.harness.cluster.nodes import SystemCluster, open_system
+from gong.harness.errors import StartError
 from tests.support.processes import (
     TIMEOUT_S,
     Finished,

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import trio
 
-from gong.harness.network.namespaces import why_not
+from gong.harness.cluster.network.namespaces import why_not
 from tests.support.famous import find_bug, judge
 from tests.support.needed import is_missing
 

@@ -8,8 +8,8 @@ from typing import Final
 
 import pytest
 
-from gong.harness.network.namespaces import why_not
-from gong.harness.systems.catalogue import SYSTEMS
+from gong.harness.adapters.catalogue import SYSTEMS
+from gong.harness.cluster.network.namespaces import why_not
 from tests.support.famous import judge
 
 pytestmark = pytest.mark.process

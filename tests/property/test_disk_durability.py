@@ -17,9 +17,9 @@ from random import Random
 
 import pytest
 
-from gong.harness.disk.mount import open_disks
-from gong.harness.disk.sectors import SECTOR_BYTES
-from gong.harness.disk.volume import Volume
+from gong.harness.cluster.disk.mount import open_disks
+from gong.harness.cluster.disk.sectors import SECTOR_BYTES
+from gong.harness.cluster.disk.volume import Volume
 from tests.support.disks import need_disks
 
 DIRECTORIES = ("/a", "/b")

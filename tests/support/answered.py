@@ -17,7 +17,7 @@ class Peer:
         self._nears: list[socket.socket] = []
 
     def connect(self, address: str, timeout_s: float = 5.0) -> socket.socket:
-        """As `gong.harness.systems.connection.connect`."""
+        """As `gong.harness.adapters.connection.connect`."""
         assert address == "server:1"
         near, far = socket.socketpair()
         near.settimeout(timeout_s)

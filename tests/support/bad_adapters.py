@@ -6,7 +6,7 @@ import sys
 from collections.abc import Sequence
 from typing import Any, ClassVar
 
-from gong.harness.systems import Node
+from gong.harness.adapters import Node
 from tests.support import small_store
 from tests.support.small_store import Client
 

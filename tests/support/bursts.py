@@ -8,8 +8,8 @@ from msgspec import structs
 
 from gong.checker import State
 from gong.checker.models.kv import MODEL
-from gong.harness.systems.builtin.bursts import Bursts
-from gong.harness.systems.builtin.kv_workload import KvWorkload
+from gong.harness.own_store.bursts import Bursts
+from gong.harness.own_store.kv_workload import KvWorkload
 from gong.history import Operation, Outcome
 from gong.node.wire.kv import Cas, Done, Get, Operation as Asked, Put
 from tests.support.sessions import Row, answered, ranked

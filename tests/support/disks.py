@@ -1,6 +1,6 @@
 """Skips a test on a machine that cannot mount gong's disks."""
 
-from gong.harness.disk.mount import why_not
+from gong.harness.cluster.disk.mount import why_not
 from tests.support.needed import is_missing
 
 

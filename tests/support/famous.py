@@ -8,7 +8,7 @@ from typing import Final
 import pytest
 import trio
 
-from gong.harness.systems.catalogue import find_system
+from gong.harness.adapters.catalogue import find_system
 from tests.support.needed import is_missing
 from tests.support.processes import Finished, processes_naming
 

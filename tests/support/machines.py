@@ -8,7 +8,7 @@ from random import Random
 
 from gong.clients import KvClient, open_client
 from gong.clients.errors import ClientError
-from gong.harness.network.ports import free_ports
+from gong.harness.cluster.network.ports import free_ports
 from gong.node.types import Address
 from tests.support.processes import TIMEOUT_S, Background, background
 

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from gong.harness.systems.interface import Node
+from gong.harness.cluster.interface import Node
 
 
 def nodes_below(folder: Path, count: int = 3) -> tuple[Node, ...]:

@@ -11,9 +11,9 @@ from typing import Any, Final
 
 import trio
 
-from gong.harness.network.ports import free_ports
-from gong.harness.systems.builtin.cluster import LocalCluster, open_cluster
-from gong.harness.systems.builtin.leader_observer import Observer
+from gong.harness.cluster.network.ports import free_ports
+from gong.harness.own_store.cluster import LocalCluster, open_cluster
+from gong.harness.own_store.leader_observer import Observer
 from gong.node.settings import Timing
 from gong.node.types import ReplicaId
 

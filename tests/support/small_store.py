@@ -98,7 +98,7 @@ if __name__ == "__main__":
         serves_at=serves_at,
     ).serve_forever()
 
-from gong.harness.systems import Node, System as Adapter  # noqa: E402 - the program needs none of it
+from gong.harness.adapters import Node, System as Adapter  # noqa: E402 - the program needs none of it
 
 
 class Client:

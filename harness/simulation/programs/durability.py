@@ -30,7 +30,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from gong.harness.disk.sectors import pieces
+from gong.harness.cluster.disk.sectors import pieces
 from gong.harness.simulation.programs.draws import MILLION, Stream
 from gong.node.errors import StorageError
 

@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.harness.disk.sectors import SECTOR_BYTES
+from gong.harness.cluster.disk.sectors import SECTOR_BYTES
 from gong.harness.simulation.programs.draws import MILLION, Draws, Stream
 from gong.harness.simulation.programs.rates import MS, SECOND
 from gong.harness.simulation.worlds.swarm import draw_world as draw_for_cores

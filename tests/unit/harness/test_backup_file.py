@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from gong.harness.admin.backup_file import Writer, check, pairs
-from gong.harness.admin.errors import AdminError
 from gong.harness.cli import main
+from gong.harness.own_store.admin.backup_file import Writer, check, pairs
+from gong.harness.own_store.admin.errors import AdminError
 
 PAIRS = [("colour", "blue"), ("✓ [\n", '"]'), ("", "")]
 

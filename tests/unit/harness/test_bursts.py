@@ -3,8 +3,8 @@
 from collections import Counter
 from random import Random
 
-from gong.harness.systems.builtin.bursts import MEAN, Bursts
-from gong.harness.systems.builtin.kv_workload import KvWorkload
+from gong.harness.own_store.bursts import MEAN, Bursts
+from gong.harness.own_store.kv_workload import KvWorkload
 from gong.node.wire.kv import Cas, Get, Operation, Put
 
 

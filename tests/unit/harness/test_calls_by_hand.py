@@ -5,7 +5,7 @@ import sqlite3
 import pytest
 
 from gong.checker.assertion import ConsistencyError
-from gong.harness.systems import System
+from gong.harness.adapters import System
 from gong.harness.testing.errors import Misuse, UncheckedCall
 from gong.harness.testing.evidence import Evidence
 from gong.harness.testing.failures import Failures

@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from gong.harness.bench import meter
 from gong.harness.cli import InputError
 from gong.harness.cli.bench import command
-from gong.harness.systems.builtin.timing import timing_of
+from gong.harness.own_store.bench import meter
+from gong.harness.own_store.timing import timing_of
 from gong.node.settings import Timing
 
 

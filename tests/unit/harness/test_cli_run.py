@@ -9,8 +9,8 @@ from click.testing import CliRunner, Result
 
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.run import command
-from gong.harness.nemesis.interface import FaultStats, Kill
-from gong.harness.nemesis.plan import Plan
+from gong.harness.faults.interface import FaultStats, Kill
+from gong.harness.faults.plan import Plan
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import RunOptions
 from gong.harness.run.system_under_test import Observed, Progress, SystemFactory
@@ -59,7 +59,7 @@ class FakeRun:
 def run(
     monkeypatch: pytest.MonkeyPatch, fake: FakeRun, *arguments: object
 ) -> tuple[Result, ExitCode]:
-    monkeypatch.setattr("gong.harness.launch.run_cluster", fake)
+    monkeypatch.setattr("gong.harness.run.launch.run_cluster", fake)
     result = CliRunner().invoke(
         command, [*map(str, arguments)], standalone_mode=False, catch_exceptions=False
     )
@@ -194,7 +194,7 @@ def test_a_seed_is_drawn_when_none_is_given_and_kept(
 def test_namespaces_that_the_machine_does_not_allow_are_refused_before_the_run(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr("gong.harness.preparation.why_not", lambda: "set the sysctl")
+    monkeypatch.setattr("gong.harness.run.preparation.why_not", lambda: "set the sysctl")
     with pytest.raises(InputError, match="--network namespaces: set the sysctl"):
         run(monkeypatch, FakeRun(), "--network", "namespaces", "--out", tmp_path)
     assert list(tmp_path.iterdir()) == []
@@ -213,7 +213,7 @@ def test_a_recommended_interval_is_shortened_until_every_fault_fits(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, arguments: str, interval_s: float
 ) -> None:
     fake = FakeRun()
-    monkeypatch.setattr("gong.harness.systems.redis_sentinel.System.missing", lambda _: "")
+    monkeypatch.setattr("gong.harness.adapters.redis_sentinel.System.missing", lambda _: "")
     run(monkeypatch, fake, "--system", "redis-sentinel", *arguments.split(), "--out", tmp_path)
     assert fake.options is not None
     assert fake.options.nemesis_interval_s == interval_s

@@ -8,7 +8,8 @@ from random import Random
 import pytest
 import trio
 
-from gong.harness.systems.builtin.cluster import LocalCluster, StartError, open_cluster
+from gong.harness.errors import StartError
+from gong.harness.own_store.cluster import LocalCluster, open_cluster
 from gong.node.types import ReplicaId
 from tests.support.processes import processes_naming, wait_until
 
@@ -28,7 +29,7 @@ async def servers(
     program = directory / "program"
     program.write_text(f"#!/bin/sh\n{script}\n")
     program.chmod(0o755)
-    monkeypatch.setattr("gong.harness.systems.builtin.cluster.sys.executable", str(program))
+    monkeypatch.setattr("gong.harness.own_store.cluster.sys.executable", str(program))
     async with open_cluster(
         replicas=3, directory=directory, cluster="test", random=Random()
     ) as cluster:
@@ -62,7 +63,7 @@ async def test_a_server_that_ends_at_once_is_reported_with_its_last_line(
 async def test_a_server_that_never_answers_is_given_up(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("gong.harness.systems.builtin.cluster.START_TIMEOUT_S", 0.05)
+    monkeypatch.setattr("gong.harness.own_store.cluster.START_TIMEOUT_S", 0.05)
     async with servers(tmp_path, monkeypatch, SERVES) as cluster:
         with pytest.raises(StartError, match="replica-1 did not start: its log is empty"):
             await cluster.start(ONE)
@@ -110,7 +111,7 @@ async def test_killing_a_server_that_had_already_ended_tells_of_it(
 async def test_a_server_that_ignores_the_request_to_stop_is_killed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("gong.harness.systems.builtin.cluster.STOP_TIMEOUT_S", 0.05)
+    monkeypatch.setattr("gong.harness.own_store.cluster.STOP_TIMEOUT_S", 0.05)
     async with servers(tmp_path, monkeypatch, IGNORES_SIGTERM) as cluster:
         server = cluster._servers[ONE]
         await cluster._launch(server)

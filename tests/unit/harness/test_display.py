@@ -6,7 +6,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from gong.harness.nemesis.interface import FaultStats
+from gong.harness.faults.interface import FaultStats
 from gong.harness.run.display import LINE_EVERY_S, progress_line, show_progress, summary
 from gong.harness.run.system_under_test import Progress
 

@@ -5,10 +5,10 @@ from itertools import pairwise
 
 import pytest
 
-from gong.harness.nemesis.kinds import KINDS, Need, all_kinds
-from gong.harness.nemesis.links import LAG_MAX_S
-from gong.harness.nemesis.planning import FAILOVER_S, Settings, make_plan
-from gong.harness.network.interface import Ability
+from gong.harness.cluster.network.interface import Ability
+from gong.harness.faults.kinds import KINDS, Need, all_kinds
+from gong.harness.faults.links import LAG_MAX_S
+from gong.harness.faults.planning import FAILOVER_S, Settings, make_plan
 
 NAMED = Settings(seed=1, nodes=3, time_limit_s=60, timeout_s=5)
 MIXED = replace(NAMED, shuffles=True, overlaps=True)

@@ -7,11 +7,11 @@ from random import Random
 import pytest
 import trio
 
-from gong.harness.nemesis import FaultStats, Target
-from gong.harness.nemesis.interface import Leadership
-from gong.harness.nemesis.plan import PlannedFault
-from gong.harness.nemesis.schedule import Schedule
-from gong.harness.network.direct import Direct
+from gong.harness.cluster.leadership import Leadership
+from gong.harness.cluster.network.direct import Direct
+from gong.harness.faults import FaultStats, Target
+from gong.harness.faults.plan import PlannedFault
+from gong.harness.faults.schedule import Schedule
 from gong.harness.workloads.gate import Gate
 from gong.history import Recorder
 

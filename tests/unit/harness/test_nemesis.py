@@ -12,19 +12,19 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from gong.harness.nemesis import NEMESES, FaultStats, Target
-from gong.harness.nemesis.process import (
+from gong.harness.cluster.network.direct import Direct
+from gong.harness.faults import NEMESES, FaultStats, Target
+from gong.harness.faults.process import (
     DOWN_MIN_S,
     ELECTION_TIMEOUT_S,
     KillAll,
     KillLeader,
     KillOne,
 )
-from gong.harness.network.direct import Direct
-from gong.harness.systems.builtin.cluster import LocalCluster
-from gong.harness.systems.builtin.fault_targets import Replicas
-from gong.harness.systems.builtin.leader_observer import Observer
-from gong.harness.systems.builtin.pacer import Pacer
+from gong.harness.own_store.cluster import LocalCluster
+from gong.harness.own_store.fault_targets import Replicas
+from gong.harness.own_store.leader_observer import Observer
+from gong.harness.own_store.pacer import Pacer
 from gong.history import Recorder
 from gong.node.config import ClusterConfig, ReplicaConfig
 from gong.node.types import Address, ReplicaId
@@ -280,7 +280,7 @@ async def test_a_paused_node_goes_on_also_when_the_strike_was_cut_short(
     signals: list[tuple[int, signal.Signals]] = []
     monkeypatch.setattr(os, "kill", lambda pid, number: signals.append((pid, number)))
     monkeypatch.setattr(
-        "gong.harness.systems.builtin.fault_targets.guard", lambda _: subprocess.Popen(["true"])
+        "gong.harness.own_store.fault_targets.guard", lambda _: subprocess.Popen(["true"])
     )
     async with trio.open_nursery() as nursery:
         stage = Stage(nursery)

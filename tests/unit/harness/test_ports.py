@@ -8,8 +8,8 @@ from random import Random
 
 import pytest
 
-from gong.harness.network import ports
-from gong.harness.network.ports import free_ports
+from gong.harness.cluster.network import ports
+from gong.harness.cluster.network.ports import free_ports
 
 
 def test_ports_are_different_and_can_be_bound() -> None:
@@ -44,7 +44,7 @@ def test_ports_that_another_process_was_given_are_not_given_again_while_nobody_l
     program = """
 import sys
 from random import Random
-from gong.harness.network.ports import free_ports
+from gong.harness.cluster.network.ports import free_ports
 print(*free_ports(20, Random(1)), flush=True)
 sys.stdin.read()
 """

@@ -9,7 +9,7 @@ from click.testing import CliRunner
 from gong.harness.cli.check import command as check_command
 from gong.harness.client_errors import pattern
 from gong.harness.exit_codes import ExitCode
-from gong.harness.nemesis.interface import FaultStats, Kill
+from gong.harness.faults.interface import FaultStats, Kill
 from gong.harness.report import write_run_report
 from gong.harness.report.coverage import coverage
 from gong.harness.run.directory import RunDirectory

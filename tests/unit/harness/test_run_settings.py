@@ -2,10 +2,10 @@
 
 import pytest
 
+from gong.harness.adapters import mariadb, postgres
 from gong.harness.errors import InputError
-from gong.harness.preparation import prepare, prepare_replay
 from gong.harness.run.directory import RunDirectory
-from gong.harness.systems import mariadb, postgres
+from gong.harness.run.preparation import prepare, prepare_replay
 
 
 @pytest.fixture(autouse=True)

@@ -12,15 +12,15 @@ import trio
 from trio.testing import MockClock, memory_stream_one_way_pair
 
 from gong.clients import Client, open_client
-from gong.harness.nemesis.kinds import KINDS
-from gong.harness.nemesis.process import CROWD_TRIES, DOWN_MIN_S
+from gong.harness.errors import StartError
+from gong.harness.faults.kinds import KINDS
+from gong.harness.faults.process import CROWD_TRIES, DOWN_MIN_S
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fail_fast import Watch
 from gong.harness.run.options import RunOptions
+from gong.harness.run.own_store import FIRST_LEADER_TIMEOUT_S, HEAL_TIMEOUT_S
+from gong.harness.run.runner import run_cluster
 from gong.harness.run.system_under_test import Observed, Progress
-from gong.harness.runner import run_cluster
-from gong.harness.systems.builtin.cluster import StartError
-from gong.harness.systems.builtin.system import FIRST_LEADER_TIMEOUT_S, HEAL_TIMEOUT_S
 from gong.history import Outcome, load
 from gong.node.config import ClusterConfig, ReplicaConfig
 from gong.node.runtime.replica import open_replica
@@ -128,7 +128,7 @@ def weather(monkeypatch: pytest.MonkeyPatch) -> Weather:
             yield MemoryCluster(config, nursery, weather)
             nursery.cancel_scope.cancel()
 
-    monkeypatch.setattr("gong.harness.systems.builtin.system.open_cluster", open_memory_cluster)
+    monkeypatch.setattr("gong.harness.run.own_store.open_cluster", open_memory_cluster)
     return weather
 
 
@@ -203,7 +203,7 @@ async def test_time_counts_from_the_first_answer(
         async with open_client(**named) as client:
             yield client
 
-    monkeypatch.setattr("gong.harness.systems.builtin.system.open_client", open_late)
+    monkeypatch.setattr("gong.harness.run.own_store.open_client", open_late)
     nemesis = Noting()
     monkeypatch.setitem(KINDS, "kill", replace(KINDS["kill"], nemesis=lambda _: nemesis))
     observed, _, progress = await run(tmp_path, nemesis=("kill",))

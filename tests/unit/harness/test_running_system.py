@@ -9,8 +9,8 @@ from typing import cast
 import pytest
 import trio
 
-from gong.harness.systems import Node, System
-from gong.harness.systems.cluster import SystemCluster, open_system
+from gong.harness.adapters import Node, System
+from gong.harness.cluster.nodes import SystemCluster, open_system
 from gong.harness.testing.errors import NotJudged
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.running import RunningSystem, numbered_from

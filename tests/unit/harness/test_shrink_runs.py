@@ -8,7 +8,7 @@ import trio
 
 from gong.harness.cli import main
 from gong.harness.cli.shrink import result_of, summary
-from gong.harness.nemesis.plan import PlannedFault
+from gong.harness.faults.plan import PlannedFault
 from gong.harness.shrink.candidates import Candidate, smaller
 from gong.harness.shrink.search import Attempt, Search
 

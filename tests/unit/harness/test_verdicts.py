@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from gong.harness.cli import ExitCode
-from gong.harness.nemesis.interface import FaultStats, Kill
+from gong.harness.faults.interface import FaultStats, Kill
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import RunOptions
 from gong.harness.run.system_under_test import Observed

@@ -6,8 +6,8 @@ from random import Random
 import trio
 from trio.testing import MockClock, wait_all_tasks_blocked
 
-from gong.harness.systems.builtin.kv_workload import KvWorkload
-from gong.harness.systems.builtin.pacer import Pacer
+from gong.harness.own_store.kv_workload import KvWorkload
+from gong.harness.own_store.pacer import Pacer
 from gong.node.wire.kv import Cas, Done, Get, Put
 
 

@@ -12,7 +12,7 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from gong.harness.network.ports import free_ports
+from gong.harness.cluster.network.ports import free_ports
 from gong.node.errors import ConfigError
 from gong.node.runtime.counters import Counters
 from gong.node.runtime.descriptors import check_room_for, clients_below, links_below, raise_limit

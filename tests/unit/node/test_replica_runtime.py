@@ -16,7 +16,7 @@ from trio.testing import MockClock
 
 from gong.clients import KvClient, open_client
 from gong.clients.connection import ask_status
-from gong.harness.network.ports import free_ports
+from gong.harness.cluster.network.ports import free_ports
 from gong.node.config import ClusterConfig, ReplicaConfig
 from gong.node.core.ballot import Ballot
 from gong.node.core.multipaxos.messages import Prepare, Probe, Promise, PromiseRecord, Willing

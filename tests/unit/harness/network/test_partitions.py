@@ -4,8 +4,15 @@ from random import Random
 
 import pytest
 
-from gong.harness.network.interface import CLIENTS
-from gong.harness.network.partitions import SHAPES, Cut, alone, bridge, halves, majority_ring
+from gong.harness.cluster.network.interface import CLIENTS
+from gong.harness.cluster.network.partitions import (
+    SHAPES,
+    Cut,
+    alone,
+    bridge,
+    halves,
+    majority_ring,
+)
 
 SIZES = range(2, 10)
 SEEDS = range(20)

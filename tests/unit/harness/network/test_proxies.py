@@ -14,8 +14,8 @@ from typing import Final
 import pytest
 import trio
 
-from gong.harness.network.interface import CLIENTS, Ability, Network
-from gong.harness.network.opening import open_network
+from gong.harness.cluster.network.interface import CLIENTS, Ability, Network
+from gong.harness.cluster.network.opening import open_network
 from gong.node.runtime.nursery import bare_errors
 from tests.support.processes import wait_until
 

@@ -5,7 +5,7 @@ from collections import Counter
 
 import pytest
 
-from gong.harness.network.switch import CLIENTS_OCTET, Switch, reset_of
+from gong.harness.cluster.network.switch import CLIENTS_OCTET, Switch, reset_of
 
 FIN, SYN, RST, ACK = 0x01, 0x02, 0x04, 0x10
 

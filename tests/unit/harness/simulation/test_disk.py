@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from gong.harness.disk.sectors import SECTOR_BYTES
+from gong.harness.cluster.disk.sectors import SECTOR_BYTES
 from gong.harness.simulation.programs.draws import MILLION, Draws
 from gong.harness.simulation.programs.durability import SimulatedDisk, SimulatedFile
 from gong.node.errors import CorruptRecord, StorageError

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from gong.harness.systems.catalogue import UnknownSystem, find_system
+from gong.harness.adapters.catalogue import UnknownSystem, find_system
 
 ADAPTERS = """
 from gong import System

@@ -5,10 +5,10 @@ import threading  # noqa: TID251 - the tests observe threads
 import pytest
 import trio
 
-from gong.harness.systems import System
-from gong.harness.systems.calling import ask
-from gong.harness.systems.catalogue import find_system
-from gong.harness.systems.clients import Client
+from gong.harness.adapters import System
+from gong.harness.adapters.catalogue import find_system
+from gong.harness.cluster.calling import ask
+from gong.harness.cluster.clients import Client
 from gong.harness.workloads import Request
 from gong.history import Info, Ok, Recorder
 from tests.unit.harness.systems.test_clients import a_node

@@ -8,9 +8,9 @@ import pytest
 import trio
 import trio.testing
 
-from gong.harness.network.direct import Direct
-from gong.harness.systems import Node, System
-from gong.harness.systems.clients import Client
+from gong.harness.adapters import Node, System
+from gong.harness.cluster.clients import Client
+from gong.harness.cluster.network.direct import Direct
 from gong.harness.workloads import Request
 from gong.history import Recorder
 

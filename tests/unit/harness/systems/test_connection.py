@@ -5,8 +5,8 @@ import time
 
 import pytest
 
-from gong.harness.systems import connection
-from gong.harness.systems.connection import Connection, Declined, Unreachable, connect, has_ended
+from gong.harness.adapters import connection
+from gong.harness.adapters.connection import Connection, Declined, Unreachable, connect, has_ended
 from tests.support.answered import answered
 
 

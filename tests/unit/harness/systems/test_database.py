@@ -8,9 +8,9 @@ import psycopg
 import pymysql
 import pytest
 
-from gong.harness.systems import mariadb, postgres, sqlite
-from gong.harness.systems.builtin.cluster import StartError
-from gong.harness.systems.database import Aborted, Database, SqlClient
+from gong.harness.adapters import mariadb, postgres, sqlite
+from gong.harness.adapters.database import Aborted, Database, SqlClient
+from gong.harness.errors import StartError
 
 NODE = SimpleNamespace(all=[None])
 

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from gong.harness.systems import etcd
-from gong.harness.systems.connection import Declined
+from gong.harness.adapters import etcd
+from gong.harness.adapters.connection import Declined
 from tests.support.answered import Peer, answered
 from tests.support.places import nodes_below
 

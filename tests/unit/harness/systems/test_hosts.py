@@ -11,15 +11,15 @@ from random import Random
 import pytest
 import trio
 
+from gong.harness.adapters.catalogue import find_system
+from gong.harness.cluster.hosts.host import choose_address
+from gong.harness.cluster.hosts.network import open_hosts
+from gong.harness.cluster.hosts.shell import HostError, Splitter
+from gong.harness.cluster.hosts.transport import HostName, Prefix, Ssh, parse_hosts
+from gong.harness.cluster.interface import System
+from gong.harness.cluster.nodes import open_system
 from gong.harness.errors import InputError, StartError
-from gong.harness.preparation import prepare
-from gong.harness.systems.catalogue import find_system
-from gong.harness.systems.cluster import open_system
-from gong.harness.systems.hosts.host import choose_address
-from gong.harness.systems.hosts.network import open_hosts
-from gong.harness.systems.hosts.shell import HostError, Splitter
-from gong.harness.systems.hosts.transport import HostName, Prefix, Ssh, parse_hosts
-from gong.harness.systems.interface import System
+from gong.harness.run.preparation import prepare
 
 HERE = "env HOST={host}"
 AWKWARD = 'it\'s a "$(touch injected)" `x`; * \\ é\n-n'

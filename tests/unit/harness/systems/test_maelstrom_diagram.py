@@ -6,10 +6,11 @@ import re
 import pytest
 from msgspec import Raw
 
+from gong.harness.adapters.maelstrom import journal
+from gong.harness.adapters.maelstrom.journal import JOURNAL, Journal, Message, read_journal
+from gong.harness.adapters.maelstrom.settings import Settings
 from gong.harness.run.directory import RunDirectory
-from gong.harness.systems.maelstrom import diagram, journal
-from gong.harness.systems.maelstrom.journal import JOURNAL, Journal, Message, read_journal
-from gong.harness.systems.maelstrom.settings import Settings
+from gong.harness.run.maelstrom import diagram
 from gong.history import Recorder
 
 

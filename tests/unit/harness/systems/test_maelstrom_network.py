@@ -12,9 +12,9 @@ import pytest
 import trio
 from trio.testing import MockClock, wait_all_tasks_blocked
 
-from gong.harness.network.interface import CLIENTS
-from gong.harness.systems.maelstrom.journal import Journal
-from gong.harness.systems.maelstrom.network import LATENCIES, Messages, Wiring, open_messages
+from gong.harness.adapters.maelstrom.journal import Journal
+from gong.harness.adapters.maelstrom.network import LATENCIES, Messages, Wiring, open_messages
+from gong.harness.cluster.network.interface import CLIENTS
 from tests.support.processes import wait_until
 
 

@@ -6,11 +6,11 @@ from random import Random
 
 import pytest
 
+from gong.harness.adapters.maelstrom.settings import Settings
+from gong.harness.adapters.maelstrom.topologies import TOPOLOGIES, topology
 from gong.harness.cli import maelstrom
 from gong.harness.errors import InputError
-from gong.harness.systems.maelstrom.planning import plan_faults
-from gong.harness.systems.maelstrom.settings import Settings
-from gong.harness.systems.maelstrom.topologies import TOPOLOGIES, topology
+from gong.harness.run.maelstrom.planning import plan_faults
 from tests.support.command_line import caller
 
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from gong.harness.systems.maelstrom.services import Body, Service, make_services
+from gong.harness.adapters.maelstrom.services import Body, Service, make_services
 
 
 def services(seed: int = 1) -> dict[str, Service]:

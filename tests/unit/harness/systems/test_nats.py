@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from gong.harness.systems import connection, nats, nats_client
-from gong.harness.systems.connection import Declined, Unreachable
+from gong.harness.adapters import connection, nats, nats_client
+from gong.harness.adapters.connection import Declined, Unreachable
 from tests.support.answered import answered
 from tests.support.places import nodes_below
 

@@ -3,9 +3,9 @@
 from pathlib import Path
 from random import Random
 
-from gong.harness.network.direct import Direct
-from gong.harness.network.interface import CLIENTS
-from gong.harness.systems.cluster import open_system
+from gong.harness.cluster.network.direct import Direct
+from gong.harness.cluster.network.interface import CLIENTS
+from gong.harness.cluster.nodes import open_system
 from tests.support.small_store import System
 
 

@@ -4,9 +4,9 @@ from struct import pack
 
 import pytest
 
-from gong.harness.systems import connection, postgres
-from gong.harness.systems.connection import Declined, Unreachable
-from gong.harness.systems.postgres_client import Session
+from gong.harness.adapters import connection, postgres
+from gong.harness.adapters.connection import Declined, Unreachable
+from gong.harness.adapters.postgres_client import Session
 from tests.support.answered import answered
 
 

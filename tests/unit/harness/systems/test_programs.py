@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from gong.harness.systems.programs import find_program
+from gong.harness.adapters.programs import find_program
 
 
 def program(folder: Path, name: str = "server") -> str:

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from gong.harness.systems import connection, redis_sentinel
-from gong.harness.systems.connection import Connection, Declined, Unreachable
+from gong.harness.adapters import connection, redis_sentinel
+from gong.harness.adapters.connection import Connection, Declined, Unreachable
 from tests.support.answered import answered
 from tests.support.places import nodes_below
 

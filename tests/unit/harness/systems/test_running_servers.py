@@ -5,11 +5,11 @@ from random import Random
 import pytest
 import trio
 
+from gong.harness.adapters import System
+from gong.harness.cluster.clients import Client
+from gong.harness.cluster.nodes import open_system
 from gong.harness.errors import InputError
-from gong.harness.preparation import prepare
-from gong.harness.systems import System
-from gong.harness.systems.clients import Client
-from gong.harness.systems.cluster import open_system
+from gong.harness.run.preparation import prepare
 from gong.harness.workloads import Request
 from gong.history import Recorder
 

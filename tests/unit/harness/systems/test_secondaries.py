@@ -5,11 +5,11 @@ from random import Random
 import pytest
 import trio
 
-from gong.harness.systems import System
-from gong.harness.systems.clients import Client
-from gong.harness.systems.cluster import open_system
-from gong.harness.systems.final_reads import read_each_node
-from gong.harness.systems.load_runner import play_with
+from gong.harness.adapters import System
+from gong.harness.cluster.clients import Client
+from gong.harness.cluster.final_reads import read_each_node
+from gong.harness.cluster.load_runner import play_with
+from gong.harness.cluster.nodes import open_system
 from gong.harness.workloads import find_workload
 from gong.history import Recorder
 

@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 import trio
 
-from gong.harness.systems import System, connection, postgres, redis_sentinel
-from gong.harness.systems.clients import Client
-from gong.harness.systems.cluster import open_system
+from gong.harness.adapters import System, connection, postgres, redis_sentinel
+from gong.harness.cluster.clients import Client
+from gong.harness.cluster.nodes import open_system
 from gong.harness.testing.errors import NoAnswer
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.running import RunningSystem

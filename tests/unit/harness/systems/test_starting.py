@@ -5,11 +5,11 @@ from random import Random
 import pytest
 import trio
 
-from gong.harness.network.direct import Direct
-from gong.harness.systems import System
-from gong.harness.systems.builtin.cluster import StartError
-from gong.harness.systems.cluster import open_system
-from gong.harness.systems.log_excerpt import excerpt
+from gong.harness.adapters import System
+from gong.harness.cluster.log_excerpt import excerpt
+from gong.harness.cluster.network.direct import Direct
+from gong.harness.cluster.nodes import open_system
+from gong.harness.errors import StartError
 
 
 class Joining(System):

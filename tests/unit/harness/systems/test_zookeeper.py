@@ -5,7 +5,7 @@ from struct import pack
 
 import pytest
 
-from gong.harness.systems import connection, zookeeper
+from gong.harness.adapters import connection, zookeeper
 from tests.support.answered import answered
 from tests.support.places import nodes_below
 

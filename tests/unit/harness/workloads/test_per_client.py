@@ -5,7 +5,7 @@ from random import Random
 
 import trio
 
-from gong.harness.systems.builtin.kv_workload import KvWorkload
+from gong.harness.own_store.kv_workload import KvWorkload
 from gong.harness.workloads import play
 from gong.harness.workloads.catalogue import find_workload
 from gong.harness.workloads.pace import stagger, time_limit

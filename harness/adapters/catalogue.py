@@ -1,0 +1,111 @@
+"""Find an adapter by the name that is passed to `gong run --system`.
+
+etcd, nats, …                a module of this package
+etcd:serializable            another class in that module
+my_adapter.py:System         a class in the user's file, or package.module:System
+maelstrom:./node.py          a program that speaks Maelstrom's protocol on stdin and stdout
+"""
+
+import sys
+from difflib import get_close_matches
+from importlib import import_module
+from inspect import isabstract, isclass
+from pathlib import Path
+from types import ModuleType
+from typing import Final
+
+from gong.checker.user_code import module_from_file
+from gong.harness.cluster.interface import System
+
+SYSTEMS: Final = {
+    "etcd": "etcd",
+    "mariadb": "mariadb",
+    "nats": "nats",
+    "postgres": "postgres",
+    "redis": "redis_single",
+    "redis-sentinel": "redis_sentinel",
+    "sqlite": "sqlite",
+    "zookeeper": "zookeeper",
+}
+"""The module for each name. Its class `System` is used unless another class is named."""
+
+MAELSTROM: Final = "maelstrom"
+MAELSTROM_TEST: Final = "maelstrom-test"
+"""The system in the stored options of a run of `gong maelstrom test`."""
+_PACKAGE: Final = "gong.harness.adapters"
+
+
+class UnknownSystem(Exception):
+    """The system or its adapter cannot be found or loaded. The message says what was expected."""
+
+
+def find_system(name: str) -> System:
+    """Return a new adapter, or raise UnknownSystem. `FILE.py` alone means `FILE.py:System`."""
+    if name.removesuffix(":").endswith(".py") and not name.startswith(f"{MAELSTROM}:"):
+        name = f"{name.removesuffix(':')}:System"
+    place, _, rest = name.partition(":")
+    if place == MAELSTROM:
+        if not rest.strip():
+            raise UnknownSystem("maelstrom: specify the program, such as maelstrom:./node.py")
+        adapter: System = import_module(f"{_PACKAGE}.maelstrom").System(rest)
+        return adapter
+    if place == MAELSTROM_TEST:
+        raise UnknownSystem(
+            "to repeat a run of `gong maelstrom test`, use the command under `replay` in its "
+            "result.json"
+        )
+    if place in SYSTEMS:
+        return _instantiate(import_module(f"{_PACKAGE}.{SYSTEMS[place]}"), rest, name)
+    if not rest:
+        close = get_close_matches(name, [*SYSTEMS, "gong"], n=1)
+        meant = f"; did you mean {close[0]}?" if close else ""
+        raise UnknownSystem(
+            f"unknown system {name!r}: expected gong, {', '.join(SYSTEMS)} or FILE.py:CLASS{meant}"
+        )
+    place, _, rest = name.rpartition(":")  # a folder may have a colon in its name
+    try:
+        module = _from_file(Path(place)) if place.endswith(".py") else _from_module(place)
+    except Exception as error:
+        if isinstance(error, UnknownSystem):
+            raise
+        raise UnknownSystem(f"{place}: {type(error).__name__}: {error}") from error
+    return _instantiate(module, rest, name)
+
+
+def _from_file(path: Path) -> ModuleType:
+    if not path.is_file():
+        raise UnknownSystem(f"{path}: there is no such file")
+    return module_from_file(path)
+
+
+def _from_module(place: str) -> ModuleType:
+    if str(Path.cwd()) not in sys.path:
+        # A console script does not search the working directory.
+        sys.path.insert(0, str(Path.cwd()))
+    return import_module(place)
+
+
+def _instantiate(module: ModuleType, wanted: str, name: str) -> System:
+    """Instantiate the class `wanted` (by default `System`), ignoring case, `-` and `_`."""
+    found = {
+        each: value
+        for each, value in vars(module).items()
+        if isclass(value) and issubclass(value, System) and value is not System
+    }
+    adapter = {_plain(each): value for each, value in found.items()}.get(_plain(wanted or "System"))
+    if adapter is None:
+        there = ", ".join(found) or "none"
+        raise UnknownSystem(
+            f"{name}: there is no adapter class {wanted or 'System'}; available classes: {there}"
+        )
+    if isabstract(adapter):
+        missing = ", ".join(sorted(adapter.__abstractmethods__))
+        raise UnknownSystem(f"{name}: {adapter.__name__} does not implement {missing}")
+    try:
+        return adapter()
+    except Exception as error:
+        raise UnknownSystem(f"{name}: {type(error).__name__}: {error}") from error
+
+
+def _plain(name: str) -> str:
+    return name.replace("-", "").replace("_", "").lower()

@@ -1,0 +1,14 @@
+"""Test nodes that speak Maelstrom's protocol: JSON lines on standard input and output.
+
+`network` relays the messages, `services` answers those that are sent to Maelstrom's services, and
+`adapter` connects both to `gong run`. `workloads` has the workloads of `gong maelstrom test`,
+which `gong.harness.run.maelstrom` runs.
+"""
+
+from gong.harness.adapters.maelstrom.adapter import (
+    NOT_JUDGED as NOT_JUDGED,
+    Client as Client,
+    NotAsked as NotAsked,
+    System as System,
+    Unexpected as Unexpected,
+)

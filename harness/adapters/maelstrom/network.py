@@ -1,0 +1,453 @@
+"""Route Maelstrom messages, one JSON object per line, between nodes, clients and services.
+
+    stdout of n1 ──▶ Messages ──▶ link n1 → n2: cut? lost? late? ──▶ stdin of n2
+                        ├──▶ a client, over the link from n1 to the clients
+                        └──▶ a service, over no link; it responds to the message's `src`
+
+Every message passes through gong, so link faults work without any privileges.
+"""
+
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+from functools import partial
+from heapq import heappop, heappush
+from itertools import product
+from os import pipe
+from random import Random
+from typing import Any, Final
+
+import msgspec
+import trio
+
+from gong.harness.adapters.maelstrom.errors import ErrorReply
+from gong.harness.adapters.maelstrom.inbox import Inbox
+from gong.harness.adapters.maelstrom.journal import Journal, Message
+from gong.harness.adapters.maelstrom.services import Body, make_services
+from gong.harness.cluster.network.direct import OnLoopback
+from gong.harness.cluster.network.interface import CLIENTS, Ability
+
+ABILITIES: Final = frozenset(Ability) - {Ability.BREAK}
+"""Every fault except resets, because there are no connections."""
+LATE_MAX: Final = 200_000
+"""The limit on delayed messages. Further messages are dropped."""
+OVERTAKEN_S: Final = 0.02
+"""The maximum delay of a reordered or duplicated message."""
+
+_CHUNK_BYTES: Final = 64 * 1024
+_LINE_BYTES_MAX: Final = 64 * 1024 * 1024
+_SHOWN: Final = 120
+_STARTER: Final = "c0"
+"""The sender of `init`."""
+
+
+LATENCIES: Final[Mapping[str, Callable[[Random, float], float]]] = {
+    "constant": lambda _, mean: mean,
+    "uniform": lambda random, mean: random.uniform(0, 2 * mean),
+    "exponential": lambda random, mean: random.expovariate(1 / mean),
+}
+"""Functions that generate a message's latency from the mean, by the name of their distribution."""
+
+_decode = msgspec.json.Decoder(Message).decode
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Wiring:
+    """The properties of the network that do not change during a run."""
+
+    names: Sequence[str] = ()
+    """The names of the nodes. By default they are n1, n2 and so on."""
+    latency_s: float = 0.0
+    """The mean latency of messages between nodes, and to and from services.
+
+    Clients have none, as in Maelstrom, because a slow client sees fewer anomalies."""
+    distribution: str = "constant"
+    """A key of `LATENCIES`. Unless the latency is constant, messages overtake each other."""
+    journal: Journal | None = None
+
+
+@dataclass(slots=True)
+class _Link:
+    """The fault state of one direction between two ends."""
+
+    is_cut: bool = False
+    delay_s: float = 0.0
+    jitter_s: float = 0.0
+    lose: float = 0.0
+    duplicate: float = 0.0
+    reorder: float = 0.0
+    free_at: float = 0.0
+    """The delivery time of the last delayed message. Later messages must not overtake it."""
+
+
+@dataclass(eq=False, slots=True)
+class _Life:
+    """One incarnation of a node's server, from its start until its standard output closes."""
+
+    node: int
+    inbox: Inbox
+    is_ready: trio.Event = field(default_factory=trio.Event)
+    """Set when the server has answered `init`."""
+    has_ended: trio.Event = field(default_factory=trio.Event)
+
+
+@dataclass(eq=False, slots=True)
+class _Question:
+    life: _Life
+    has_ended: trio.Event = field(default_factory=trio.Event)
+    answer: Body | None = None
+
+
+class Asker:
+    """One client, with its own name on the network."""
+
+    def __init__(self, name: str, messages: "Messages") -> None:
+        self.name = name
+        self.asked = 0
+        """The number of requests sent. Their `msg_id` values count from 1."""
+        self.open: dict[int, _Question] = {}
+        self._messages = messages
+
+    async def ask(self, node: int, body: Body) -> Body:
+        """Send a request and return the body of the response, which may be an error.
+
+        Raises ConnectionRefusedError if the node is not running, and ConnectionResetError if it
+        exits before it responds.
+        """
+        return await self._messages.ask(self, node, body)
+
+
+class Messages(OnLoopback):
+    """Implements `gong.harness.cluster.network.interface.Network`. Made by `open_messages`."""
+
+    def __init__(self, nodes: int, random: Random, nursery: trio.Nursery, wiring: Wiring) -> None:
+        self.abilities = ABILITIES
+        self.hits = 0
+        self.complaints: dict[tuple[int, str], str] = {}
+        """The first protocol violation of each kind by each node."""
+        self.overflows = 0
+        """The number of messages that were dropped because too many were waiting."""
+        self._random = random
+        self._nursery = nursery
+        self._wiring = wiring
+        self._journal = wiring.journal or Journal()
+        self._services = make_services(Random(random.random()))
+        self._names = wiring.names or [f"n{number}" for number in range(1, nodes + 1)]
+        self._nodes = {name: number for number, name in enumerate(self._names, start=1)}
+        ends = range(CLIENTS, nodes + 1)
+        self._links = {(source, target): _Link() for source, target in product(ends, ends)}
+        self._lives: dict[int, _Life] = {}
+        self._askers: dict[str, Asker] = {}
+        self._clients = 0
+        """The number of clients created so far."""
+        self._sent_late = 0
+        self._late: list[tuple[float, int, Callable[[], None]]] = []
+        """A heap of delayed deliveries, ordered by time."""
+        self._is_late = trio.Event()
+        """Set when a delivery is added that is due before all others."""
+
+    # ---- nodes and clients
+
+    def name(self, node: int) -> str:
+        """Return the name of the node with this number."""
+        return self._names[node - 1]
+
+    async def connect(self, node: int, *, ready_within_s: float) -> tuple[int, int]:
+        """Start a new incarnation, and return descriptors for its standard input and output.
+
+        The caller must close the descriptors.
+        """
+        stdin, to_stdin = pipe()
+        from_stdout, stdout = pipe()
+        life = self._lives[node] = _Life(node, Inbox(to_stdin))
+        init = {"type": "init", "msg_id": 1, "node_id": self.name(node), "node_ids": self._names}
+        self._send(_STARTER, _message(_STARTER, self.name(node), init), self._to_node)
+        self._nursery.start_soon(self._live, life, trio.lowlevel.FdStream(from_stdout))
+        self._nursery.start_soon(self._wait_ready, life, ready_within_s)
+        await trio.lowlevel.checkpoint()
+        return stdin, stdout
+
+    def is_ready(self, node: int) -> bool:
+        """Return whether the node is running and has answered `init`."""
+        return node in self._lives and self._lives[node].is_ready.is_set()
+
+    def asker(self) -> Asker:
+        """Create a client. Clients are named c1, c2 and so on."""
+        self._clients += 1
+        asker = Asker(f"c{self._clients}", self)
+        self._askers[asker.name] = asker
+        return asker
+
+    def forget(self, asker: Asker) -> None:
+        """Unregister a client. Late responses to it are dropped."""
+        self._askers.pop(asker.name, None)
+
+    def complain(self, node: int, what: str) -> None:
+        """Record a protocol violation, unless the node has already committed one of this kind."""
+        kind = " ".join(what.split()[:3])
+        self.complaints.setdefault((node, kind), f"{self.name(node)} {what}")
+
+    async def ask(self, asker: Asker, node: int, body: Body) -> Body:
+        """See `Asker.ask`."""
+        life = self._lives.get(node)
+        if life is None:
+            raise ConnectionRefusedError(f"{self.name(node)} is not running")
+        asker.asked += 1
+        number, question = asker.asked, _Question(life)
+        asker.open[number] = question
+        message = _message(asker.name, self.name(node), {**body, "msg_id": number})
+        try:
+            self._send(asker.name, message, self._to_node, self._links[CLIENTS, node])
+            await question.has_ended.wait()
+        finally:
+            del asker.open[number]
+        if question.answer is None:
+            raise ConnectionResetError(f"{self.name(node)} exited before it responded")
+        return question.answer
+
+    async def _live(self, life: _Life, from_stdout: trio.lowlevel.FdStream) -> None:
+        """Relay a server's input and output until its standard output closes."""
+        async with life.inbox.stdin, from_stdout, trio.open_nursery() as living:
+            living.start_soon(life.inbox.write_waiting)
+            await self._listen(life, from_stdout)
+            living.cancel_scope.cancel()
+        life.has_ended.set()
+        if self._lives[life.node] is life:
+            del self._lives[life.node]
+        for asker in self._askers.values():
+            for question in asker.open.values():
+                if question.life is life:
+                    question.has_ended.set()
+
+    async def _wait_ready(self, life: _Life, within_s: float) -> None:
+        with trio.move_on_after(within_s):
+            await life.is_ready.wait()
+        if not life.is_ready.is_set() and not life.has_ended.is_set():
+            self.complain(life.node, f"did not answer init with init_ok within {within_s:g} s")
+
+    async def _listen(self, life: _Life, stdout: trio.lowlevel.FdStream) -> None:
+        rest = b""
+        while chunk := await stdout.receive_some(_CHUNK_BYTES):
+            *lines, rest = (rest + chunk).split(b"\n")
+            for line in lines:
+                if line.strip():
+                    self._hear(life, line)
+            if len(rest) > _LINE_BYTES_MAX:
+                self.complain(life.node, f"printed a line longer than {_LINE_BYTES_MAX:,} bytes")
+                return
+
+    # ---- messages
+
+    def _hear(self, life: _Life, line: bytes) -> None:
+        """Route a line that a node printed, or record a violation if it is not a message."""
+        try:
+            message = _decode(line)
+        except msgspec.ValidationError as error:
+            self.complain(life.node, f"printed an invalid message ({error}): {_shown(line)}")
+            return
+        except (msgspec.DecodeError, UnicodeDecodeError):
+            what = f"printed a line that is not JSON, {_shown(line)}"
+            self.complain(life.node, f"{what}: use stdout only for messages, and log to stderr")
+            return
+        # `src` may name another sender, because many nodes forward a client's request to their
+        # leader or to a service unchanged. The link is still that of the node.
+        by, target = self.name(life.node), message.dest
+        if target in self._nodes:
+            self._send(by, message, self._to_node, self._links[life.node, self._nodes[target]])
+        elif target in self._services:
+            self._send(by, message, partial(self._serve, life))
+        elif target == _STARTER:
+            self._send(by, message, partial(self._note_ready, life))
+        else:
+            self._send(by, message, partial(self._to_client, life), self._links[life.node, CLIENTS])
+
+    def _serve(self, life: _Life, request: Message) -> bool:
+        """Execute a request to a service, and send the response to the request's `src`."""
+        source, body = request.src, _body(request)
+        if source not in self._nodes and not self._was_client(source):
+            source = self.name(life.node)
+        answer = self._services[request.dest].answer(source, body)
+        response = _message(request.dest, source, {**answer, "in_reply_to": body.get("msg_id")})
+        deliver = self._to_node if source in self._nodes else partial(self._to_client, life)
+        self._send(request.dest, response, deliver)
+        return True
+
+    def _note_ready(self, life: _Life, message: Message) -> bool:
+        body = _body(message)
+        if body.get("type") == "init_ok":
+            life.is_ready.set()
+        elif body.get("type") == "error":
+            self.complain(life.node, f"refused init: {ErrorReply(self.name(life.node), body)}")
+        else:
+            self.complain(life.node, f"answered init with {body.get('type')!r} instead of init_ok")
+        return True
+
+    def _to_node(self, message: Message) -> bool:
+        """Deliver a message to a node, unless it is down or its inbox is full."""
+        life = self._lives.get(self._nodes[message.dest])
+        if life is None:
+            return False
+        is_accepted = life.inbox.put(msgspec.json.encode(message) + b"\n")
+        self.overflows += not is_accepted
+        return is_accepted
+
+    def _to_client(self, life: _Life, message: Message) -> bool:
+        """Deliver a response from this node, or from a service on its behalf."""
+        name, body = message.dest, _body(message)
+        number, asker = body.get("in_reply_to"), self._askers.get(name)
+        if asker is None:
+            if self._was_client(name):
+                return False
+            problem = f"sent a message to {name!r}, which does not exist"
+        elif not isinstance(number, int) or not 0 < number <= asker.asked:
+            what = "without in_reply_to" if number is None else f"in reply to {number!r}"
+            problem = f"answered {name} {what}, which matches no request"
+        else:
+            question = asker.open.get(number)
+            if question is not None and question.answer is None:
+                question.answer = body
+                question.has_ended.set()
+            return True
+        self.complain(life.node, f"{problem}: {_shown(msgspec.json.encode(message))}")
+        return False
+
+    def _was_client(self, name: str) -> bool:
+        """Return whether a client with this name has ever existed."""
+        number = name.removeprefix("c")
+        return name != number and number.isdecimal() and 0 < int(number) <= self._clients
+
+    # ---- links
+
+    def _send(
+        self,
+        by: str,
+        message: Message,
+        receive: Callable[[Message], bool],
+        link: _Link | None = None,
+    ) -> None:
+        """Pass a message to `receive`, which returns whether it arrived.
+
+        The latency of the network applies. A link may also delay, duplicate or drop the message.
+        """
+        sent = self._journal.send(message, by)
+
+        def deliver() -> None:
+            if message.dest in self._services:  # it responds at once, so note the arrival first
+                self._journal.end(sent, has_arrived=True)
+                receive(message)
+            else:
+                self._journal.end(sent, has_arrived=receive(message))
+
+        now = trio.current_time()
+        arrivals = [now] if link is None else self._arrivals(link, now)
+        if not arrivals:
+            self._journal.end(sent, has_arrived=False)
+        for arrival in arrivals:
+            due = arrival + self._latency_s(message)
+            if due > now:
+                self._at(due, deliver)
+            else:
+                deliver()
+
+    def _latency_s(self, message: Message) -> float:
+        wiring = self._wiring
+        if not wiring.latency_s or message.involves_client:
+            return 0.0
+        return LATENCIES[wiring.distribution](self._random, wiring.latency_s)
+
+    def _arrivals(self, link: _Link, now: float) -> list[float]:
+        """Return when each copy of a message leaves the link. A lost message has no copies."""
+        random, copies = self._random, []
+        if link.is_cut or (link.lose and random.random() < link.lose):
+            self.hits += 1
+            return []
+        if link.duplicate and random.random() < link.duplicate:
+            self.hits += 1
+            copies.append(now + random.uniform(0, OVERTAKEN_S))
+        if link.reorder and random.random() < link.reorder:
+            self.hits += 1
+            return [*copies, now + random.uniform(0, OVERTAKEN_S)]
+        if link.delay_s or link.jitter_s:
+            self.hits += 1
+            late = now + link.delay_s + random.uniform(0, link.jitter_s)
+            link.free_at = max(link.free_at, late)
+        return [*copies, max(link.free_at, now)]
+
+    def _at(self, time: float, deliver: Callable[[], None]) -> None:
+        if len(self._late) >= LATE_MAX:
+            self.overflows += 1
+            return
+        self._sent_late += 1  # keeps the order of messages that are due at the same time
+        heappush(self._late, (time, self._sent_late, deliver))
+        if self._late[0][1] == self._sent_late:
+            self._is_late.set()
+
+    async def carry_late(self) -> None:
+        """Deliver delayed messages when they are due, until cancelled."""
+        while True:
+            now = trio.current_time()
+            while self._late and self._late[0][0] <= now:
+                heappop(self._late)[2]()
+            self._is_late = trio.Event()
+            with trio.move_on_at(self._late[0][0] if self._late else float("inf")):
+                await self._is_late.wait()
+
+    def cut(self, source: int, target: int) -> None:
+        """Drop all messages from `source` to `target`."""
+        self._links[source, target].is_cut = True
+
+    def slow(self, source: int, target: int, *, delay_s: float, jitter_s: float = 0.0) -> None:
+        """Delay the link's messages, preserving their order."""
+        link = self._links[source, target]
+        link.delay_s, link.jitter_s = delay_s, jitter_s
+
+    def disturb(
+        self,
+        source: int,
+        target: int,
+        *,
+        lose: float = 0.0,
+        duplicate: float = 0.0,
+        reorder: float = 0.0,
+    ) -> None:
+        """Drop, duplicate and reorder the given shares of the link's messages."""
+        link = self._links[source, target]
+        link.lose, link.duplicate, link.reorder = lose, duplicate, reorder
+
+    def break_connections(self, source: int, target: int) -> None:
+        """Raise NotImplementedError, because there are no connections."""
+        raise NotImplementedError(
+            f"cannot break the link {source} → {target}: it carries messages, not connections"
+        )
+
+    def heal(self) -> None:
+        """Remove all faults. Messages that are already delayed keep their delivery times."""
+        for link in self._links.values():
+            link.is_cut = False
+            link.delay_s = link.jitter_s = link.lose = link.duplicate = link.reorder = 0.0
+
+
+@asynccontextmanager
+async def open_messages(
+    nodes: int, random: Random, wiring: Wiring | None = None
+) -> AsyncIterator[Messages]:
+    """Open the network. Leaving the block stops all deliveries, so stop the servers first."""
+    async with trio.open_nursery() as nursery:
+        messages = Messages(nodes, random, nursery, wiring or Wiring())
+        nursery.start_soon(messages.carry_late)
+        yield messages
+        nursery.cancel_scope.cancel()
+
+
+def _message(source: str, target: str, body: Mapping[str, Any]) -> Message:
+    return Message(source, target, msgspec.Raw(msgspec.json.encode(body)))
+
+
+def _body(message: Message) -> Body:
+    body = msgspec.json.decode(message.body)
+    return body if isinstance(body, dict) else {}
+
+
+def _shown(line: bytes) -> str:
+    text = line.decode(errors="replace").strip()
+    return repr(text if len(text) <= _SHOWN else f"{text[:_SHOWN]}…")

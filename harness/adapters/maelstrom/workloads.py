@@ -1,0 +1,240 @@
+"""Maelstrom's workloads: the requests of each, their form as messages, and the model to check."""
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, replace
+from functools import partial
+from random import Random
+from typing import Any, Final
+
+from gong.harness.adapters.maelstrom.kafka import (
+    COMMIT,
+    FINAL_POLL,
+    LIST_COMMITTED,
+    KafkaLoad,
+    poll_to_end,
+)
+from gong.harness.adapters.maelstrom.services import Body
+from gong.harness.adapters.maelstrom.settings import Settings
+from gong.harness.adapters.maelstrom.topologies import topology
+from gong.harness.workloads import Load, Request, all_ok
+from gong.harness.workloads.keys import uniform, zipf
+from gong.harness.workloads.objects import Habit, Registers, ask_objects
+from gong.harness.workloads.places import empty_places
+from gong.harness.workloads.transactions import TransactionsLoad
+
+TIMEOUT_S: Final = 5.0
+FINAL_READ: Final = "final-read"
+_REQUESTS_PER_REGISTER: Final = 300
+"""A new key then replaces the old one, which keeps the check fast after many timeouts."""
+
+
+@dataclass(frozen=True, slots=True)
+class Call:
+    """The request and the response of one operation."""
+
+    type: str
+    """The type of the request. The type of the response is the same with `_ok` appended."""
+    arguments: Callable[[Any, Any], Body] = lambda _key, _value: {}
+    """Returns the other fields of the request, given the operation's key and value."""
+    result: str | None = None
+    """The field of the response that holds the operation's result, if it has one."""
+    shape: Any = Any
+    """The type of that field, as msgspec understands it."""
+    if_null: Callable[[], Any] | None = None
+    """Returns the result for a null in that field. Go encodes an empty slice or map as null."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Workload:
+    """One workload, made for the settings of a test."""
+
+    model: str
+    load: Load
+    calls: Mapping[str, Call]
+    """The messages for each operation of the load and of the final reads."""
+    final: Callable[[Iterable[Any]], Load] | None = None
+    """Returns the final reads of one client, given the keys that were used."""
+    setup: Body | None = None
+    """A request that every node receives before the load starts."""
+    timeout_s: float = TIMEOUT_S
+    availability: float | None = None
+    """The share of operations that must succeed unless the settings say otherwise."""
+    follow_ups: tuple[str, ...] = ()
+    """The operations that Maelstrom counts as a part of the client's previous operation."""
+    settings: tuple[str, ...] = ()
+    """The fields of `Settings` that matter to this workload but not to all."""
+
+    @property
+    def operations(self) -> tuple[str, ...]:
+        """The operations that must each succeed at least once, or the test proves nothing."""
+        return tuple(f for f in self.calls if f not in (FINAL_READ, FINAL_POLL, *self.follow_ups))
+
+
+@dataclass(frozen=True, slots=True)
+class _Arguments(Habit):
+    """Gives each request except a read the argument that a function makes from a unique number."""
+
+    make: Callable[[int, Random], Any]
+
+    def ask(self, f: str, number: int, seen: Any, random: Random) -> tuple[str, Any]:  # noqa: ANN401
+        del seen
+        return f, None if f == "read" else self.make(number, random)
+
+
+@dataclass(frozen=True, slots=True)
+class _IntegerRegisters(Registers):
+    """Requests with unique integers, because typed nodes accept neither strings nor null."""
+
+    def ask(self, f: str, number: int, seen: Any, random: Random) -> tuple[str, Any]:  # noqa: ANN401
+        del random
+        expected = number if seen is None else seen
+        return f, {"read": None, "write": number, "cas": (expected, number)}[f]
+
+
+def _mix(operations: Iterable[str], make: Callable[[int, Random], Any]) -> Load:
+    return ask_objects(_Arguments(make), dict.fromkeys(operations, 1.0), keys=None)
+
+
+def _value_as(field: str) -> Callable[[Any, Any], Body]:
+    return lambda _, value: {field: value}
+
+
+def _echo(settings: Settings) -> Workload:
+    del settings
+    return Workload(
+        model="echo",
+        load=_mix(["echo"], lambda number, _: f"Please echo {number}"),
+        calls={"echo": Call("echo", _value_as("echo"), "echo")},
+        availability=1.0,
+    )
+
+
+def _unique_ids(settings: Settings) -> Workload:
+    del settings
+    return Workload(
+        model="unique-ids",
+        load=_mix(["generate"], lambda *_: None),
+        calls={"generate": Call("generate", result="id")},
+    )
+
+
+def _converging(
+    model: str, update: Call, read: Call, make: Callable[[int, Random], Any]
+) -> Workload:
+    """Return a workload of updates and reads, whose final reads must reflect all updates."""
+    return Workload(
+        model=model,
+        load=_mix([update.type, "read"], make),
+        calls={update.type: update, "read": read, FINAL_READ: read},
+        final=lambda _: all_ok(Request(FINAL_READ)),
+        settings=("recovery_s",),
+    )
+
+
+def _broadcast(settings: Settings) -> Workload:
+    workload = _converging(
+        "eventual-set",
+        Call("broadcast", _value_as("message")),
+        Call("read", result="messages", shape=list, if_null=list),
+        lambda number, _: number,
+    )
+    setup = {"type": "topology", "topology": topology(settings.topology, settings.nodes)}
+    return replace(workload, setup=setup, settings=(*workload.settings, "topology"))
+
+
+def _g_set(settings: Settings) -> Workload:
+    del settings
+    return _converging(
+        "eventual-set",
+        Call("add", _value_as("element")),
+        Call("read", result="value", shape=list, if_null=list),
+        lambda number, _: number,
+    )
+
+
+def _counter(least: int, settings: Settings) -> Workload:
+    del settings
+    return _converging(
+        "eventual-counter",
+        Call("add", _value_as("delta")),
+        Call("read", result="value", shape=int),
+        lambda _, random: random.randint(least, 4),
+    )
+
+
+def _kafka(settings: Settings) -> Workload:
+    messages = dict[str, list[tuple[int, Any]] | None]
+    poll = Call("poll", _value_as("offsets"), "msgs", messages, if_null=dict)
+    return Workload(
+        model="kafka-log",
+        load=KafkaLoad(key_count=settings.key_count, sends_per_key=settings.max_writes_per_key),
+        calls={
+            "send": Call("send", lambda key, message: {"key": key, "msg": message}, "offset", int),
+            "poll": poll,
+            COMMIT: Call("commit_offsets", _value_as("offsets")),
+            LIST_COMMITTED: Call(
+                "list_committed_offsets", _value_as("keys"), "offsets", dict[str, int], if_null=dict
+            ),
+            FINAL_POLL: poll,
+        },
+        final=poll_to_end,
+        follow_ups=(COMMIT,),
+        settings=("recovery_s", "key_count", "max_writes_per_key"),
+    )
+
+
+def _lin_kv(settings: Settings) -> Workload:
+    keys = uniform(max(1, settings.clients // (2 * len(settings.nodes))))
+    shares = {"read": 0.5, "write": 0.2, "cas": 0.3}
+    return Workload(
+        model="kv",
+        load=ask_objects(
+            _IntegerRegisters(), shares, keys=keys, requests_a_key=_REQUESTS_PER_REGISTER
+        ),
+        calls={
+            "read": Call("read", lambda key, _: {"key": _index(key)}, "value"),
+            "write": Call("write", lambda key, value: {"key": _index(key), "value": value}),
+            "cas": Call(
+                "cas", lambda key, pair: {"key": _index(key), "from": pair[0], "to": pair[1]}
+            ),
+        },
+        timeout_s=max(1.0, 10 * settings.latency_ms / 1000),
+    )
+
+
+def _index(key: str) -> int:
+    """Return the number in a key such as "k7"."""
+    return int(key[1:])
+
+
+def _transactions(model: str, settings: Settings) -> Workload:
+    is_list = model == "txn-list-append"
+    value = list[int] | int | None if is_list else int | None
+    return Workload(
+        model=model,
+        load=TransactionsLoad(
+            write="append" if is_list else "w",
+            reads_before_writing=False,
+            keys=zipf(settings.key_count),
+            writes=empty_places(settings.key_count),
+            steps_max=settings.max_txn_length,
+            writes_per_key=settings.max_writes_per_key,
+        ),
+        calls={"txn": Call("txn", _value_as("txn"), "txn", list[tuple[str, int, value]])},  # type: ignore[valid-type]
+        settings=("consistency_models", "key_count", "max_txn_length", "max_writes_per_key"),
+    )
+
+
+WORKLOADS: Final[dict[str, Callable[[Settings], Workload]]] = {
+    "echo": _echo,
+    "unique-ids": _unique_ids,
+    "broadcast": _broadcast,
+    "g-set": _g_set,
+    "g-counter": partial(_counter, 0),
+    "pn-counter": partial(_counter, -5),
+    "kafka": _kafka,
+    "lin-kv": _lin_kv,
+    "txn-list-append": partial(_transactions, "txn-list-append"),
+    "txn-rw-register": partial(_transactions, "txn-rw-register"),
+}
+"""The function that makes each workload, by Maelstrom's name for it."""

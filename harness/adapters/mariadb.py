@@ -1,0 +1,111 @@
+"""The adapter for transactions on one MariaDB server with InnoDB, through PyMySQL."""
+
+import os
+import subprocess
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, ClassVar, Final
+
+from gong.harness.adapters.connection import TIMEOUT_S
+from gong.harness.adapters.database import Database, missing_driver
+from gong.harness.adapters.programs import find_program
+from gong.harness.cluster.interface import Node
+from gong.harness.errors import StartError
+
+_PLACES: Final = ("/usr/sbin", "/usr/libexec")
+_SMALL: Final = ("--innodb-buffer-pool-size=32M", "--innodb-log-file-size=16M")
+_ACCOUNT: Final = """\
+CREATE DATABASE IF NOT EXISTS gong;
+CREATE USER IF NOT EXISTS gong;
+GRANT ALL ON gong.* TO gong;
+"""
+"""The account needs no password, so it has no privileges outside its own database."""
+
+_REFUSALS: Final = (1020, 1205, 1213)
+"""ER_CHECKREAD, ER_LOCK_WAIT_TIMEOUT and ER_LOCK_DEADLOCK. The second leaves the transaction open,
+and the client then rolls it back."""
+
+
+class System(Database):
+    """One server. Its default isolation level is MariaDB's own, REPEATABLE READ."""
+
+    nodes_max: ClassVar[int | None] = 1
+    runs_remotely = False  # `set_up` runs mariadb-install-db
+    isolation = "repeatable-read"
+    settings: Mapping[str, str] | None = {"innodb_lock_wait_timeout": "2"}
+
+    create = f"{Database.create} ENGINE=InnoDB"
+    write = "INSERT INTO gong_txn VALUES ({key}, {value}) ON DUPLICATE KEY UPDATE val = {value}"
+    append = (
+        "INSERT INTO gong_txn VALUES ({key}, {value}) "
+        "ON DUPLICATE KEY UPDATE val = CONCAT(val, {value})"
+    )
+    set_isolation = "SET SESSION TRANSACTION ISOLATION LEVEL {level}"
+    # The variable is called tx_isolation before MariaDB 11.1.
+    show_isolation = (
+        "SELECT variable_value FROM information_schema.session_variables "
+        "WHERE variable_name IN ('tx_isolation', 'transaction_isolation')"
+    )
+
+    def set_up(self, node: Node) -> None:
+        """Create the system tables, and validate the settings."""
+        (node.data / "account.sql").write_text(_ACCOUNT)
+        install = find_program("mariadb-install-db") or "mariadb-install-db"
+        done = _run([install, *_common_options(), "--skip-test-db"], node.data)
+        if done.returncode:
+            raise StartError(f"mariadb-install-db failed: {done.stderr.strip()}")
+        # With --help, the server checks its options and exits. It only warns about some bad values.
+        done = _run([*self.command(node), "--help", "--verbose"], node.data)
+        for line in done.stderr.splitlines():
+            if "[ERROR]" in line or "[Warning] option '" in line:
+                raise StartError(f"MariaDB rejects a setting: {line.partition('] ')[2]}")
+
+    def command(self, node: Node) -> Sequence[str]:
+        """Start the server, ignoring the machine's own configuration files."""
+        return [
+            find_program("mariadbd", *_PLACES) or "mariadbd",
+            *_common_options(),
+            f"--bind-address={node.host}",
+            f"--port={node.port()}",
+            f"--init-file={node.data / 'account.sql'}",
+            "--socket=mariadb.sock",  # relative, because the path of a socket must be short
+            "--max-connections=1100",
+            *(f"--{name}={value}" for name, value in (self.settings or {}).items()),
+        ]
+
+    def connect(self, node: Node) -> Any:  # noqa: ANN401 - the driver is optional
+        """Open a connection."""
+        import pymysql  # noqa: PLC0415 - an optional dependency
+
+        return pymysql.connect(
+            host=node.host,
+            port=node.port(),
+            user="gong",
+            database="gong",
+            autocommit=True,
+            ssl_disabled=True,
+            connect_timeout=int(TIMEOUT_S),
+            read_timeout=int(TIMEOUT_S),
+        )
+
+    def is_refusal(self, error: Exception) -> bool:
+        """Return whether the error is a conflict. PyMySQL puts the error number first."""
+        return bool(error.args) and error.args[0] in _REFUSALS
+
+    def missing(self) -> str:
+        """Say how to install the server or the driver."""
+        if not find_program("mariadbd", *_PLACES):
+            return "MariaDB is missing: apt install mariadb-server"
+        return missing_driver("pymysql", "mariadb")
+
+
+def _common_options() -> list[str]:
+    """Return the options that installation and server share. `--no-defaults` must come first."""
+    as_root = ["--user=root"] if os.geteuid() == 0 else []  # it refuses root unless told
+    return ["--no-defaults", "--datadir=./mariadb", "--skip-name-resolve", *_SMALL, *as_root]
+
+
+def _run(command: Sequence[str], directory: Path) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(  # noqa: S603 - programs of MariaDB
+        command, capture_output=True, text=True, check=False, cwd=directory
+    )

@@ -1,0 +1,111 @@
+"""A minimal client for single parameterised statements over PostgreSQL's protocol, version 3.
+
+> parse, bind, execute, sync        a statement, its parameters, and the end of the transaction
+< rows, tag, ready                  the tag says how many rows it changed: `UPDATE 1`
+"""
+
+from collections.abc import Sequence
+from struct import pack, unpack
+from typing import Final, NamedTuple
+
+from gong.harness.adapters.connection import Connection, Declined
+
+_VERSION: Final = 3 << 16
+_UNKNOWN_AFTER: Final = ("08", "40003", "58", "XX")
+"""Prefixes of the error codes that leave open whether the transaction was committed: connection
+exceptions, "statement completion unknown", system errors and internal errors."""
+
+
+class Result(NamedTuple):
+    """The rows that a statement returned, as strings, and its command tag."""
+
+    rows: Sequence[Sequence[str | None]]
+    tag: str
+
+    @property
+    def changed(self) -> int:
+        """How many rows it changed or returned."""
+        return int(self.tag.rpartition(" ")[2])
+
+
+class Session:
+    """A session that runs each statement in its own transaction."""
+
+    def __init__(self, address: str, user: str) -> None:
+        self._user = user
+        self._connection = Connection(address, self._greet)
+
+    def run(self, statement: str, *parameters: str) -> Result:
+        """Run a statement.
+
+        After errors other than Unreachable and Declined, it may have committed.
+        """
+        self._connection.open()
+        bound = b"".join(pack("!i", len(each.encode())) + each.encode() for each in parameters)
+        self._connection.send(
+            _message(b"P", b"\0" + statement.encode() + b"\0" + pack("!h", 0))
+            + _message(b"B", b"\0\0" + pack("!hh", 0, len(parameters)) + bound + pack("!h", 0))
+            + _message(b"E", b"\0" + pack("!i", 0))
+            + _message(b"S", b"")
+        )
+        return self._result(self._connection)
+
+    def close(self) -> None:
+        """End the connection."""
+        self._connection.close()
+
+    def _greet(self, connection: Connection) -> None:
+        """Send the startup message. Test servers use trust authentication, so need no password."""
+        options = f"user\0{self._user}\0database\0postgres\0\0".encode()
+        connection.send(pack("!ii", len(options) + 8, _VERSION) + options)
+        self._result(connection)
+
+    @staticmethod
+    def _result(connection: Connection) -> Result:
+        """Read messages up to ReadyForQuery."""
+        rows: list[Sequence[str | None]] = []
+        tag, error = "", None
+        while True:
+            kind = connection.exactly(1)
+            body = connection.exactly(unpack("!i", connection.exactly(4))[0] - 4)
+            match kind:
+                case b"D":
+                    rows.append(_row(body))
+                case b"C":
+                    tag = body[:-1].decode()
+                case b"E":
+                    error = _error(body)
+                    if not isinstance(error, Declined):
+                        connection.close()  # the rest of this response is never read
+                        raise error
+                case b"R" if unpack("!i", body[:4]) != (0,):
+                    raise Declined("the server requires a password")
+                case b"Z":
+                    if error is not None:
+                        raise error
+                    return Result(rows, tag)
+                case _:
+                    pass  # notices, parameter status, ParseComplete and BindComplete
+
+
+def _message(kind: bytes, body: bytes) -> bytes:
+    return kind + pack("!i", len(body) + 4) + body
+
+
+def _row(body: bytes) -> Sequence[str | None]:
+    row: list[str | None] = []
+    at = 2
+    for _ in range(unpack("!h", body[:2])[0]):
+        size = unpack("!i", body[at : at + 4])[0]
+        at += 4
+        row.append(None if size < 0 else body[at : at + size].decode())
+        at += max(0, size)
+    return row
+
+
+def _error(body: bytes) -> Exception:
+    """Classify an error: an ERROR rolls back, but FATAL or PANIC may come after the commit."""
+    fields = {part[:1]: part[1:].decode() for part in body.split(b"\0") if part}
+    said = f"{fields[b'C']}: {fields[b'M']}"
+    is_definite = fields[b"V"] == "ERROR" and not fields[b"C"].startswith(_UNKNOWN_AFTER)
+    return Declined(said) if is_definite else ConnectionError(said)

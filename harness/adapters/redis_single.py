@@ -1,0 +1,45 @@
+"""The adapter for one Redis or Valkey server with an append-only file.
+
+With the default `appendfsync everysec`, a power cut loses the writes of the last second. With
+`--setting appendfsync=always` it loses none.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import ClassVar
+
+from gong.harness.adapters import redis_sentinel
+from gong.harness.adapters.connection import Connection, Declined, Unreachable
+from gong.harness.adapters.settings import Configurable
+from gong.harness.cluster.interface import Node
+
+
+class System(Configurable):
+    """A server without replicas."""
+
+    nodes = 1
+    definite = (Unreachable, Declined)
+    interruptible = True
+    settings: Mapping[str, str] | None = {"appendonly": "yes", "save": "", "protected-mode": "no"}
+    recommended: ClassVar[Mapping[str, object]] = {"clients": 10, "nemesis": ("kill",)}
+
+    def command(self, node: Node) -> Sequence[str]:
+        """Start the server with the settings as arguments."""
+        settings = {"port": str(node.port()), "bind": node.host, **(self.settings or {})}
+        words = [word for name, value in settings.items() for word in (f"--{name}", value)]
+        return [redis_sentinel.find_server() or "redis-server", *words]
+
+    def client(self, node: Node) -> redis_sentinel.Commands:
+        """Return a client of the first node."""
+        return redis_sentinel.Commands(Connection(node.all[0].address()), node.all[0])
+
+    def is_healthy(self, node: Node) -> bool:
+        """Return whether the server has loaded its data."""
+        connection = Connection(node.address())
+        try:
+            return bool(redis_sentinel.ask(connection, "PING") == "PONG")
+        finally:
+            connection.close()
+
+    def missing(self) -> str:
+        """Say how to install the server if neither Redis nor Valkey is found."""
+        return redis_sentinel.System().missing()

@@ -1,0 +1,259 @@
+"""Call an adapter's clients, one operation at a time, and record what they observe.
+
+    the adapter's method                      recorded in the history
+    returned                                  ok, with the result
+    was a cas and returned false              fail, "mismatch": it counts as an observation
+    raised a definite error                   fail: certainly not executed
+    raised any other error                    info: unknown; the process is retired
+    did not return in time                    info, likewise
+
+The invocation is recorded just before the method is called and the response just after it returns,
+in the calling thread. After an unknown outcome the client is closed, and a new client continues
+under a new process number. `gong.harness.cluster.session` decides where the methods run.
+"""
+
+from collections.abc import Awaitable, Callable
+from functools import partial
+from inspect import isawaitable, iscoroutine, iscoroutinefunction
+from threading import Lock  # noqa: TID251 - a call may return in its thread after a timeout
+from typing import Final
+
+import trio
+from msgspec import UNSET
+
+from gong.harness.client_errors import Tracebacks
+from gong.harness.cluster.interface import Node, System
+from gong.harness.cluster.run_keys import keys_of
+from gong.harness.cluster.session import Session
+from gong.harness.workloads import Request
+from gong.history import MISMATCH, Info, Invocation, Ok, Recorder, Response
+
+READS: Final = frozenset({"contains", "dequeue", "get", "peek", "poll", "pop", "read", "txn"})
+"""Operations whose return value is recorded as their result."""
+
+SAYS: Final = frozenset({"acquire", "cas"})
+"""Operations that must return a boolean that says whether they took effect."""
+
+MAY_SAY: Final = frozenset({"add", "release", "remove"})
+"""Operations that may return such a boolean. None means that they took effect."""
+
+HUNG_MAX: Final = 8
+"""The number of calls of one client that may hang at once. While that many hang, the client's
+further operations time out with an unknown outcome."""
+
+PAUSE_S: Final = 0.05
+"""The pause after a failure, so that a client does not retry a dead node in a tight loop."""
+
+_REFUSAL_S: Final = 1.0
+"""An error that takes longer is regarded as a driver's timeout, and not as the node's response."""
+
+DEFECTS: Final = (
+    ArithmeticError,
+    AssertionError,
+    AttributeError,
+    ImportError,
+    NameError,
+    TypeError,
+)
+"""Exceptions that indicate a bug in the adapter, because no server causes them. The outcome of the
+operation is unknown, as after any other error."""
+
+
+class Client:
+    """A client of one node, which uses one process number at a time."""
+
+    def __init__(
+        self, system: System, node: Node, recorder: Recorder, *, number: int, concurrency: int
+    ) -> None:
+        """`concurrency` is the number of clients.
+
+        Process numbers grow by it, so they never collide.
+        """
+        self.system = system
+        self.node = node
+        self.recorder = recorder
+        self.process = number
+        """The process number of the next operation."""
+        self.defects: list[str] = []
+        """Descriptions of the adapter bugs that were observed."""
+        self.tracebacks: Final = Tracebacks()
+        self.refusals = 0
+        """The number of operations that the node promptly answered with an error."""
+        self.keys: Final = keys_of(system, node)
+        self._concurrency = concurrency
+        # Each client has its own limiter instead of sharing Trio's 40 threads, so that a client
+        # that hangs cannot block the others.
+        self.threads: Final = trio.CapacityLimiter(HUNG_MAX)
+        self._session: Session | None = None
+
+    async def perform(self, request: Request) -> Response:
+        """Perform one operation and record it."""
+        call, began = _Call(self, request), trio.current_time()
+        with trio.move_on_after(self.system.operation_timeout_s):
+            await call.ask()
+        response = call.end()
+        if _is_refusal(call.error) and trio.current_time() - began < _REFUSAL_S:
+            self.refusals += 1
+        if isinstance(response, Info):
+            self.process += self._concurrency
+            await self.close()
+        if not isinstance(response, Ok) and response.error != MISMATCH:
+            await trio.sleep(PAUSE_S)
+        return response
+
+    async def session(self) -> Session:
+        """Return the open session. If there is none, create the adapter's client first."""
+        if self._session is not None and self._session.made is not None:
+            return self._session
+        await self.close()  # ends the thread of a session that could not be opened
+        self._session = Session(self.system, self.node, self.threads)
+        await self._session.open()
+        return self._session
+
+    async def methods(self) -> set[str]:
+        """Create the adapter's client and return the names of its public methods."""
+        return (await self.session()).methods()
+
+    async def close(self) -> None:
+        """Close the adapter's client, if there is one. The next operation creates a new one."""
+        session, self._session = self._session, None
+        if session is None:
+            return
+        try:
+            await session.close()
+        except Exception as error:
+            self.note(error)
+
+    def note(self, error: BaseException) -> None:
+        """Remember the error if it indicates a bug in the adapter."""
+        if isinstance(error, DEFECTS) and not self.system.is_definite(error):
+            said = f"{type(error).__name__}: {error}"
+            if said not in self.defects:
+                self.defects.append(said)
+
+
+class _Call:
+    """One operation. A result or an error that arrives after the timeout is ignored."""
+
+    def __init__(self, client: Client, request: Request) -> None:
+        self._client = client
+        self._request = request
+        self._arguments = (client.keys.request(request) if client.keys else request).arguments
+        self.error: BaseException | None = None
+        self._session: Session | None = None
+        self._lock = Lock()
+        self._invocation: Invocation | None = None
+        self._response: Response | None = None
+
+    async def ask(self) -> None:
+        """Call the adapter's client, which is created first if necessary."""
+        try:
+            session = self._session = await self._client.session()
+        except Exception as error:
+            self._fail(error, is_connected=False)
+            return
+        try:
+            method = getattr(session.made, self._request.method or self._request.f)
+            if iscoroutinefunction(method):
+                await session.on_loop(partial(self._await, method))
+            else:
+                await session.in_thread(partial(self._call, method))
+        except Exception as error:
+            self._fail(error)
+
+    def _call(self, method: Callable[..., object]) -> None:
+        if self._begin():
+            self._answer(method(*self._arguments))
+
+    async def _await(self, method: Callable[..., Awaitable[object]]) -> None:
+        if self._begin():
+            self._answer(await method(*self._arguments))
+
+    def end(self) -> Response:
+        """Return the response. If there is none yet, record an unknown outcome."""
+        self._begin()
+        return self._respond(self._client.recorder.info, "no answer in time")
+
+    def _begin(self) -> bool:
+        """Record the invocation once, and return whether the request may still be sent."""
+        client, request = self._client, self._request
+        with self._lock:
+            if self._invocation is None:
+                is_routed = self._session is not None and self._session.reports_node
+                self._invocation = client.recorder.invoke(
+                    client.process,
+                    request.f,
+                    UNSET if request.value is None else request.value,
+                    key=UNSET if request.key is None else request.key,
+                    node=None if is_routed else client.node.name,
+                )
+            return self._response is None
+
+    def _fail(self, error: BaseException, *, is_connected: bool = True) -> None:
+        """Record an error. If no client could be created, nothing was sent, so it is definite."""
+        client, said = self._client, f"{type(error).__name__}: {error}"
+        if not self._begin():
+            return
+        self.error = error
+        client.note(error)
+        client.tracebacks.add(said, self._request.key, error)
+        write = client.recorder.info
+        if not is_connected or client.system.is_definite(error):
+            write = client.recorder.fail  # type: ignore[assignment]
+        self._respond(write, said)
+
+    def _answer(self, answer: object) -> None:
+        recorder, request = self._client.recorder, self._request
+        if self._client.keys:
+            answer = self._client.keys.answer(request, answer)
+        if problem := _invalid_result(request, answer):
+            if iscoroutine(answer):
+                answer.close()  # avoids Python's "never awaited" warning
+            self._fail(TypeError(problem))
+        elif request.f == "cas" and not answer:
+            self._respond(recorder.fail, MISMATCH)
+        else:
+            says = isinstance(answer, bool) and request.f in SAYS | MAY_SAY and request.f != "cas"
+            is_result = request.f in READS or says or request.method is not None
+            result = answer if is_result else request.value
+            try:
+                self._respond(recorder.ok, result)
+            # A history cannot store this value; the operation is still in flight.
+            except (TypeError, ValueError) as why:
+                self._fail(TypeError(f"{request.f} returned {answer!r}: {why}"))
+
+    def _respond(self, write: Callable[..., Response], content: object) -> Response:
+        """Record the response, unless the timeout or the call has already recorded one."""
+        with self._lock:
+            assert self._invocation is not None
+            if self._response is None:
+                self._response = write(self._invocation, content, node=self._served_by())
+            return self._response
+
+    def _served_by(self) -> str | None:
+        try:
+            return None if self._session is None else self._session.served_by()
+        except TypeError as error:  # a bug in the adapter, which does not change the outcome
+            self._client.note(error)
+            return None
+
+
+def _is_refusal(error: BaseException | None) -> bool:
+    """Return whether the error can be a server's response, such as "not the primary"."""
+    return error is not None and not isinstance(error, (ConnectionError, TimeoutError, *DEFECTS))
+
+
+def _invalid_result(request: Request, answer: object) -> str:
+    """Describe what is wrong with a method's return value, or return "" if it is valid."""
+    f = request.method or request.f
+    if isawaitable(answer):
+        return f"{f} returned an awaitable: declare the method with `async def`"
+    if request.method or f in READS or (isinstance(answer, bool) and f in SAYS | MAY_SAY):
+        return ""
+    if f in SAYS:
+        return f"{f} returned {answer!r}, but must return True or False: whether it took effect"
+    if f in MAY_SAY and answer is not None:
+        return f"{f} returned {answer!r}, but must return True, False or None"
+    if answer is False and f != "delete":  # delete may return False for an absent key
+        return f"{f} returned False: raise an exception if the operation did not take effect"
+    return ""

@@ -1,0 +1,65 @@
+"""Read every key from each node after a load, for `gong run` and for the pytest fixtures.
+
+This exposes a write that only one node has lost. The first node is read again at the end because,
+if it alone had lost an unacknowledged write, no earlier read would show that the write took effect.
+
+In a system with a primary, the secondaries may refuse every request by design. A node that responds
+with a refusal is therefore not stuck, as long as another node serves the reads. That does not apply
+to a system whose nodes all served requests before the first fault.
+"""
+
+from collections.abc import Awaitable, Callable, Sequence
+
+import trio
+
+from gong.harness.cluster.clients import Client
+from gong.harness.cluster.load_runner import is_answered
+from gong.harness.workloads import Played
+
+
+async def read_each_node(
+    clients: Sequence[Client],
+    read_all: Callable[[Client], Awaitable[Played]],
+    *,
+    limit_s: float,
+    has_secondaries: bool,
+) -> str | None:
+    """Perform the final reads with one client for each node. Return the problem if that fails.
+
+    Each node has `limit_s` to respond. `has_secondaries` says whether a node may refuse the reads.
+    """
+    deadline = trio.current_time() + limit_s
+    served: list[Client] = []
+    while not served:
+        for client in clients:
+            has_served = await _read(client, read_all, limit_s, may_refuse=has_secondaries)
+            if has_served is None:
+                return f"{client.node.name} did not answer the final reads"
+            if has_served:
+                served.append(client)
+        if not served and trio.current_time() > deadline:
+            return "every node refused the final reads"
+    for client in served[: len(served) > 1]:
+        if await _read(client, read_all, limit_s, may_refuse=has_secondaries) is None:
+            return f"{client.node.name} did not answer the final reads"
+    return None
+
+
+async def _read(
+    client: Client,
+    read_all: Callable[[Client], Awaitable[Played]],
+    limit_s: float,
+    *,
+    may_refuse: bool,
+) -> bool | None:
+    """Return True if the node served the reads, False if it refused them, and None on a timeout."""
+    with trio.move_on_after(limit_s):
+        while True:
+            refusals = client.refusals
+            played = await read_all(client)
+            await trio.lowlevel.checkpoint()
+            if is_answered(played):
+                return True
+            if may_refuse and client.refusals - refusals == played.failed + played.unknown:
+                return False
+    return None

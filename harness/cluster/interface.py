@@ -1,0 +1,265 @@
+"""The adapter interface: how to start a node, check its health and create a client for it.
+
+    class System(gong.System):
+        definite = (ConnectionRefusedError,)    # the operation certainly did not take effect
+
+        def command(self, node):
+            return ["./server", "--port", str(node.port()), "--data", str(node.data)]
+
+        def client(self, node):                 # an object with one method per operation
+            return Client(node.address())
+
+gong manages everything else: processes, signals, restarts, ports, data directories, logs, links and
+clean-up. An adapter without `command` tests servers that are already running.
+"""
+
+import socket
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
+from dataclasses import dataclass, field
+from pathlib import Path
+from random import Random
+from typing import Any, ClassVar, Final, Literal
+
+from gong.harness.cluster.network.interface import Ability, Network
+
+MAIN: Final = "main"
+"""The name of a node's default port."""
+
+_CONNECT_TIMEOUT_S: Final = 1.0
+
+
+def listens(host: str, port: int) -> bool:
+    """Return whether the address accepts TCP connections."""
+    try:
+        socket.create_connection((host, port), _CONNECT_TIMEOUT_S).close()
+    except OSError:
+        return False
+    return True
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Node:
+    """The identity, addresses and data directory of one server. They survive restarts.
+
+    gong creates the nodes and passes them to the adapter's methods.
+    """
+
+    number: int
+    """The node's number, counted from 1."""
+    host: str
+    """The IP address on which the server must listen."""
+    data: Path
+    """The node's data directory. It is empty before `set_up`, and is kept when the node is
+    killed."""
+    ports: Callable[[str], int] = field(repr=False)
+    """Allocates a free port for each name, and returns the same port for the same name."""
+    links: "Callable[[Node, Node, str], str]" = field(repr=False)
+    """Returns the address at which the first node reaches a named port of the second."""
+    group: "Callable[[], Sequence[Node]]" = field(repr=False)
+    name: str = ""
+    """The name that histories, reports and the log file use for this node: `n1`, `n2`, …"""
+    run_id: str = "gong0"
+    """An identifier that is unique to the run, for naming tables or queues on a shared server."""
+
+    def __post_init__(self) -> None:
+        if not self.name:
+            object.__setattr__(self, "name", f"n{self.number}")
+
+    @property
+    def all(self) -> "tuple[Node, ...]":
+        """All nodes of the cluster, including this one."""
+        return tuple(self.group())
+
+    @property
+    def others(self) -> "tuple[Node, ...]":
+        """All nodes of the cluster except this one."""
+        return tuple(node for node in self.group() if node.number != self.number)
+
+    def port(self, name: str = MAIN) -> int:
+        """Return a port on `host` that is reserved for this node. Each name gets its own port."""
+        return self.ports(name)
+
+    def address(self, name: str = MAIN) -> str:
+        """Return the `host:port` on which the server must listen."""
+        return f"{self.host}:{self.port(name)}"
+
+    def way_to(self, other: "Node", name: str = MAIN) -> str:
+        """Return the `host:port` that this node must use to reach a port of `other`.
+
+        Connections to this address pass over a link that network faults can affect.
+        """
+        return self.links(self, other, name)
+
+
+class System(ABC):
+    """The base class of adapters, which tell gong how to run and call a system under test.
+
+    Subclass it, and pass the subclass to `gong run --system my_adapter.py:System`. Only `client` is
+    required. With `command`, gong runs the servers. Without it, they must already be running, and
+    gong injects faults through the hooks `kill`, `start`, `pause`, `resume`, `partition` and `heal`.
+
+    A method that waits may be `async def`, in which case it runs on Trio or asyncio (see
+    `async_library`). Otherwise it runs in a thread, so it may block. The exceptions are
+    `is_definite`, `missing`, `network` and `complaints`, which gong calls directly and which must
+    not block.
+    """
+
+    nodes: ClassVar[int] = 3
+    """The default number of nodes. `--replicas` overrides it."""
+    start_timeout_s: ClassVar[float] = 30.0
+    """The time within which a node must become healthy after it is started. It also limits each
+    call of a hook."""
+    start_in_order: ClassVar[bool] = False
+    """Whether each node is set up and started for the first time only when the node before it is
+    healthy. Restarts are always concurrent, because a node may need a quorum to become healthy."""
+    peer_ports: ClassVar[Collection[str]] = ()
+    """The names of ports that only the nodes use. gong routes clients to all other ports, and
+    connects to each of those once to find out whether it is open."""
+    runs_remotely: ClassVar[bool] = True
+    """Whether `--hosts` may run the servers on other machines. Set it to False if `set_up` or
+    `command` relies on the installation on gong's own machine."""
+    unique_keys: ClassVar[bool] = True
+    """Whether the keys that clients receive are unique to the run, if there is no `command`."""
+    settle_s: ClassVar[float] = 10.0
+    """The pause before the final reads of a workload with an eventual guarantee. Within this time after
+    healing, the nodes must converge and redeliver unacknowledged messages."""
+    operation_timeout_s: ClassVar[float] = 5.0
+    """The time after which an operation's outcome is recorded as unknown and its client is
+    closed."""
+    interruptible: ClassVar[bool] = False
+    """Whether gong may call a blocking client's `close` from another thread, to end a call that
+    has timed out. By default, a client is created, used and closed on one thread."""
+    async_library: ClassVar[Literal["asyncio", "trio"] | None] = None
+    """The library on which the `async def` methods of the adapter and its clients run. By default,
+    it is the one that the adapter's module imports, directly or through a client library."""
+
+    abilities: ClassVar[frozenset[Ability]] = frozenset()
+    """The link faults that the system's own `network` supports, if it has one."""
+
+    recommended: ClassVar[Mapping[str, object]] = {}
+    """Default options of `gong run` for this system, by their field names in `RunOptions`. Options
+    on the command line take precedence."""
+
+    @property
+    def definite(self) -> tuple[type[BaseException], ...]:
+        """The exceptions that mean that an operation did not take effect and never will.
+
+        After any other exception, the outcome is unknown. Override this property with a class
+        attribute.
+        """
+        return ()
+
+    def command(self, node: Node) -> Sequence[str]:
+        """Return the command that runs the node's server in the foreground.
+
+        The command runs in `node.data`, and gong writes its output to the node's log.
+        """
+        raise NotImplementedError
+
+    def first_command(self, node: Node) -> Sequence[str]:
+        """Return the command for the node's first start, if it differs from that for restarts."""
+        return self.command(node)
+
+    @abstractmethod
+    def client(self, node: Node) -> Any:  # noqa: ANN401 - whatever has the methods
+        """Return a client of `node`, with one method for each operation of the model.
+
+        Examples are `get(key)`, `put(key, value)`, `cas(key, old, new)` and `add(value)`. If the
+        workload has keys, the key is the first argument. A method returns the result of its
+        operation, and `cas` returns whether it took effect. gong performs one operation at a time
+        on each client, and calls its `close()` method, if there is one, to dispose of it.
+
+        A client that chooses its own server should have an attribute `served_by`: the `Node` that
+        received its latest request, that node's name, or None if it is unknown. Otherwise, gong
+        records `node` for each operation.
+        """
+
+    def environment(self, node: Node) -> Mapping[str, str]:
+        """Return environment variables to set for the server, in addition to those it inherits."""
+        del node
+        return {}
+
+    def set_up(self, node: Node) -> Awaitable[None] | None:  # noqa: B027 - often there is nothing to do
+        """Prepare the node before its first start, for example by writing files to `node.data`."""
+
+    def begin(self, nodes: Sequence[Node]) -> Awaitable[None] | None:  # noqa: B027 - as above
+        """Initialise the cluster once all nodes are first healthy, for example with a table."""
+
+    def is_healthy(self, node: Node) -> bool | Awaitable[bool]:
+        """Return whether the node serves requests.
+
+        By default, gong checks that the node's main port is open or, if there is no `command`, that
+        `client` succeeds.
+        """
+        return listens(node.host, node.port())
+
+    def leads(self, node: Node) -> bool | Awaitable[bool]:
+        """Return whether the node believes that it is the leader.
+
+        Faults that target leaders are available only if the adapter implements this method.
+        """
+        raise NotImplementedError
+
+    def kill(self, node: Node) -> Awaitable[None] | None:
+        """Kill a server that gong did not start, as a crash would. `start` undoes this."""
+        raise NotImplementedError
+
+    def start(self, node: Node) -> Awaitable[None] | None:
+        """Start a server after `kill`. gong then waits until it is healthy."""
+        raise NotImplementedError
+
+    def pause(self, node: Node) -> Awaitable[None] | None:
+        """Freeze a server that gong did not start. `resume` undoes this."""
+        raise NotImplementedError
+
+    def resume(self, node: Node) -> Awaitable[None] | None:
+        """Let a server continue after `pause`."""
+        raise NotImplementedError
+
+    def partition(self, node: Node, sources: Sequence[Node]) -> Awaitable[None] | None:
+        """Drop what `sources` send to a server that gong did not start. `heal` undoes this."""
+        raise NotImplementedError
+
+    def heal(self, node: Node) -> Awaitable[None] | None:
+        """Undo all calls of `partition` for this node."""
+        raise NotImplementedError
+
+    @classmethod
+    def implements(cls, method: str) -> bool:
+        """Return whether the adapter overrides this optional method."""
+        return getattr(cls, method) is not getattr(System, method)
+
+    def is_definite(self, error: BaseException) -> bool:
+        """Return whether an operation that raised `error` did not take effect and never will."""
+        return isinstance(error, self.definite)
+
+    def missing(self) -> str:
+        """Return what must be installed first and how, or "" if nothing is missing."""
+        return ""
+
+    def network(self, nodes: int, random: Random) -> AbstractAsyncContextManager[Network] | None:
+        """Return a custom network to use instead of one of gong's, or None.
+
+        This is for systems whose messages the adapter itself relays. The network stays open for as
+        long as the nodes run.
+        """
+        del nodes, random
+        return None
+
+    def streams(self, node: Node) -> Awaitable[tuple[int, int]] | None:
+        """Return file descriptors for the standard input and output of a starting server.
+
+        gong closes its copies once the server has started. By default, standard input is empty and
+        standard output goes to the log.
+        """
+        del node
+        return None
+
+    def complaints(self) -> Sequence[str]:
+        """Return one sentence for each protocol violation by a node.
+
+        A complaint aborts the start of a node, and is reported in the result of a run.
+        """
+        return ()

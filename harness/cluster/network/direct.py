@@ -1,0 +1,68 @@
+"""A network without faults, in which all nodes and clients connect directly over loopback."""
+
+from typing import Final
+
+from gong.harness.cluster.network.interface import Ability
+
+LOOPBACK: Final = "127.0.0.1"
+
+
+class OnLoopback:
+    """The base class of networks whose nodes run in gong's own network namespace."""
+
+    def host(self, node: int) -> str:
+        """Return the loopback address, which all nodes share."""
+        del node
+        return LOOPBACK
+
+    def inside(self, node: int) -> tuple[str, ...]:
+        """Return an empty command prefix."""
+        del node
+        return ()
+
+    def way(self, source: int, target: int, port: int) -> str:
+        """Return the address of the port itself."""
+        del source, target
+        return f"{LOOPBACK}:{port}"
+
+
+class Direct(OnLoopback):
+    """A network in which servers connect to each other as they would without gong."""
+
+    abilities: frozenset[Ability] = frozenset()
+    hits = 0
+
+    def cut(self, source: int, target: int) -> None:
+        """Raise NotImplementedError."""
+        raise _cannot(source, target)
+
+    def slow(self, source: int, target: int, *, delay_s: float, jitter_s: float = 0.0) -> None:
+        """Raise NotImplementedError."""
+        del delay_s, jitter_s
+        raise _cannot(source, target)
+
+    def disturb(
+        self,
+        source: int,
+        target: int,
+        *,
+        lose: float = 0.0,
+        duplicate: float = 0.0,
+        reorder: float = 0.0,
+    ) -> None:
+        """Raise NotImplementedError."""
+        del lose, duplicate, reorder
+        raise _cannot(source, target)
+
+    def break_connections(self, source: int, target: int) -> None:
+        """Raise NotImplementedError."""
+        raise _cannot(source, target)
+
+    def heal(self) -> None:
+        """There is nothing to heal."""
+
+
+def _cannot(source: int, target: int) -> NotImplementedError:
+    return NotImplementedError(
+        f"cannot inject faults into the link {source} → {target}: a direct network has no abilities"
+    )

@@ -1,0 +1,255 @@
+"""A network for any server: each node has a namespace, and all packets cross gong's switch.
+
+    gong ──control──▶ switch process: namespaces of the clients, n1, n2, …, a TUN device in each
+      └───control──▶ client process, inside the clients' namespace
+
+A node's address is 127.x.y.n in every namespace and, for clients, on the host's loopback. No
+namespace is named or mounted. However gong exits, both helper processes see their control socket
+close, and each namespace disappears with the last process in it.
+"""
+
+import json
+import os
+import shutil
+import socket
+import subprocess
+import sys
+from collections.abc import AsyncIterator, Iterator
+from contextlib import ExitStack, asynccontextmanager, contextmanager
+from functools import partial
+from mmap import mmap
+from random import Random
+from struct import unpack
+from typing import Any, Final, NamedTuple
+
+import trio
+
+from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsolate
+from gong.harness.cluster.network.switch import NODES_MAX
+from gong.harness.cluster.network.threads import on_trio
+
+_START_TIMEOUT_S: Final = 60.0
+"""The time allowed for a Python process to start on a busy machine."""
+_STOP_TIMEOUT_S: Final = 5.0
+_RESERVATION_PORT: Final = 9_999
+"""This port stays bound on address .253 of a subnet while it is in use, so that two runs never
+share a subnet."""
+_RESERVATION_TRIES: Final = 100
+_ABILITIES: Final = frozenset(Ability)
+
+
+class Namespaces:
+    """A `Network` of Linux network namespaces. Created by `open_namespaces`."""
+
+    def __init__(self, switch: "_Switch", clients: socket.socket) -> None:
+        self._switch = switch
+        self._clients = clients
+        self._for_clients: set[tuple[int, int]] = set()
+        self._trio = trio.lowlevel.current_trio_token()
+
+    @property
+    def abilities(self) -> frozenset[Ability]:
+        """All abilities."""
+        return _ABILITIES
+
+    @property
+    def hits(self) -> int:
+        """The number of packets that faults have affected."""
+        hits: int = unpack("=Q", self._switch.counter[:])[0]
+        return hits
+
+    def host(self, node: int) -> str:
+        """Return the node's own IP address."""
+        return f"{self._switch.network}.{node}"
+
+    def inside(self, node: int) -> tuple[str, ...]:
+        """Return an `nsenter` prefix, which executes the command that follows it."""
+        return self._switch.prefixes[node]
+
+    def way(self, source: int, target: int, port: int) -> str:
+        """Return the port's own address. For clients, also open it on the host's loopback."""
+        if source == CLIENTS and (target, port) not in self._for_clients:
+            on_trio(self._trio, self._open_for_clients, target, port)
+        return f"{self.host(target)}:{port}"
+
+    def cut(self, source: int, target: int) -> None:
+        """Drop the link's packets. This takes effect within a millisecond."""
+        self._tell("cut", source, target)
+
+    def slow(self, source: int, target: int, *, delay_s: float, jitter_s: float = 0.0) -> None:
+        """Delay the link's packets, with a precision of one millisecond."""
+        self._tell("slow", source, target, delay_s, jitter_s)
+
+    def disturb(
+        self,
+        source: int,
+        target: int,
+        *,
+        lose: float = 0.0,
+        duplicate: float = 0.0,
+        reorder: float = 0.0,
+    ) -> None:
+        """Drop, duplicate and reorder packets, choosing them from the seed."""
+        self._tell("disturb", source, target, lose, duplicate, reorder)
+
+    def break_connections(self, source: int, target: int) -> None:
+        """Send RST to both ends, now or when they next send a packet."""
+        self._tell("break_connections", source, target)
+
+    def heal(self) -> None:
+        """Restore all links."""
+        self._tell("heal")
+
+    def _tell(self, method: str, *arguments: float) -> None:
+        self._switch.control.send(json.dumps([method, *arguments]).encode())
+
+    def _open_for_clients(self, target: int, port: int) -> None:
+        if (target, port) in self._for_clients:
+            return
+        with socket.socket() as listener:
+            listener.bind((self.host(target), port))
+            message = json.dumps([self.host(target), port]).encode()
+            socket.send_fds(self._clients, [message], [listener.fileno()])
+        self._for_clients.add((target, port))
+
+
+def why_not() -> str:
+    """Try to create a namespace, and return why that failed, or "" if it worked."""
+    try:
+        with ExitStack() as parts:
+            _start_switch(parts, nodes=1, seed=0)
+    except CannotIsolate as error:
+        return str(error)
+    return ""
+
+
+@asynccontextmanager
+async def open_namespaces(nodes: int, random: Random) -> AsyncIterator[Namespaces]:
+    """Create the namespaces and their switch, or raise CannotIsolate.
+
+    Leaving the block stops the switch. The caller must stop the servers that it started inside.
+    """
+    assert nodes <= NODES_MAX, f"{nodes} nodes were requested; the maximum is {NODES_MAX}"
+    parts = ExitStack()
+    try:
+        # Starting and stopping block on subprocesses, so they run in a thread.
+        start = partial(_start_switch, parts, nodes=nodes, seed=random.getrandbits(32))
+        switch = await trio.to_thread.run_sync(start)
+        clients = await trio.to_thread.run_sync(_start_clients, parts, switch)
+        async with trio.open_nursery() as nursery:
+            for control, name in ((switch.control, "switch"), (clients, "client relay")):
+                nursery.start_soon(_watch, control, name)
+            yield Namespaces(switch, clients)
+            nursery.cancel_scope.cancel()
+    finally:
+        with trio.CancelScope(shield=True):  # bounded: see _process
+            await trio.to_thread.run_sync(parts.close)
+
+
+async def _watch(control: socket.socket, name: str) -> None:
+    """Raise an error if a helper exits. It sends nothing more, so a readable socket means EOF."""
+    await trio.lowlevel.wait_readable(control)
+    raise RuntimeError(f"the {name} process of the test network exited unexpectedly")
+
+
+class _Switch(NamedTuple):
+    network: str
+    """The first three octets, which all addresses of the network share."""
+    prefixes: tuple[tuple[str, ...], ...]
+    """The command prefix for the clients' namespace and for each node's."""
+    control: socket.socket
+    counter: mmap
+
+
+def _start_switch(parts: ExitStack, *, nodes: int, seed: int) -> _Switch:
+    """Start the switch process, which creates the namespaces. Closing `parts` removes them."""
+    if not hasattr(os, "memfd_create"):
+        raise CannotIsolate("network namespaces are available only on Linux")
+    nsenter = shutil.which("nsenter")
+    if nsenter is None:
+        raise CannotIsolate("nsenter is missing: install the package util-linux")
+    network = parts.enter_context(_reserved_network())
+    shared = os.memfd_create("hits")
+    parts.callback(os.close, shared)
+    os.truncate(shared, 8)
+    counter = parts.enter_context(mmap(shared, 8))
+    arguments = [str(each) for each in (shared, network, nodes, seed)]
+    control, process = parts.enter_context(_process("switch_process", (), arguments, (shared,)))
+    told = _first_message(control, process, "the switch")
+    if "cannot" in told:
+        raise CannotIsolate(told["cannot"])
+    place = f"/proc/{process.pid}"
+    user = (f"--user={place}/ns/user", "--preserve-credentials") if told["user"] else ()
+    prefixes = tuple(
+        (nsenter, *user, f"--net={place}/fd/{each}", "--") for each in told["namespaces"]
+    )
+    entered = subprocess.run([*prefixes[CLIENTS], "true"], capture_output=True, check=False)  # noqa: S603
+    if entered.returncode:
+        raise CannotIsolate(f"cannot enter the namespaces: {entered.stderr.decode().strip()}")
+    return _Switch(network, prefixes, control, counter)
+
+
+def _start_clients(parts: ExitStack, switch: _Switch) -> socket.socket:
+    """Start the process that relays client connections, and return its control socket."""
+    started = parts.enter_context(_process("client_process", switch.prefixes[CLIENTS], [], ()))
+    # It depends on the switch until it has entered its namespace. After that, the two processes can
+    # exit independently.
+    _first_message(*started, "the client relay")
+    return started[0]
+
+
+@contextmanager
+def _process(
+    module: str, prefix: tuple[str, ...], arguments: list[str], descriptors: tuple[int, ...]
+) -> Iterator[tuple[socket.socket, "subprocess.Popen[bytes]"]]:
+    """Run a helper process of gong that exits when its control socket is closed."""
+    python = (sys.executable, "-P", "-m", f"gong.harness.cluster.network.{module}")
+    ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    with ours:
+        with theirs:
+            process = subprocess.Popen(  # noqa: S603
+                [*prefix, *python, str(theirs.fileno()), *arguments],
+                stdin=subprocess.DEVNULL,
+                pass_fds=(theirs.fileno(), *descriptors),
+                # Ctrl-C in the terminal is for gong to handle.
+                start_new_session=True,
+            )
+        with process:
+            try:
+                yield ours, process
+            finally:
+                ours.close()
+                try:
+                    process.wait(_STOP_TIMEOUT_S)
+                except subprocess.TimeoutExpired:
+                    process.kill()
+
+
+def _first_message(
+    control: socket.socket, process: "subprocess.Popen[bytes]", name: str
+) -> dict[str, Any]:
+    control.settimeout(_START_TIMEOUT_S)
+    try:
+        message = control.recv(64 * 1024)
+    except TimeoutError:
+        message = b""
+    if not message:
+        raise CannotIsolate(f"{name} did not start: exit status {process.poll()}")
+    told: dict[str, Any] = json.loads(message)
+    return told
+
+
+@contextmanager
+def _reserved_network() -> Iterator[str]:
+    """Reserve an unused /24 subnet of 127.0.0.0/8, and yield its first three octets."""
+    random = Random()
+    for _ in range(_RESERVATION_TRIES):
+        network = f"127.{random.randint(1, 254)}.{random.randint(0, 254)}"
+        with socket.socket() as reservation:
+            try:
+                reservation.bind((f"{network}.253", _RESERVATION_PORT))
+            except OSError:
+                continue
+            yield network
+            return
+    raise CannotIsolate(f"found no address in 127.0.0.0/8 with port {_RESERVATION_PORT} free")

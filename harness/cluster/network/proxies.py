@@ -1,0 +1,140 @@
+"""A network of TCP proxies on loopback, which needs no privileges.
+
+Each route from a node, or from the clients, to a port of a node has its own proxy port, so the
+proxy knows the source of a connection. Servers must therefore be configurable with the address of
+each peer, from `Node.way_to`. A connection made directly to a server's port on `127.0.0.1` bypasses
+the proxies.
+"""
+
+import select
+import socket
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from itertools import product
+from random import Random
+from typing import Final
+
+import trio
+
+from gong.harness.cluster.network.direct import LOOPBACK, OnLoopback
+from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsolate
+from gong.harness.cluster.network.relay import Link, Port
+from gong.harness.cluster.network.relay_fast_path import Mover, open_mover
+from gong.harness.cluster.network.threads import on_trio
+
+_ABILITIES: Final = frozenset({Ability.CUT, Ability.SLOW, Ability.BREAK})
+
+
+class Proxies(OnLoopback):
+    """A `Network` of TCP proxies. Created by `open_proxies`."""
+
+    def __init__(self, nodes: int, random: Random, nursery: trio.Nursery, mover: Mover) -> None:
+        ends = range(CLIENTS, nodes + 1)
+        self._links = {
+            (source, target): Link(Random(random.random()))
+            for source, target in product(ends, ends)
+            if source != target
+        }
+        self._ports: dict[tuple[int, int, int], tuple[str, Port]] = {}
+        self._nursery = nursery
+        self._mover = mover
+        self._trio = trio.lowlevel.current_trio_token()
+
+    @property
+    def abilities(self) -> frozenset[Ability]:
+        """The faults that apply to byte streams: cutting, slowing and resetting."""
+        return _ABILITIES
+
+    @property
+    def hits(self) -> int:
+        """The number of times that data was held up or a connection was reset."""
+        return sum(link.hits for link in self._links.values())
+
+    def way(self, source: int, target: int, port: int) -> str:
+        """Return the address of this route's proxy. A node connects to itself directly."""
+        if source == target:
+            return f"{LOOPBACK}:{port}"
+        return on_trio(self._trio, self._way, source, target, port)
+
+    def cut(self, source: int, target: int) -> None:
+        """Hold back what `source` sends, including on connections that `target` opened."""
+        self._links[source, target].cut()
+
+    def slow(self, source: int, target: int, *, delay_s: float, jitter_s: float = 0.0) -> None:
+        """Delay each chunk of data that the proxy reads."""
+        link = self._links[source, target]
+        link.delay_s, link.jitter_s = delay_s, jitter_s
+
+    def disturb(
+        self,
+        source: int,
+        target: int,
+        *,
+        lose: float = 0.0,
+        duplicate: float = 0.0,
+        reorder: float = 0.0,
+    ) -> None:
+        """Raise NotImplementedError, because a byte stream cannot have gaps."""
+        del lose, duplicate, reorder
+        raise NotImplementedError(
+            f"cannot disturb packets on the link {source} → {target}: proxies see only byte streams"
+        )
+
+    def break_connections(self, source: int, target: int) -> None:
+        """Send RST to both ends."""
+        for (initiator, acceptor, _), (_, port) in list(self._ports.items()):
+            if {initiator, acceptor} == {source, target}:
+                port.break_connections()
+
+    def heal(self) -> None:
+        """Restore all links, and deliver the data that was held back."""
+        for link in self._links.values():
+            link.heal()
+
+    def _way(self, source: int, target: int, port: int) -> str:
+        if (source, target, port) not in self._ports:
+            self._ports[source, target, port] = self._open(source, target, port)
+        return self._ports[source, target, port][0]
+
+    def _open(self, source: int, target: int, port: int) -> tuple[str, Port]:
+        listener = _bound_socket()
+        carrying = Port(
+            self._mover,
+            listener,
+            (LOOPBACK, port),
+            forward=self._links[source, target],
+            backward=self._links[target, source],
+        )
+        self._nursery.start_soon(carrying.serve)
+        return f"{LOOPBACK}:{listener.getsockname()[1]}", carrying
+
+
+def _bound_socket() -> socket.socket:
+    """Return a socket that is bound to an explicit free port.
+
+    The kernel would release a port that it had chosen itself whenever the socket stops listening.
+    """
+    while True:
+        with socket.socket() as finder:
+            finder.bind((LOOPBACK, 0))
+            free = finder.getsockname()
+        found = socket.socket()
+        try:
+            found.bind(free)
+        except OSError:  # another process took the port first
+            found.close()
+        else:
+            return found
+
+
+@asynccontextmanager
+async def open_proxies(nodes: int, random: Random) -> AsyncIterator[Proxies]:
+    """Open a proxy network, or raise CannotIsolate if epoll is unavailable.
+
+    Leaving the block closes every connection.
+    """
+    if not hasattr(select, "epoll"):
+        raise CannotIsolate("network proxies need epoll, which only Linux has")
+    async with open_mover() as mover, trio.open_nursery() as nursery:
+        yield Proxies(nodes, random, nursery, mover)
+        nursery.cancel_scope.cancel()

@@ -1,0 +1,334 @@
+"""Relay TCP connections from one port to another, over links that faults can affect.
+
+    initiator ──▶ Port ──▶ forward link ──▶ target's port
+              ◀──      ◀── backward link ◀──
+
+A connection has one loop for each direction. A loop that may not forward data also stops reading.
+The data then stays in the kernel's buffers, which keeps it in order, bounds it and makes the sender
+wait. Bytes therefore arrive late or the connection ends, but the stream never has a gap.
+"""
+
+import errno
+import socket
+import struct
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from random import Random
+from typing import Final
+
+import trio
+
+from gong.harness.cluster.network.relay_fast_path import Mover
+
+_CHUNK_BYTES: Final = 64 * 1024
+_HELD_BYTES_MAX: Final = 1024 * 1024
+"""The most data that a slow link holds for one connection: 20 ms at 50 MB/s."""
+_BACKLOG: Final = 1024
+_LOOK_AGAIN_S: Final = 0.01
+_LOOK_AGAIN_S_MAX: Final = 0.1
+_LOOK_TIMEOUT_S: Final = 0.5
+_WAIT_FOR_FILES_S: Final = 0.05
+_ABORT: Final = struct.pack("ii", 1, 0)
+"""An SO_LINGER value with which `close` discards unsent data and sends RST."""
+
+
+class Link:
+    """The fault state of one direction between two ends."""
+
+    def __init__(self, random: Random | None = None) -> None:
+        self.hits = 0
+        """The number of times that data was held up or a connection was reset."""
+        self.is_cut = False
+        self.delay_s = 0.0
+        self.jitter_s = 0.0
+        self._random = random or Random(0)
+        self._has_healed = trio.Event()
+
+    def cut(self) -> None:
+        """Block all traffic from now on."""
+        if not self.is_cut:
+            self.is_cut = True
+            self._has_healed = trio.Event()
+
+    def heal(self) -> None:
+        """Remove the cut and the delay immediately."""
+        self.is_cut = False
+        self.delay_s = self.jitter_s = 0.0
+        self._has_healed.set()
+
+    @property
+    def is_slow(self) -> bool:
+        """Whether the link delays data."""
+        return bool(self.delay_s or self.jitter_s)
+
+    @property
+    def is_sound(self) -> bool:
+        """Whether the link has no fault."""
+        return not (self.is_cut or self.delay_s or self.jitter_s)
+
+    async def wait_open(self) -> None:
+        """Wait until the link is not cut. Call this only with data to send, as it counts a hit."""
+        if self.is_cut:
+            self.hits += 1
+        while self.is_cut:
+            await self._has_healed.wait()
+
+    def draw_delay_s(self) -> float:
+        """Return a random delay for data that is sent now."""
+        return self.delay_s + self._random.uniform(0, self.jitter_s)
+
+
+class Port:
+    """Relays connections from `listener` to `target`. `serve` closes all sockets when it ends."""
+
+    def __init__(
+        self,
+        mover: Mover,
+        listener: socket.socket,
+        target: tuple[str, int],
+        *,
+        forward: Link,
+        backward: Link,
+    ) -> None:
+        self._mover = mover
+        self._listener = listener
+        """A bound socket, which listens only while a server is listening at `target`."""
+        self._target = target
+        self._forward = forward
+        self._backward = backward
+        self._open: set[_Connection] = set()
+
+    async def serve(self) -> None:
+        """Accept and relay connections until cancelled."""
+        self._listener.setblocking(False)
+        # Without this, the socket could not listen again while an accepted connection still exists.
+        self._listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            async with trio.open_nursery() as connections:
+                while True:
+                    await self._wait_target()
+                    self._listener.listen(_BACKLOG)
+                    await self._accept(connections)
+        finally:
+            self._listener.close()
+
+    def break_connections(self) -> None:
+        """Reset the connections that are currently open."""
+        for connection in self._open:
+            connection.break_off()
+
+    async def _wait_target(self) -> None:
+        """Wait until the target is listening, which only a connection attempt can show."""
+        pause_s = _LOOK_AGAIN_S
+        while True:
+            # An OSError here means that no file descriptor is left.
+            with trio.move_on_after(_LOOK_TIMEOUT_S), suppress(OSError), socket.socket() as probe:
+                if not await _connect(probe, self._target):
+                    return
+            await trio.sleep(pause_s)
+            pause_s = min(pause_s * 1.5, _LOOK_AGAIN_S_MAX)
+
+    async def _accept(self, connections: trio.Nursery) -> None:
+        """Accept connections until the target refuses one."""
+        while True:
+            await trio.lowlevel.wait_readable(self._listener)
+            try:
+                accepted, _ = self._listener.accept()
+            except BlockingIOError:
+                continue
+            except OSError as error:
+                if error.errno == errno.EINVAL:  # the socket is no longer listening
+                    return
+                if error.errno in (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM):
+                    await trio.sleep(_WAIT_FOR_FILES_S)
+                continue  # otherwise the connection ended before it was accepted
+            connections.start_soon(self._carry, accepted)
+
+    def _stop_listening(self) -> None:
+        """Refuse new connections, as the target does, and reset those in the accept queue."""
+        # Several connections may be refused together, but only one may shut the listener down. On a
+        # socket that does not listen, Linux fails with ENOTCONN and still marks the socket as shut
+        # down. The mark survives listen(), and every connection that is accepted afterwards
+        # inherits it and ends at once.
+        if self._listener.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
+            self._listener.shutdown(socket.SHUT_RDWR)
+
+    async def _carry(self, accepted: socket.socket) -> None:
+        try:
+            target = socket.socket()
+        except OSError:  # no descriptor is left
+            _close(accepted, abort=True)
+            return
+        # An error on one connection must not affect the others.
+        with accepted, target, suppress(OSError):
+            for end in (accepted, target):
+                end.setblocking(False)
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            # A handshake needs both directions.
+            while self._forward.is_cut or self._backward.is_cut:
+                await self._forward.wait_open()
+                await self._backward.wait_open()
+            if error := await _connect(target, self._target):
+                if error == errno.ECONNREFUSED:
+                    self._stop_listening()
+                _close(accepted, abort=True)
+                return
+            connection = _Connection(self._mover, accepted, target, self._forward, self._backward)
+            self._open.add(connection)
+            try:
+                await connection.run()
+            finally:
+                self._open.discard(connection)
+
+
+class _Connection:
+    def __init__(
+        self,
+        mover: Mover,
+        initiator: socket.socket,
+        target: socket.socket,
+        forward: Link,
+        backward: Link,
+    ) -> None:
+        self._mover = mover
+        self._initiator = initiator
+        self._target = target
+        self._forward = forward
+        self._backward = backward
+        self._carrying = trio.CancelScope()
+        self._is_broken = False
+
+    def break_off(self) -> None:
+        """Reset the connection, as if a middlebox had dropped its state."""
+        self._forward.hits += 1
+        self._fail()
+
+    async def run(self) -> None:
+        """Relay until both ends finish or the connection breaks. The caller closes the sockets."""
+        with self._carrying:
+            async with trio.open_nursery() as directions:
+                directions.start_soon(self._carry, self._initiator, self._target, self._forward)
+                directions.start_soon(self._carry, self._target, self._initiator, self._backward)
+        if self._is_broken:
+            async with trio.open_nursery() as resets:
+                resets.start_soon(_reset, self._initiator, self._backward)
+                resets.start_soon(_reset, self._target, self._forward)
+
+    async def _carry(self, source: socket.socket, target: socket.socket, link: Link) -> None:
+        try:
+            await _Direction(source, target, link, self._mover, self._fail).carry()
+        except OSError:
+            self._fail()
+
+    def _fail(self) -> None:
+        self._is_broken = True
+        self._carrying.cancel()
+
+
+class _Direction:
+    """Relays one direction of a connection."""
+
+    def __init__(
+        self,
+        source: socket.socket,
+        target: socket.socket,
+        link: Link,
+        mover: Mover,
+        fail: Callable[[], None],
+    ) -> None:
+        self._fail = fail
+        self._source = source
+        self._target = target
+        self._link = link
+        self._mover = mover
+        self._held: deque[tuple[float, bytes]] = deque()
+        """The delayed chunks, each with its delivery time. An empty chunk marks the end of the
+        stream."""
+        self._held_bytes = 0
+        self._has_ended = False
+
+    async def carry(self) -> None:
+        """Relay everything until the source finishes sending."""
+        while self._held or not self._has_ended:
+            if self._held:
+                await self._wait_next()
+            else:
+                await self._move()
+            while self._held and self._held[0][0] <= trio.current_time():
+                _, data = self._held.popleft()
+                self._held_bytes -= len(data)
+                await self._send(data)
+
+    async def _move(self) -> None:
+        """Let the fast path relay data until it meets a fault, a full buffer or the end."""
+        rest = await self._mover.move(self._source, self._target, self._link, fail=self._fail)
+        if rest is None:
+            await self._link.wait_open()
+            self._receive()
+        else:
+            self._has_ended = not rest
+            await self._send(rest)
+
+    async def _wait_next(self) -> None:
+        """Wait until the next chunk is due, or until more data can be read in the meantime."""
+        due = self._held[0][0]
+        if self._has_ended or self._held_bytes >= _HELD_BYTES_MAX:
+            await trio.sleep_until(due)
+            return
+        with trio.move_on_at(due):
+            await trio.lowlevel.wait_readable(self._source)
+            self._receive()
+
+    def _receive(self) -> None:
+        """Read the available data, and schedule its delivery."""
+        try:
+            data = self._source.recv(_CHUNK_BYTES)
+        except BlockingIOError:
+            return
+        self._has_ended = not data
+        due = trio.current_time()
+        if self._link.is_slow:
+            self._link.hits += 1
+            due += self._link.draw_delay_s()
+        if self._held:
+            due = max(due, self._held[-1][0])  # jitter must not reorder the stream
+        self._held.append((due, data))
+        self._held_bytes += len(data)
+
+    async def _send(self, data: bytes) -> None:
+        """Send all of `data`. Empty data means the end of the stream."""
+        await self._link.wait_open()
+        if not data:
+            # A reset looks like EOF here if the other direction consumed the error. That direction
+            # has then cancelled this one.
+            await trio.lowlevel.checkpoint_if_cancelled()
+            self._target.shutdown(socket.SHUT_WR)
+        while data:
+            try:
+                data = data[self._target.send(data) :]
+            except BlockingIOError:
+                await trio.lowlevel.wait_writable(self._target)
+                await self._link.wait_open()
+
+
+async def _connect(end: socket.socket, address: tuple[str, int]) -> int:
+    """Connect the socket, and return 0 or the error number."""
+    end.setblocking(False)
+    error = end.connect_ex(address)
+    if error == errno.EINPROGRESS:
+        await trio.lowlevel.wait_writable(end)
+        error = end.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+    return error
+
+
+async def _reset(end: socket.socket, link: Link) -> None:
+    """Reset one end of a connection as soon as the link to it is open."""
+    await link.wait_open()
+    _close(end, abort=True)
+
+
+def _close(end: socket.socket, *, abort: bool) -> None:
+    if abort:
+        end.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _ABORT)
+    end.close()

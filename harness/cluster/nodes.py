@@ -1,0 +1,474 @@
+"""The nodes of a system, each with its own server, ports, directory, log and links.
+
+    async with open_system(system, directory=..., nodes=3, random=...) as cluster:
+        await cluster.start_all()
+        cluster.kill(2)                       ends the node's server, as a crash would
+        await cluster.start(2)                restarts it with its data directory unchanged
+
+The cluster knows which nodes are up, paused, healthy and leading. It leaves starting and signalling
+to a `gong.harness.cluster.servers.Server` for each node.
+"""
+
+import socket
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from random import Random
+from typing import Any, Final
+
+import trio
+
+from gong.harness.cluster.calling import ask
+from gong.harness.cluster.clients import DEFECTS
+from gong.harness.cluster.clocks import Clock
+from gong.harness.cluster.hooks import HookedNetwork, HookedServer, Hooks, missing_hooks
+from gong.harness.cluster.hosts.network import HostNetwork
+from gong.harness.cluster.hosts.server import RemoteServer
+from gong.harness.cluster.interface import MAIN, Node, System, listens
+from gong.harness.cluster.leadership import Leadership
+from gong.harness.cluster.network.direct import Direct
+from gong.harness.cluster.network.interface import CLIENTS, Network
+from gong.harness.cluster.network.namespaces import Namespaces
+from gong.harness.cluster.network.ports import free_ports
+from gong.harness.cluster.run_keys import new_run_id
+from gong.harness.cluster.servers import LocalServer, Server, prepare
+from gong.harness.cluster.session import Session
+from gong.harness.errors import StartError
+from gong.node.runtime.nursery import bare_errors
+
+_LOOK_AGAIN_S: Final = 0.05
+_ANSWER_TIMEOUT_S: Final = 3.0
+"""The time limit for one call of `is_healthy` or `leads`."""
+_RESET_TIMEOUT_S: Final = 0.5
+"""How long a relay may take to find out that its port is closed."""
+
+
+@dataclass(slots=True)
+class _Member:
+    """One node, its server, and the state that gong has put it in."""
+
+    node: Node
+    server: Server
+    is_up: bool = False
+    is_paused: bool = False
+    was_launched: bool = False
+    may_exit: bool = False
+    has_orphans: bool = False
+    """Whether children of an earlier main process may still be running."""
+    last_error: str = ""
+    """The error that the adapter raised when it was last asked about the node, if any."""
+
+
+class SystemCluster:
+    """Nodes 1 to n of a system, as a target for faults. Created by `open_system`."""
+
+    def __init__(
+        self,
+        system: System,
+        nodes: Sequence[Node],
+        logs: Path,
+        network: Network,
+        nursery: trio.Nursery,
+    ) -> None:
+        self.system = system
+        self.logs = logs
+        self.ports: Mapping[tuple[int, str], int] = {}
+        """The ports allocated so far, by node number and port name."""
+        self._hooks: list[Hooks] = []
+        servers: list[Server]
+        if isinstance(network, HostNetwork):
+            servers = [
+                RemoteServer(system, n, logs / f"{n.name}.log", network.hosts[n.number])
+                for n in nodes
+            ]
+        elif system.implements("command"):
+            servers = [LocalServer(system, n, logs / f"{n.name}.log", network) for n in nodes]
+        else:
+            self._hooks = [Hooks(system, node, nursery) for node in nodes]
+            servers = [HookedServer(hooks) for hooks in self._hooks]
+            if not missing_hooks(system, "partition"):
+                network = HookedNetwork(self._hooks)
+        self.network = network
+        self.places = tuple(nodes)
+        self.client_places: tuple[Node, ...] = tuple(
+            replace(_as_seen(node, CLIENTS, network), group=lambda: self.client_places)
+            for node in nodes
+        )
+        """The nodes as clients reach them, over links that faults can cut. Their `others` use these
+        links too."""
+        self.has_leaders = system.implements("leads")
+        self._leaders: list[int] = []
+        """The nodes that were leaders at the last poll, the most recent one first."""
+        self.unexpected_ends: list[str] = []
+        """Descriptions of servers that exited without being told to."""
+        self.defects: list[str] = []
+        """Adapter bugs that `is_healthy` or `leads` raised."""
+        self._members = {
+            node.number: _Member(node, server) for node, server in zip(nodes, servers, strict=True)
+        }
+
+    @property
+    def nodes(self) -> Sequence[int]:
+        """The numbers of all nodes."""
+        return tuple(self._members)
+
+    @property
+    def program(self) -> str:
+        """The path of the server program, or "" if a shell or an interpreter starts the server."""
+        return self._members[1].server.program
+
+    @property
+    def hook_errors(self) -> list[str]:
+        """Descriptions of the hooks that failed, and of faults that could not be undone."""
+        return list(dict.fromkeys(error for hooks in self._hooks for error in hooks.errors))
+
+    def named(self, node: int) -> Mapping[str, object]:
+        """Return the fields that identify a node in annotations."""
+        return {"node": self._members[node].node.name}
+
+    def processes(self, node: int) -> Sequence[int]:
+        """Return the process IDs of the node's server and all its descendants."""
+        return self._members[node].server.processes() if self.is_up(node) else ()
+
+    def data(self, node: Node) -> str:
+        """Return where a user finds the node's data, which may be on another host."""
+        server = self._members[node.number].server
+        return server.data if isinstance(server, RemoteServer) else str(node.data)
+
+    def is_up(self, node: int) -> bool:
+        """Return whether the node's server is running. It may still be starting, or be paused."""
+        return self._members[node].is_up
+
+    async def start_all(self) -> None:
+        """Prepare and start all nodes, and wait until each is healthy; raises StartError."""
+        system = self.system
+        for nodes in [(node,) for node in self.places] if system.start_in_order else [self.places]:
+            for node in nodes:
+                node.data.mkdir(parents=True, exist_ok=True)
+                await prepare(system, system.set_up, node)
+            await self.start(*(node.number for node in nodes))
+        await prepare(system, system.begin, self.places)
+
+    async def start(self, *nodes: int, grace_s: float = 0.0) -> None:
+        """Start nodes that are down, and wait until each is healthy; raises StartError.
+
+        `grace_s` is added to the adapter's `start_timeout_s`.
+        """
+        limit_s = self.system.start_timeout_s + grace_s
+        with bare_errors(StartError):
+            async with trio.open_nursery() as starting:
+                for number in nodes:
+                    member = self._members[number]
+                    if self._hooks:  # a hook may return only when its node has found the others
+                        starting.start_soon(self._launch, member)
+                    else:
+                        await self._launch(member)
+            async with trio.open_nursery() as waiting:
+                for number in nodes:
+                    waiting.start_soon(self._wait_healthy, self._members[number], limit_s)
+
+    async def _launch(self, member: _Member) -> None:
+        assert not member.is_up, f"{member.node.name} is already running"
+        if member.was_launched:
+            await self.close_stale_relays(member.node.number)
+        if member.has_orphans and await ask(self._listens, member.node):
+            self._end_orphans(member)  # the main process was only a wrapper around the server
+        await member.server.launch(is_first=not member.was_launched)
+        member.is_up = member.was_launched = True
+
+    def kill(self, node: int) -> None:
+        """End all processes of the node, as a crash would. See `settle`."""
+        member = self._members[node]
+        assert member.is_up, f"{member.node.name} is not running"
+        self._check_alive(member)
+        member.server.kill()
+        member.is_up = member.is_paused = member.has_orphans = False
+
+    def kill_main(self, node: int) -> None:
+        """Kill only the process that the adapter's command started, and leave its children.
+
+        They live on until the node is killed again, unless they keep it from restarting.
+        """
+        member = self._members[node]
+        assert member.is_up, f"{member.node.name} is not running"
+        assert isinstance(member.server, LocalServer | RemoteServer), "gong did not start it"
+        member.server.kill_main()
+        member.is_up, member.has_orphans = False, True
+
+    def _ports_of(self, node: Node) -> list[int]:
+        return [port for (number, _), port in self.ports.items() if number == node.number]
+
+    def _listens(self, node: Node) -> bool:
+        return any(listens(node.host, port) for port in self._ports_of(node))
+
+    async def close_stale_relays(self, node: int) -> None:
+        """Make the node's addresses refuse connections where no process listens any more.
+
+        gong reaches a port in a namespace through a relay, which accepts connections until the port
+        has refused one. The relay then stops listening, and resets that connection.
+        """
+        if isinstance(self.network, Namespaces):
+            await ask(self._probe_relays, self._members[node].node)
+
+    def _probe_relays(self, node: Node) -> None:
+        for port in self._ports_of(node):
+            with (
+                suppress(OSError),
+                socket.create_connection((node.host, port), _RESET_TIMEOUT_S) as probe,
+            ):
+                probe.recv(1)
+
+    @staticmethod
+    def _end_orphans(member: _Member) -> None:
+        member.server.kill()
+        member.has_orphans = False
+
+    def pause(self, node: int) -> None:
+        """Freeze all processes of the node. See `settle`."""
+        member = self._members[node]
+        assert member.is_up, f"{member.node.name} is not running"
+        member.server.pause()
+        member.is_paused = True
+
+    def resume(self, node: int) -> None:
+        """Let the node continue, if it is paused. See `settle`."""
+        member = self._members[node]
+        if member.is_paused:
+            member.server.resume()
+            member.is_paused = False
+
+    async def settle(self) -> None:
+        """Wait until the kills, pauses, resumes, cuts and heals so far have taken effect.
+
+        For local processes and gong's own networks they already have, and this returns at once.
+        """
+        if isinstance(self.network, HookedNetwork):
+            self.network.apply()
+        elif isinstance(self.network, HostNetwork):
+            self.network.renew()
+        for member in self._members.values():
+            await member.server.settle()
+
+    async def healthy(self) -> list[int]:
+        """Return the nodes that are up and that the adapter reports as healthy."""
+        up = [node for node in self.nodes if self.is_up(node)]
+        return await self._those(up, self.is_healthy)
+
+    async def leaders(self) -> list[int]:
+        """Return the running, unpaused nodes that the adapter reports as leaders."""
+        running = [n for n, m in self._members.items() if m.is_up and not m.is_paused]
+        return await self._those(running, self.claims_to_lead)
+
+    @staticmethod
+    async def _those(nodes: Sequence[int], test: Callable[[int], Awaitable[bool]]) -> list[int]:
+        found: dict[int, bool] = {}
+
+        async def look(number: int) -> None:
+            found[number] = await test(number)
+
+        async with trio.open_nursery() as asking:
+            for number in nodes:
+                asking.start_soon(look, number)
+        return [number for number in nodes if found[number]]
+
+    async def is_healthy(self, node: int) -> bool:
+        """Ask the adapter whether the node is healthy, whatever gong has done to it."""
+        if self._hooks and not self.system.implements("is_healthy"):
+            return await self._says(self._can_connect, node)
+        return await self._says(self.system.is_healthy, node)
+
+    async def claims_to_lead(self, node: int) -> bool:
+        """Ask the adapter whether the node leads, whatever gong has done to it."""
+        return await self._says(self.system.leads, node)
+
+    async def _can_connect(self, node: Node) -> bool:
+        session = Session(self.system, node)
+        try:
+            await session.open()
+        finally:
+            await session.close()
+        return True
+
+    def _is_in_reach(self, node: Node) -> bool:
+        """Return whether clients can reach the node too: a link opens shortly after its port."""
+        seen = self.client_places[node.number - 1]
+        there, here = (node.host, node.port()), (seen.host, seen.port())
+        return there == here or not listens(*there) or listens(*here)
+
+    async def _says(self, question: Callable[[Node], Any], node: int) -> bool:
+        """Call `is_healthy` or `leads`. A timeout or an error means False."""
+        member = self._members[node]
+        with trio.move_on_after(_ANSWER_TIMEOUT_S):
+            try:
+                answer = bool(await ask(question, member.node))
+            except Exception as error:  # for example, the node exited during the request
+                name = "client" if question == self._can_connect else question.__name__
+                said = f"the adapter's {name}() raised {type(error).__name__}: {error}"
+                member.last_error = said
+                if isinstance(error, DEFECTS) and said not in self.defects:
+                    self.defects.append(said)
+            else:
+                member.last_error = ""
+                return answer
+        return False
+
+    async def wait_leader(self) -> int:
+        """Wait for a node that appears to lead. If several do, return the most recent leader."""
+        while True:
+            found = await self.leaders()
+            # A paused leader keeps its place, because it is not a new leader when it resumes.
+            earlier = [n for n in self._leaders if n in found or self._members[n].is_paused]
+            self._leaders = [n for n in found if n not in earlier] + earlier
+            if found:
+                return min(found, key=self._leaders.index)
+            await trio.sleep(_LOOK_AGAIN_S)
+
+    def leads(self, node: int) -> bool:
+        """Return whether the node appeared to lead at the last poll."""
+        return node in self._leaders
+
+    def leadership(self, *nodes: int) -> Leadership:
+        """Return a `Leadership` that waits for another node to lead.
+
+        Without leaders, or if `nodes` are all nodes, it waits until every running node is healthy.
+        """
+
+        async def wait_successors() -> None:
+            while not self.has_leaders or len(nodes) == len(self.nodes):
+                if len(await self.healthy()) == sum(map(self.is_up, self.nodes)):
+                    return
+                await trio.sleep(_LOOK_AGAIN_S)
+            while set(await self.leaders()) <= set(nodes):  # noqa: ASYNC110 - must be polled
+                await trio.sleep(_LOOK_AGAIN_S)
+
+        return Leadership(wait_successors=wait_successors)
+
+    def use_clock(self, node: int, clock: Clock) -> None:
+        """Start the node's server with this wall clock from now on."""
+        server = self._members[node].server
+        assert isinstance(server, LocalServer), "the server does not run on this machine"
+        server.clock = clock
+
+    def allow_exit(self, node: int, *, is_allowed: bool) -> None:
+        """Say whether a fault, such as a failing disk, may make the node's server exit."""
+        member = self._members[node]
+        self._check_alive(member)  # an earlier exit falls under the earlier setting
+        member.may_exit = is_allowed
+
+    def check_alive(self) -> None:
+        """Detect servers that exited unexpectedly."""
+        for member in self._members.values():
+            self._check_alive(member)
+
+    def _check_alive(self, member: _Member) -> None:
+        if member.is_up and (status := member.server.exit_status()) is not None:
+            member.is_up = member.is_paused = False
+            if member.may_exit:
+                return
+            self.unexpected_ends.append(
+                f"{member.node.name} exited unexpectedly with status {status}: "
+                f"{member.server.last_words()}"
+            )
+
+    async def _wait_healthy(self, member: _Member, limit_s: float) -> None:
+        node, server = member.node, member.server
+        with trio.move_on_after(limit_s):
+            while member.is_up and server.exit_status() is None:
+                if await self.is_healthy(node.number) and await ask(self._is_in_reach, node):
+                    return None
+                if complaints := (*self.defects, *self.system.complaints()):
+                    raise StartError("; ".join(complaints))
+                await trio.sleep(_LOOK_AGAIN_S)
+            if member.has_orphans:  # they may hold a lock that the server needs
+                self._end_orphans(member)
+                await server.launch(is_first=False)
+                return await self._wait_healthy(member, limit_s)
+            raise StartError(f"{node.name} did not start: {server.last_words()}")
+        why = f" ({member.last_error})" if member.last_error else ""
+        if isinstance(server, RemoteServer) and not await ask(listens, node.host, node.port()):
+            why = f" ({reason})" if (reason := await server.why_unreachable()) else why
+        within = f"within {limit_s:.0f} s"
+        raise StartError(f"{node.name} was not healthy {within}{why}: {server.last_words()}")
+
+    async def stop(self) -> None:
+        """End the servers that gong started, and undo the faults on those that it did not."""
+        self.check_alive()
+        if isinstance(self.network, HookedNetwork):
+            self.network.forget()  # closing a server heals its partitions
+        async with trio.open_nursery() as closing:
+            for member in self._members.values():
+                member.is_up = member.is_paused = False
+                closing.start_soon(member.server.close)
+
+
+@asynccontextmanager
+async def open_system(
+    system: System,
+    *,
+    directory: Path,
+    nodes: int | None = None,
+    random: Random,
+    network: Network | None = None,
+    names: Sequence[str] | None = None,
+) -> AsyncIterator[SystemCluster]:
+    """Create a cluster whose `data` and `logs` are under `directory`, without starting it.
+
+    The nodes are called `n1`, `n2` and so on, unless `names` is given. Leaving the block calls
+    `stop`, even after an error or a cancellation. The data directories are kept.
+    """
+    directory = directory.absolute()  # noqa: ASYNC240 - servers run in directories of their own
+    logs = directory / "logs"
+    logs.mkdir(parents=True, exist_ok=True)
+    network = network or Direct()
+    places: list[Node] = []
+    ports: dict[tuple[int, str], int] = {}
+
+    def port(number: int, name: str) -> int:
+        if (number, name) not in ports:
+            used = network.hosts[number].used_ports if isinstance(network, HostNetwork) else ()
+            while (free := free_ports(1, random)[0]) in used:
+                pass
+            ports[number, name] = free
+            # Health checks run in this process, and may use ports that no client uses.
+            if name not in system.peer_ports:
+                network.way(CLIENTS, number, ports[number, name])
+        return ports[number, name]
+
+    def link(source: Node, target: Node, name: str) -> str:
+        return network.way(source.number, target.number, target.port(name))
+
+    run_id = new_run_id()
+    for number in range(1, (nodes or system.nodes) + 1):
+        node_name = names[number - 1] if names else f"n{number}"
+        places.append(
+            Node(
+                number=number,
+                host=network.host(number),
+                data=directory / "data" / node_name,
+                name=node_name,
+                run_id=run_id,
+                ports=lambda name, number=number: port(number, name),  # type: ignore[misc]
+                links=link,
+                group=lambda: places,
+            )
+        )
+    with bare_errors():
+        async with trio.open_nursery() as nursery:
+            cluster = SystemCluster(system, places, logs, network, nursery)
+            cluster.ports = ports
+            try:
+                yield cluster
+            finally:
+                with trio.CancelScope(shield=True):  # each server's close is bounded
+                    await cluster.stop()
+
+
+def _as_seen(node: Node, source: int, network: Network) -> Node:
+    """Return a copy of the node with the addresses at which `source` reaches it."""
+
+    def way(name: str) -> tuple[str, int]:
+        host, _, port = network.way(source, node.number, node.port(name)).rpartition(":")
+        return host, int(port)
+
+    return replace(node, host=way(MAIN)[0], ports=lambda name: way(name)[1])

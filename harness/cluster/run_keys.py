@@ -1,0 +1,59 @@
+"""Make the keys of a run unique, for servers that keep their data from one run to the next.
+
+The history keeps the workload's short keys. Only the calls of the adapter's client use the unique
+ones: the key "k3" becomes "gong1234567890_k3", and a transaction's key 3 becomes 1234567890000003.
+"""
+
+from dataclasses import replace
+from random import SystemRandom
+from typing import Any, Final
+
+from gong.harness.cluster.interface import Node, System
+from gong.harness.workloads import Request
+from gong.harness.workloads.load import TXN
+
+_PREFIX: Final = "gong"
+_INTEGER_KEYS: Final = 10**6
+"""The number of integer keys that are reserved for one run."""
+
+
+def new_run_id() -> str:
+    """Return an ID that is a valid identifier in SQL and in most other languages.
+
+    It does not depend on the seed, because runs with one seed must not share keys. The integer keys
+    that are derived from it stay below 2**53, so that they survive JSON.
+    """
+    return f"{_PREFIX}{SystemRandom().randrange(10**9, 9 * 10**9)}"
+
+
+class RunKeys:
+    """Translates between the keys of a history and the keys on the server."""
+
+    def __init__(self, run_id: str) -> None:
+        self._run_id = run_id
+        self._offset = int(run_id.removeprefix(_PREFIX)) * _INTEGER_KEYS
+
+    def key(self, key: object) -> object:
+        """Return the server's key for a key of the history."""
+        if key is None:
+            return None
+        return key + self._offset if isinstance(key, int) else f"{self._run_id}_{key}"
+
+    def request(self, request: Request) -> Request:
+        """Return the request as it is sent."""
+        if request.f == TXN:
+            return replace(request, value=[[f, self.key(k), v] for f, k, v in request.value])
+        return replace(request, key=self.key(request.key))
+
+    def answer(self, request: Request, answer: Any) -> object:  # noqa: ANN401 - a client's result
+        """Return the answer to `request` with the keys of the history."""
+        if request.f != TXN or not isinstance(answer, list | tuple):
+            return answer
+        keys = {self.key(key): key for key in request.keys}
+        return [[f, keys.get(key, key), value] for f, key, value in answer]
+
+
+def keys_of(system: System, node: Node) -> RunKeys | None:
+    """Return the translation that the system's clients need, or None if they need none."""
+    is_shared = system.unique_keys and not system.implements("command")
+    return RunKeys(node.run_id) if is_shared else None

@@ -1,0 +1,224 @@
+"""How the server of one node is started, signalled and stopped.
+
+`Server` is all that a cluster knows about this. `LocalServer` runs the adapter's command under a
+supervisor process, its keeper (see `gong.harness.cluster.keeper`). `gong.harness.cluster.hooks` has
+the implementation for servers that gong did not start, and `gong.harness.cluster.hosts` has the one
+for servers on other machines.
+"""
+
+import os
+import platform
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from pathlib import Path
+from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM
+from typing import Any, Final, Protocol
+
+import trio
+
+from gong.harness.cluster import keeper
+from gong.harness.cluster.calling import ask
+from gong.harness.cluster.clocks import Clock
+from gong.harness.cluster.interface import Node, System
+from gong.harness.cluster.log_excerpt import excerpt
+from gong.harness.cluster.network.interface import Network
+from gong.harness.errors import StartError
+
+STOP_TIMEOUT_S: Final = 5.0
+_LOOK_AGAIN_S: Final = 0.01
+_RUNS_OTHERS: Final = re.compile(r"(ba|da)?sh|env|setpriv|java|node|pypy.*|python.*")
+"""Programs whose name does not say which server they start."""
+
+
+class Server(Protocol):
+    """The server of one node. The cluster tracks whether it is up or paused, and checks its health.
+
+    `kill`, `pause` and `resume` do not wait. If they cannot take effect at once, they take effect
+    in the order of the calls, and `settle` waits for them.
+    """
+
+    program: str
+    """The path of the server program, or "" if it is not known."""
+
+    async def launch(self, *, is_first: bool) -> None:
+        """Start the server without waiting until it is healthy; raises StartError."""
+
+    def kill(self) -> None:
+        """End the server abruptly, as a crash would."""
+
+    def pause(self) -> None:
+        """Freeze the server."""
+
+    def resume(self) -> None:
+        """Let a frozen server continue."""
+
+    async def settle(self) -> None:
+        """Wait until all earlier calls have taken effect."""
+
+    def exit_status(self) -> int | None:
+        """Return the exit status of a launched server that is known to have ended, or else None."""
+
+    def processes(self) -> Sequence[int]:
+        """Return the IDs of the server's processes on this machine."""
+
+    def last_words(self) -> str:
+        """Return what the server has logged about its problems since it was last launched."""
+
+    async def close(self) -> None:
+        """Leave the machine as gong found it, within a bounded time."""
+
+
+async def prepare(system: System, method: Callable[..., Any], *arguments: object) -> Any:  # noqa: ANN401
+    """Call a method of the adapter within its `start_timeout_s`. Any error raises StartError."""
+    name, limit_s = method.__name__, system.start_timeout_s
+    with trio.move_on_after(limit_s):
+        try:
+            return await ask(method, *arguments)
+        except StartError:
+            raise
+        except Exception as error:
+            raise StartError(
+                f"the adapter's {name}() raised {type(error).__name__}: {error}"
+            ) from error
+    raise StartError(f"the adapter's {name}() took more than {limit_s:.0f} s")
+
+
+async def command_of(system: System, node: Node, *, is_first: bool) -> list[str]:
+    """Return the words of the command that starts the node's server; raises StartError."""
+    is_special = is_first and system.implements("first_command")
+    method = system.first_command if is_special else system.command
+    command = await prepare(system, method, node)
+    if not command:
+        raise StartError(f"the adapter's {method.__name__}() returned an empty command")
+    return shlex.split(command) if isinstance(command, str) else [*map(str, command)]
+
+
+def server_program(path: str) -> str:
+    """Return the path of a command's program, or "" if that is a shell or an interpreter."""
+    return "" if _RUNS_OTHERS.fullmatch(Path(path).name) else path
+
+
+class LocalServer:
+    """A server whose processes are descendants of gong, and which signals reach at once."""
+
+    def __init__(self, system: System, node: Node, log: Path, network: Network) -> None:
+        self.program = ""
+        self.clock: Clock | None = None
+        """The wall clock with which the server is launched, if it is not the machine's."""
+        self._system = system
+        self._node = node
+        self._log = log
+        self._logged_before = 0
+        """The size of the log when the server was last launched."""
+        self._network = network
+        self._keeper: trio.Process | None = None
+        """The keeper of the last launch, until it is reaped."""
+        self._of_orphans: list[trio.Process] = []
+        """The keepers of earlier launches whose main process alone was killed."""
+
+    async def launch(self, *, is_first: bool) -> None:
+        """Run the adapter's command in the node's directory and network."""
+        if platform.system() != "Linux":  # the keeper uses /proc and prctl
+            raise StartError(f"starting servers needs Linux, and this is {platform.system()}")
+        await self._reap()
+        system, node = self._system, self._node
+        command = await command_of(system, node, is_first=is_first)
+        self.program = server_program(shutil.which(command[0]) or command[0])
+        given = await prepare(system, system.environment, node)
+        environment = {**_environment(), **{str(k): str(v) for k, v in given.items()}}
+        if self.clock is not None:
+            environment |= self.clock.environment(environment.get("LD_PRELOAD", ""))
+        self._logged_before = self._log.stat().st_size if self._log.exists() else 0
+        streams = await ask(system.streams, node) or ()
+        try:
+            self._keeper = await trio.lowlevel.open_process(
+                [
+                    *self._network.inside(node.number),
+                    *(sys.executable, "-I", "-S", keeper.__file__, str(self._log)),
+                    ",".join(map(str, streams)),
+                    *command,
+                ],
+                stdin=subprocess.PIPE,
+                cwd=node.data,
+                env=environment,
+                pass_fds=streams,
+                # Ctrl-C in the terminal is for gong to handle.
+                start_new_session=True,
+            )
+        finally:
+            for number in streams:
+                os.close(number)
+
+    def kill(self) -> None:
+        """Send SIGKILL to all processes of the server. They are gone when this returns."""
+        self._signal(SIGKILL)
+
+    def kill_main(self) -> None:
+        """Have the keeper send SIGKILL to the main process alone."""
+        if self._keeper is not None and self._keeper.stdin is not None:
+            with suppress(BrokenPipeError):  # the server has just exited
+                os.write(self._keeper.stdin.fileno(), b"\n")  # type: ignore[attr-defined]
+            self._of_orphans.append(self._keeper)
+            self._keeper = None
+
+    def pause(self) -> None:
+        """Send SIGSTOP to all processes of the server."""
+        self._signal(SIGSTOP)
+
+    def resume(self) -> None:
+        """Send SIGCONT to all processes of the server."""
+        self._signal(SIGCONT)
+
+    def _signal(self, number: int) -> None:
+        for process in (self._keeper, *self._of_orphans):
+            if process is not None and process.poll() is None:
+                keeper.signal_all(process.pid, number)
+
+    async def settle(self) -> None:
+        """Return at once, without letting other tasks run: signals need no waiting."""
+
+    def exit_status(self) -> int | None:
+        """Return the status of the keeper, which exits with that of the server."""
+        return None if self._keeper is None else self._keeper.poll()
+
+    def processes(self) -> Sequence[int]:
+        """Return the process IDs of the server and all its descendants."""
+        return () if self._keeper is None else tuple(keeper.children_of({self._keeper.pid}))
+
+    def last_words(self) -> str:
+        """Return the relevant lines of the log."""
+        return excerpt(self._log, self._logged_before)
+
+    async def close(self) -> None:
+        """Send SIGTERM, and kill the server if it does not stop. No process remains."""
+        if self._keeper is not None:
+            self.resume()  # a stopped process cannot handle SIGTERM
+            with trio.move_on_after(STOP_TIMEOUT_S):
+                # A keeper that was launched a moment ago may not have started its server yet.
+                while self._keeper.poll() is None and not self.processes():  # noqa: ASYNC110
+                    await trio.sleep(_LOOK_AGAIN_S)
+                self._signal(SIGTERM)
+                await self._keeper.wait()
+            self.kill()
+        await self._reap()
+        while self._of_orphans:
+            self._keeper = self._of_orphans.pop()
+            await self._reap()
+
+    async def _reap(self) -> None:
+        """Wait for the keeper of a server that has ended, so that it leaves no zombie or pipe."""
+        if self._keeper is not None:
+            if self._keeper.stdin is not None:
+                await self._keeper.stdin.aclose()  # tells the keeper to kill what remains
+            await self._keeper.wait()
+            self._keeper = None
+
+
+def _environment() -> dict[str, str]:
+    """Return the environment that servers inherit, without this interpreter's PYTHON* settings."""
+    return {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}

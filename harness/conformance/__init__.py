@@ -1,0 +1,1 @@
+"""Test an adapter against a real cluster: `gong run --conformance`. Start with `rules`."""

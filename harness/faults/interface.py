@@ -1,0 +1,184 @@
+"""The interfaces of fault injection: what a nemesis can act on, and what it must report."""
+
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from random import Random
+from typing import Protocol
+
+from gong.harness.cluster.clocks import Clock
+from gong.harness.cluster.disk.mount import Disk
+from gong.harness.cluster.leadership import Leadership
+from gong.harness.cluster.network.interface import Network
+from gong.harness.faults.plan import PlannedFault
+from gong.history import Recorder
+
+
+@dataclass(slots=True)
+class Kill:
+    """One kill of a leader, and the failover that followed."""
+
+    replica: int
+    ballot: str
+    in_flight: int
+    """The number of operations in flight at the moment of the kill."""
+    new_leader_s: float | None = None
+    """Seconds until a leader with a higher ballot was seen; None if there was none in time."""
+
+
+@dataclass(slots=True)
+class FaultStats:
+    """Statistics on the faults that were injected, and on their effect."""
+
+    faults: dict[str, int] = field(default_factory=dict)
+    """The number of injections of each fault."""
+    kills: list[Kill] = field(default_factory=list)
+    bites: dict[str, int] = field(default_factory=dict)
+    """The number of packets, disk operations or elections that each fault affected, if known."""
+
+    def count(self, fault: str) -> None:
+        """Count one injection of this fault."""
+        self.faults[fault] = self.faults.get(fault, 0) + 1
+
+    def bite(self, fault: str, times: int) -> None:
+        """Count the packets, disk operations or elections that this fault has affected."""
+        self.bites[fault] = self.bites.get(fault, 0) + times
+
+
+class Cluster(Protocol):
+    """The system under test, as a nemesis sees it. Nodes are numbered from 1."""
+
+    @property
+    def nodes(self) -> Sequence[int]:
+        """The numbers of all nodes."""
+
+    @property
+    def network(self) -> Network | None:
+        """The links between the nodes, or None if faults cannot be injected into them."""
+
+    def named(self, node: int) -> Mapping[str, object]:
+        """Return the fields that identify a node in annotations, such as `{"node": "n2"}`."""
+
+    def is_up(self, node: int) -> bool:
+        """Return whether the node's server is running."""
+
+    def check_alive(self) -> None:
+        """Detect servers that exited unexpectedly."""
+
+    def allow_exit(self, node: int, *, is_allowed: bool) -> None:
+        """Set whether an exit of the node's server is expected, as it is when its disk fails."""
+
+    def use_clock(self, node: int, clock: Clock) -> None:
+        """Start the node's server with this wall clock from now on."""
+
+    def processes(self, node: int) -> Sequence[int]:
+        """Return the IDs of the processes of a running node."""
+
+    def kill(self, node: int) -> None:
+        """Send SIGKILL to all processes of the node before returning."""
+
+    def kill_main(self, node: int) -> None:
+        """Send SIGKILL to the node's main process, and let its children live on."""
+
+    async def settle(self) -> None:
+        """Wait until the kills, pauses, resumes, cuts and heals so far have taken effect."""
+
+    async def start(self, *nodes: int, grace_s: float = 0.0) -> None:
+        """Start servers that are down, and wait until each is healthy; raises StartError.
+
+        `grace_s` extends the time limit, for a fault that may keep them from becoming healthy.
+        """
+
+    def pause(self, node: int) -> None:
+        """Send SIGSTOP to all processes of the node."""
+
+    def resume(self, node: int) -> None:
+        """Send SIGCONT to all processes of the node, unless it is down."""
+
+    async def leaders(self) -> list[int]:
+        """Return the running nodes that currently claim to lead."""
+
+    async def wait_leader(self) -> int:
+        """Wait for a node that appears to lead. If several do, take them in turn."""
+
+    def leads(self, node: int) -> bool:
+        """Return whether the node still appears to lead."""
+
+    def leadership(self, *nodes: int) -> Leadership:
+        """Return what these nodes currently lead between them."""
+
+
+class ClientBarrier(Protocol):
+    """Holds clients back so that they send their requests together."""
+
+    async def gather(self, size: int, *, timeout_s: float) -> None:
+        """Hold the clients until `size` of them are about to send, then release them together."""
+
+
+@dataclass(slots=True, kw_only=True, eq=False)
+class ActiveFault:
+    """A fault that is in place."""
+
+    number: int
+    """The fault's identity in annotations, unique in the run."""
+    nodes: tuple[int, ...]
+    """The nodes that it hit, or none if it affects the whole cluster."""
+    keeps_down: bool = False
+    """Whether the nodes are dead until the fault ends."""
+    causes_failover: bool = False
+    """Whether the other nodes are expected to take over from the nodes that it hit."""
+    set_links: Callable[[Network], None] | None = None
+    """Applies a network fault again, after the end of another has restored all links."""
+
+
+@dataclass(slots=True, kw_only=True)
+class Target:
+    """A running system under load, with everything that a nemesis needs to inject faults."""
+
+    cluster: Cluster
+    recorder: Recorder
+    crowd: ClientBarrier
+    clients: int
+    interval_s: float
+    """Without a plan, a fault lasts half of this."""
+    random: Random
+    toll: FaultStats
+    processes: int | None = None
+    """The number of server processes, if each runs several nodes. Node n runs in process
+    `(n - 1) % processes + 1`."""
+    disks: Mapping[int, Disk] = field(default_factory=dict)
+    """The disk of each node, if the run has disk faults."""
+    clocks: Mapping[int, Clock] = field(default_factory=dict)
+    """The wall clock of each of the `hosts`, if the run has clock faults."""
+    active: list[ActiveFault] = field(default_factory=list)
+    """The faults that are in place. All nemeses of a run share this list."""
+    planned: PlannedFault | None = None
+    """The entry of the plan that the nemesis carries out."""
+    hold: Callable[[ActiveFault], Awaitable[None]] | None = None
+    """Waits until a planned fault is due to end."""
+
+    @property
+    def hosts(self) -> list[int]:
+        """One node of each server process. These are also the ends of the network's links."""
+        return sorted(self.cluster.nodes)[: self.processes]
+
+    def host_of(self, node: int) -> int:
+        """Return the member of `hosts` that shares its process with `node`."""
+        return node if self.processes is None else (node - 1) % self.processes + 1
+
+
+class Nemesis(Protocol):
+    """Injects one kind of fault."""
+
+    async def strike(self) -> None:
+        """Inject the fault once, and either undo it or leave that to `heal`.
+
+        This returns when the next fault may be injected. It may be cancelled at any moment.
+        """
+
+    async def heal(self) -> None:
+        """Undo the faults that are still active."""
+
+
+# The names that these classes had in version 0.1.0.
+Toll = FaultStats
+Crowd = ClientBarrier

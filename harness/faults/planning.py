@@ -1,0 +1,252 @@
+"""Generate a plan of faults from a seed.
+
+A plan is a series of episodes with quiet gaps between them. An episode is one fault, or several
+that overlap. The kinds of fault take turns.
+
+Most replication bugs need a failover, so the plan is built around faults that take out the leader
+for long enough. If the system does not say which node leads, they take out every node in turn.
+"""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import chain, count, cycle, islice, takewhile
+from random import Random
+from typing import Final, TypeVar
+
+from msgspec.structs import replace
+
+from gong.harness.cluster.network.interface import Ability
+from gong.harness.faults.kinds import KINDS, Need, Role
+from gong.harness.faults.plan import Aim, Plan, PlannedFault
+from gong.harness.faults.process import DOWN_MIN_S
+
+FAILOVER_S: Final = 2.0
+"""The failover time that a plan assumes. The run lengthens the plan for a slower system."""
+_LONG: Final = (1.5, 2.25)
+"""The length of a long fault in failover times. A new leader serves for a while before it ends."""
+_SHORT: Final = (0.1, 1.0)
+"""The length of a short fault in failover times. It ends before or during the election."""
+_TWO_ELECTIONS: Final = 1.75
+"""The length in failover times of a fault that disturbs an election, and then awaits another."""
+_GAP: Final = (0.4, 0.8)
+"""The length of a quiet gap in failover times."""
+_LAG: Final = (1.6, 1.8)
+"""The time in failover times for which a lag is in place before another fault starts. A follower
+resends a request only after its own timeout, so a shorter lag causes few resends."""
+_SHORT_PER_LONG: Final = 2
+_TIMEOUT_MAX_S: Final = 10.0
+"""No fault is planned to outlast a longer client timeout, which would use up the run."""
+
+_Item = TypeVar("_Item")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Settings:
+    """Everything that a plan depends on, apart from the kinds of fault."""
+
+    seed: int
+    nodes: int
+    time_limit_s: float
+    timeout_s: float
+    """The time after which a client gives up a request."""
+    interval_s: float | None = None
+    """The time between the starts of episodes, or None to vary their lengths and the gaps."""
+    shuffles: bool = False
+    """Whether the plan chooses the order of the kinds. Otherwise each comes up in the given order,
+    and at least once unless there is an interval."""
+    named: tuple[str, ...] = ()
+    """The kinds that come first if the plan chooses the order."""
+    overlaps: bool = False
+
+
+def make_plan(kinds: Sequence[str], settings: Settings) -> Plan:
+    """Return the plan for these kinds of fault. Equal arguments give equal plans."""
+    if not kinds:
+        return ()
+    limit_s, scale = settings.time_limit_s, 1.0
+    if settings.interval_s is None:
+        # Squeeze the plan if the time limit leaves no room for the faults that must be injected.
+        needed = 1 if settings.shuffles else len(kinds)
+        episodes = _Planner(kinds, settings).episodes()
+        last = [next(episodes) for _ in range(needed)][-1]
+        scale = min(1.0, limit_s / last[-1].end_s)
+    episodes = _Planner(kinds, settings).episodes()
+    return tuple(
+        replace(f, start_s=round(f.start_s * scale, 3), length_s=round(f.length_s * scale, 3))
+        for episode in takewhile(lambda each: each[0].start_s * scale <= limit_s, episodes)
+        for f in episode
+    )
+
+
+class _Planner:
+    """Generates endless episodes."""
+
+    def __init__(self, kinds: Sequence[str], settings: Settings) -> None:
+        self._kinds = kinds
+        self._settings = settings
+        self._random = Random(f"plan {settings.seed}")
+        self._nodes = {name: self._shuffled(range(1, settings.nodes + 1)) for name in kinds}
+        self._long_faults = count()
+        self._measured = Counter[str]()
+        self._crashes = self._shuffled((True, True, False))
+        self._lag_before_long = cycle((True, False))
+        self._lag_before_short = cycle((False, False, False, True))
+        self._background = self._with_role(Role.BACKGROUND)
+        self._backgrounds = self._shuffled([name for name in self._background if name != "lag"])
+
+    def episodes(self) -> Iterator[list[PlannedFault]]:
+        """Yield the faults of each episode, in the order of their starts."""
+        interval_s = self._settings.interval_s
+        at = FAILOVER_S if interval_s is None else interval_s / 2
+        for name, is_long in self._mixed() if self._settings.shuffles else self._in_rotation():
+            episode = self._episode(name, at, is_long=is_long)
+            yield episode
+            if interval_s is None:
+                at = max(fault.end_s for fault in episode) + self._seconds(_GAP)
+            else:
+                at += interval_s
+
+    def _in_rotation(self) -> Iterator[tuple[str, bool]]:
+        """Yield the kinds in their order, each with whether it lasts long."""
+        for number in count():
+            # A fault of one node is long until it has hit every node, and therefore the leader.
+            is_early = number < self._settings.nodes
+            for name in self._kinds:
+                yield name, is_early or self._random.random() < 0.7
+
+    def _mixed(self) -> Iterator[tuple[str, bool]]:
+        """Yield long faults that cause a failover, with a few short ones of other kinds between.
+
+        The share of the long faults thus does not depend on the number of kinds.
+        """
+        main = self._failovers()
+        elections = self._with_role(Role.ELECTION) if main else []
+        rest = [name for name in self._kinds if name not in main and name not in elections]
+        if self._settings.overlaps and main:
+            rest = [name for name in rest if name not in self._background]
+        others = chain(
+            (name for name in self._settings.named if name not in main), self._shuffled(rest)
+        )
+        for name in cycle(main):
+            yield name, True
+            yield from ((other, False) for other in islice(others, _SHORT_PER_LONG))
+            yield from ((election, True) for election in elections)
+        yield from ((other, True) for other in others)  # no fault can cause a failover
+
+    def _failovers(self) -> list[str]:
+        """Return the faults that are meant to cause a failover, in the order of their turns.
+
+        A partition comes first and most often, because only then do two leaders serve at once.
+        """
+        known = self._with_role(Role.LEADER)
+        aimed = known or self._with_role(Role.NODE)
+        cuts = [name for name in aimed if Ability.CUT in KINDS[name].needs]
+        others = [name for name in aimed if name not in cuts][:2]  # a kill and a pause
+        self._random.shuffle(others)
+        if known:
+            return [*cuts, *others[:1], *cuts, *others[1:]]
+        return [*cuts * self._settings.nodes, *others]
+
+    def _episode(self, name: str, at: float, *, is_long: bool) -> list[PlannedFault]:
+        kind, settings = KINDS[name], self._settings
+        aim: Aim = "leader" if kind.role in {Role.LEADER, Role.ELECTION} else None
+        takes_out_a_node = aim is not None or kind.role in {Role.NODE, Role.SPLIT}
+        if kind.role in {Role.NODE, Role.SPLIT}:
+            aim = next(self._nodes[name])
+        fault = self._fault(name, at, self._length(name, is_long=is_long), aim)
+        if is_long and takes_out_a_node and settings.interval_s is None and settings.nodes > 1:
+            # One failover shows how long the system takes. Any node may be the one that leads.
+            series, tries = ("leader", 1) if aim == "leader" else (name, settings.nodes)
+            self._measured[series] += 1
+            fault = replace(fault, awaits_failover=self._measured[series] <= tries)
+        if not settings.overlaps or kind.role in {Role.BACKGROUND, Role.ELECTION}:
+            return [fault]
+        if not (is_long and takes_out_a_node):
+            return self._after(self._background_before_short(), fault)
+        episode = self._after(self._delay_before(fault), fault)
+        if Ability.CUT in kind.needs and "kill" in self._kinds and next(self._crashes):
+            episode += self._crash_of_the_others(episode[-1])
+        return episode
+
+    def _background_before_short(self) -> str | None:
+        """Choose the background fault, if any, that is in place when a short fault begins.
+
+        Lags have a fixed share, because one lag makes a follower resend only a few requests.
+        """
+        if "lag" in self._kinds and next(self._lag_before_short):
+            return "lag"
+        return next(self._backgrounds, None) if self._random.random() < 0.7 else None
+
+    def _delay_before(self, fault: PlannedFault) -> str | None:
+        """Choose the kind of delay, if any, that is in place when a failover begins.
+
+        Slow links keep many requests at every stage of replication, and a lag leaves one candidate
+        far behind. A lag also delays the election, so it would distort a measured failover time.
+        """
+        if "lag" in self._kinds and not fault.awaits_failover and next(self._lag_before_long):
+            return "lag"
+        return "slow" if "slow" in self._kinds and self._random.random() < 0.75 else None
+
+    def _length(self, name: str, *, is_long: bool) -> float:
+        kind, settings = KINDS[name], self._settings
+        if kind.role is Role.ELECTION:
+            interval_s = settings.interval_s
+            return _TWO_ELECTIONS * FAILOVER_S if interval_s is None else interval_s / 2
+        if settings.interval_s is not None:
+            return DOWN_MIN_S if Need.KILL in kind.needs else settings.interval_s / 2
+        if Need.KILL in kind.needs:
+            if kind.role is Role.LEADER:
+                is_long = True  # it lasts until there is a successor in any case
+            elif kind.role is Role.CLUSTER or settings.nodes == 1:
+                is_long = False  # nothing happens while all nodes are down
+        if not is_long:
+            return self._seconds(_SHORT)
+        length_s = self._seconds(
+            _LONG if settings.nodes > 1 else _SHORT
+        )  # one node has no failover
+        if next(self._long_faults) % 4 == 3 and settings.timeout_s <= _TIMEOUT_MAX_S:
+            # Clients give up their requests, which may still take effect after the fault.
+            return max(length_s, settings.timeout_s + self._seconds(_GAP))
+        return length_s
+
+    def _crash_of_the_others(self, cut: PlannedFault) -> list[PlannedFault]:
+        """Kill the nodes on the other side of a partition just before it heals.
+
+        They restart knowing only what they stored, and meet a leader that they had replaced. Their
+        connections are reset, because otherwise the kernel would deliver what they had sent before
+        they died, and that would tell the old leader about its successor.
+        """
+        at, length_s = cut.end_s - cut.length_s / 8, cut.length_s / 6
+        faults = [self._fault("kill", at, length_s, "others")]
+        if "break" in self._kinds:
+            faults.append(self._fault("break", at, length_s, None))
+        return faults
+
+    def _after(self, background: str | None, fault: PlannedFault) -> list[PlannedFault]:
+        """Start a background fault first, which ends soon after `fault` has started."""
+        if background is None:
+            return [fault]
+        lead_s = self._seconds(_LAG if background == "lag" else _GAP)
+        if self._settings.interval_s is not None:
+            lead_s = self._settings.interval_s / 4
+        length_s = lead_s + min(lead_s, fault.length_s) / 4
+        first = self._fault(background, fault.start_s, length_s, None)
+        return [first, replace(fault, start_s=fault.start_s + lead_s)]
+
+    def _fault(self, name: str, at: float, length_s: float, aim: Aim) -> PlannedFault:
+        seed = self._random.randrange(1_000_000)
+        return PlannedFault(kind=name, start_s=at, length_s=length_s, target=aim, seed=seed)
+
+    def _seconds(self, failovers: tuple[float, float]) -> float:
+        """Return a time in this range of failover times, uniform on a logarithmic scale."""
+        low, high = failovers
+        return round(float(FAILOVER_S * low * (high / low) ** self._random.random()), 2)
+
+    def _shuffled(self, items: Sequence[_Item]) -> Iterator[_Item]:
+        """Yield all items in a random order, again and again."""
+        while items:
+            yield from self._random.sample(items, len(items))
+
+    def _with_role(self, role: Role) -> list[str]:
+        return [name for name in self._kinds if KINDS[name].role is role]

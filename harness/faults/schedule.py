@@ -1,0 +1,195 @@
+"""Carry out a plan of faults against a running system.
+
+Faults overlap exactly where the plan says so. If a fault ends late, for example because a node
+restarts slowly, the next one waits for it. If a fault starts late, those that it overlaps stay in
+place until it has started. A fault's length counts from its actual start.
+
+A plan assumes a failover time of `planning.FAILOVER_S`. If a system is still failing over when a
+fault is about to end, the lengths of that fault and of everything after it are doubled, repeatedly
+if necessary. Doubling is coarse on purpose: the usual variation of a failover does not change the
+schedule. The stored plan has the final lengths, and a replay does not adjust them.
+"""
+
+import dataclasses
+from collections.abc import Callable, Collection
+from functools import partial
+from random import Random
+from typing import Final
+
+import trio
+from msgspec.structs import replace
+
+from gong.harness.faults.fault import Fault
+from gong.harness.faults.interface import ActiveFault, Target
+from gong.harness.faults.kinds import KINDS
+from gong.harness.faults.plan import Plan
+
+_FAILOVER_SHARE: Final = 0.75
+"""The share of a fault within which the failover must be over. The new leader serves in the rest."""
+_LENGTH_MAX_S: Final = 40.0
+"""A system that has not failed over during a fault of this length is assumed never to do so."""
+_OVERTIME_SHARE: Final = 0.15
+"""A fault is left out if the delay of the previous one's start pushes it past the time limit by more
+than this share of the limit. Small delays therefore do not change which faults a run injects."""
+_GAP_MIN_S: Final = 0.5
+_SETTLE_S: Final = 0.25
+"""Writes that succeed this soon after the start of a fault may have been committed before it."""
+_LOOK_AGAIN_S: Final = 0.01
+
+
+class Schedule:
+    """One execution of a plan."""
+
+    def __init__(
+        self,
+        target: Target,
+        plan: Plan,
+        *,
+        required: Collection[str] = (),
+        writes: Callable[[], int],
+        store: Callable[[Plan], None],
+    ) -> None:
+        """Prepare to carry out `plan`.
+
+        Args:
+            target: the system into which the faults are injected.
+            plan: the faults.
+            required: the kinds that are injected once even if delays push them past the end.
+            writes: returns the number of successful writes so far. They show a failover if the
+                fault is not aimed at a known leader.
+            store: receives the plan whenever it has been lengthened.
+        """
+        self._target = target
+        self._plan = sorted(plan, key=lambda fault: fault.start_s)
+        self._required = required
+        self._writes = writes
+        self._store = store
+        self._nemeses: list[Fault] = []
+        self._running: list[int] = []
+        """The indexes of the faults that have been started and are not over."""
+        self._origin = 0.0
+        """The moment from which planned times count. It is later while the schedule is behind."""
+        self._next = 0
+        """The index of the first fault that has been neither injected nor left out."""
+        self._length_max_s = _LENGTH_MAX_S
+
+    async def run(self, end: float) -> None:
+        """Inject the faults that are due before the time `end`, and wait until they are over."""
+        began = self._origin = trio.current_time()
+        self._length_max_s = min(_LENGTH_MAX_S, (end - began) / 2)
+        async with trio.open_nursery() as faults:
+            for index in range(len(self._plan)):
+                if await self._wait_turn(index, began, end):
+                    self._running.append(index)
+                    faults.start_soon(self._strike, index)
+                else:
+                    self._next = index + 1
+
+    async def heal(self) -> None:
+        """Undo every fault that is still in place. Nodes restart last, on a healed network."""
+        for nemesis in sorted(self._nemeses, key=lambda each: each.restarts):
+            await nemesis.heal()
+
+    async def _wait_turn(self, index: int, began: float, end: float) -> bool:
+        """Wait until a fault is due, and return False if it is too late for it."""
+        while True:
+            fault, now = self._plan[index], trio.current_time()
+            if not self._running:
+                is_owed = (
+                    fault.kind in self._required and fault.kind not in self._target.toll.faults
+                )
+                is_late = self._origin + fault.start_s > end + _OVERTIME_SHARE * (end - began)
+                if (is_late or began + fault.start_s > end + _LOOK_AGAIN_S) and not is_owed:
+                    return False
+                # A schedule that is behind catches up by shortening the gaps, but not to nothing.
+                gap_s = fault.start_s - max((each.end_s for each in self._plan[:index]), default=0)
+                await trio.sleep_until(
+                    max(min(began + fault.start_s, end), now + min(gap_s, _GAP_MIN_S))
+                )
+                return True
+            overlaps = all(self._plan[other].end_s > fault.start_s for other in self._running)
+            if overlaps and self._next == index and now >= self._origin + fault.start_s:
+                return True
+            await trio.sleep(_LOOK_AGAIN_S)
+
+    async def _strike(self, index: int) -> None:
+        fault = self._plan[index]
+        target = dataclasses.replace(
+            self._target, random=Random(fault.seed), planned=fault, hold=partial(self._hold, index)
+        )
+        self._nemeses.append(KINDS[fault.kind].nemesis(target))
+        await self._nemeses[-1].strike()
+        self._next = max(self._next, index + 1)  # the fault may have found no target
+        self._running.remove(index)
+
+    async def _hold(self, index: int, active: ActiveFault) -> None:
+        """Wait until a fault that has just been injected is due to end."""
+        began = trio.current_time()
+        self._origin, self._next = began - self._plan[index].start_s, index + 1
+        if self._plan[index].awaits_failover and active.causes_failover:
+            await self._await_failover(index, active, began)
+        await trio.sleep_until(began + self._plan[index].length_s)
+        while self._overlaps_next(index):  # noqa: ASYNC110 - it is only a moment late
+            await trio.sleep(_LOOK_AGAIN_S)
+
+    def _overlaps_next(self, index: int) -> bool:
+        """Return whether a fault that should start during this one is still to be injected."""
+        plan = self._plan
+        return self._next < len(plan) and plan[self._next].start_s < plan[index].end_s
+
+    async def _await_failover(self, index: int, active: ActiveFault, began: float) -> None:
+        """Lengthen the plan until the system fails over during this fault."""
+        before = list(self._plan)
+        failed_over = trio.Event()
+        async with trio.open_nursery() as watching:
+            watching.start_soon(self._watch_failover, index, active, failed_over)
+            while True:
+                length_s = self._plan[index].length_s
+                await trio.sleep_until(began + _FAILOVER_SHARE * length_s)
+                if failed_over.is_set() or 2 * length_s > self._length_max_s:
+                    break
+                self._double(index, rest=2)
+            # A failover that comes too late for another doubling still justifies the earlier ones.
+            with trio.move_on_at(began + self._undisturbed_s(index) - _LOOK_AGAIN_S):
+                await failed_over.wait()
+            watching.cancel_scope.cancel()
+        if self._plan == before:
+            return
+        if not failed_over.is_set():
+            # Longer faults would be wasted on this system, so the rest keeps its lengths.
+            self._plan, self._length_max_s = before, 0.0
+            while self._plan[index].length_s < length_s:
+                self._double(index, rest=1)
+        self._store(tuple(self._plan))
+
+    def _undisturbed_s(self, index: int) -> float:
+        """Return the time from the start of a fault until it ends or the next one starts."""
+        fault, *later = self._plan[index:]
+        return min([fault.length_s, *(each.start_s - fault.start_s for each in later)])
+
+    async def _watch_failover(self, index: int, active: ActiveFault, done: trio.Event) -> None:
+        cluster = self._target.cluster
+        if self._plan[index].target == "leader" or any(map(cluster.leads, active.nodes)):
+            await cluster.leadership(*active.nodes).wait_successors()
+        else:
+            await trio.sleep(_SETTLE_S)
+            before = self._writes()
+            while self._writes() == before:  # noqa: ASYNC110 - the clients only count
+                await trio.sleep(_LOOK_AGAIN_S)
+        done.set()
+
+    def _double(self, index: int, *, rest: int) -> None:
+        """Double the length of a fault, and multiply the times after its end by `rest`."""
+        start_s, end_s = self._plan[index].start_s, self._plan[index].end_s
+
+        def moved(time_s: float) -> float:
+            return start_s + 2 * (min(time_s, end_s) - start_s) + rest * max(time_s - end_s, 0)
+
+        self._plan[index:] = [
+            replace(
+                fault,
+                start_s=round(moved(fault.start_s), 3),
+                length_s=round(moved(fault.end_s) - moved(fault.start_s), 3),
+            )
+            for fault in self._plan[index:]
+        ]

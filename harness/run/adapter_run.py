@@ -1,0 +1,311 @@
+"""Connect an adapter to `gong run`: start its nodes, run the workload and the final reads."""
+
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager
+from random import Random, SystemRandom
+from typing import Any, Final
+
+import trio
+
+from gong.harness.cluster.clients import Client
+from gong.harness.cluster.final_reads import read_each_node
+from gong.harness.cluster.hosts.network import open_hosts
+from gong.harness.cluster.hosts.shell import HostError
+from gong.harness.cluster.hosts.transport import find_transport, parse_hosts
+from gong.harness.cluster.interface import MAIN, Node, System
+from gong.harness.cluster.load_runner import play_with
+from gong.harness.cluster.network.interface import Network
+from gong.harness.cluster.network.opening import open_network
+from gong.harness.cluster.nodes import SystemCluster, open_system
+from gong.harness.run.options import RunOptions
+from gong.harness.run.system_under_test import NodePlace, RunContext, SystemUnderTest
+from gong.harness.workloads import Gate, Load, Played
+from gong.harness.workloads.catalogue import WorkloadError, find_workload
+from gong.harness.workloads.pace import stagger
+from gong.harness.workloads.per_client import READS, STANDBYS_PER_NODE, seeded, with_standbys
+from gong.history import Info, Ok, Response
+
+HEAL_TIMEOUT_S: Final = 30.0
+"""Every node must serve requests within this time after healing, or the system is stuck."""
+_READ_S: Final = 0.1
+"""The additional time for each final read. It is a guess; most reads take about 1 ms."""
+_LOOK_AGAIN_S: Final = 0.1
+
+
+class Adapted:
+    """Implements `gong.harness.run.system_under_test.SystemFactory` for one adapter."""
+
+    def __init__(self, system: System, *, wants_cuts: bool = False) -> None:
+        """`wants_cuts` says whether remote hosts must be prepared for partitions."""
+        self._system = system
+        self._wants_cuts = wants_cuts
+
+    def header(self, options: RunOptions) -> Mapping[str, Any]:
+        """Return the model and the numbers of nodes and clients, for the history's header."""
+        model, concurrency = self.model(options.workload), _concurrency(options)
+        return {"model": model, "nodes": options.replicas, "concurrency": concurrency}
+
+    @staticmethod
+    def model(workload: str) -> str:
+        """Return the name of the model that checks this workload."""
+        model = find_workload(workload).model
+        # The guarantee is the same whether the client's method is called read or get.
+        return "kv" if model in {"register", "cas-register"} else model
+
+    @asynccontextmanager
+    async def open(self, around: RunContext) -> AsyncIterator[SystemUnderTest]:
+        """Create the cluster in the run directory."""
+        options = around.options
+        nodes, random = options.replicas, Random(options.seed)
+        async with (
+            self._on_hosts(around)
+            if options.hosts
+            else self._system.network(nodes, random)
+            or open_network(options.network, nodes=nodes, random=random) as network,
+            open_system(
+                self._system,
+                directory=around.directory.path,
+                nodes=nodes,
+                # Ports are not generated from the seed, because runs with one seed must not share
+                # them.
+                random=SystemRandom(),
+                network=network,
+            ) as cluster,
+        ):
+            try:
+                yield _Adapted(self._system, cluster, around)
+            finally:
+                with trio.CancelScope(shield=True):
+                    await cluster.stop()
+                # Even an interrupted run must report a fault that it could not undo.
+                _add_problems(around, cluster.hook_errors)
+
+    @asynccontextmanager
+    async def _on_hosts(self, around: RunContext) -> AsyncIterator[Network]:
+        """Connect to the hosts. If one is lost, cancel the block and make the run undecided."""
+        hosts, transport = parse_hosts(around.options.hosts), around.options.transport
+        network = None
+        try:
+            async with (
+                open_hosts(
+                    hosts, find_transport(transport), wants_cuts=self._wants_cuts
+                ) as network,
+                trio.open_nursery() as watching,
+            ):
+                if self._wants_cuts and network.why_no_cuts:
+                    raise HostError(network.why_no_cuts)
+
+                async def end_run_on_trouble() -> None:
+                    await network.troubled.wait()
+                    watching.cancel_scope.cancel()
+
+                watching.start_soon(end_run_on_trouble)
+                yield network
+                watching.cancel_scope.cancel()
+        finally:
+            _add_problems(around, () if network is None else network.problems)
+
+
+def _add_problems(around: RunContext, problems: Sequence[str]) -> None:
+    """Add reasons why the run is undecided."""
+    known = around.observed.problem or ""
+    new = [problem for problem in dict.fromkeys(problems) if problem not in known]
+    around.observed.problem = "; ".join(filter(None, (known, *new))) or None
+
+
+def _concurrency(options: RunOptions) -> int:
+    """Return the number of clients: the regular ones, and each node's standbys and final reader."""
+    return options.clients + options.replicas * (STANDBYS_PER_NODE + 1)
+
+
+class _Adapted:
+    """The nodes of one run, and the clients that send requests to them."""
+
+    def __init__(self, system: System, cluster: SystemCluster, around: RunContext) -> None:
+        self._system = system
+        self._workload = find_workload(around.options.workload)
+        self._keys: tuple[Any, ...] = ()
+        """The keys that the load used, for the final reads."""
+        self._around = around
+        self._stop = trio.Event()
+        self._clients: list[Client] = []
+        self._served: set[int] = set()
+        """The nodes whose clients had a request served before the first fault."""
+        self.cluster = cluster
+        self.crowd = Gate()
+
+    async def start(self) -> None:
+        """Start all nodes; raises StartError."""
+        try:
+            await self.cluster.start_all()
+        finally:
+            self._around.observed.program = self.cluster.program
+
+    @asynccontextmanager
+    async def watched(self) -> AsyncIterator[None]:
+        """Poll for leader changes during the block, if the adapter implements `leads`."""
+        async with trio.open_nursery() as watching:
+            if not self.cluster.has_leaders:
+                self._around.progress.leader = ""
+            else:
+                watching.start_soon(self._watch)
+            yield
+            watching.cancel_scope.cancel()
+
+    async def _watch(self) -> None:
+        around, before = self._around, None
+        while True:
+            leader = await self.cluster.wait_leader()
+            if leader != before:
+                if before is not None:
+                    around.observed.leader_changes += 1
+                before = leader
+                named = self.cluster.named(leader)
+                around.progress.leader = str(named["node"])
+                around.recorder.annotate("nemesis", "leader", dict(named))
+            await trio.sleep(_LOOK_AGAIN_S)
+
+    async def wait_ready(self) -> str | None:
+        """Fit the workload to the methods of a first client. Return the reason if that fails."""
+        options = self._around.options
+        probe = self._client(0)
+        try:
+            with trio.fail_after(self._system.start_timeout_s):
+                methods = await probe.methods()
+            self._workload = find_workload(options.workload, methods=methods, keys=options.keys)
+            self._around.observed.asked = self._workload.operations
+        except WorkloadError as error:
+            return str(error)
+        except trio.TooSlowError:
+            return f"the adapter's client() took more than {self._system.start_timeout_s:.0f} s"
+        except Exception as error:
+            return f"the adapter's client() raised {type(error).__name__}: {error}"
+        finally:
+            await probe.close()
+        return None
+
+    async def load(self) -> None:
+        """Run the workload's load at the rate given in the options."""
+        options = self._around.options
+        # Without reads, standby clients would mostly add operations with unknown outcomes.
+        has_standbys = options.nemesis and not READS.isdisjoint(self._workload.operations)
+        count = options.clients + (STANDBYS_PER_NODE * options.replicas if has_standbys else 0)
+        clients = [self._client(number) for number in range(count)]
+        load = seeded(self._workload.load, seed=options.seed, clients=count)
+        if has_standbys:
+            nodes = [client.node.number for client in clients]
+            load = with_standbys(load, nodes=nodes, timeout_s=self._system.operation_timeout_s)
+        if options.rate:
+            load = stagger(load, rate=options.rate)
+        played = await self._play(load, clients, stop=self._stop, gate=self.crowd)
+        self._keys = tuple(played.keys)
+
+    def stop_loading(self) -> None:
+        """Stop sending new requests."""
+        self._stop.set()
+
+    async def wait_serving(self) -> str | None:
+        """Wait until every node is healthy."""
+        await self.cluster.settle()
+        with trio.move_on_after(HEAL_TIMEOUT_S):
+            while len(healthy := await self.cluster.healthy()) < len(self.cluster.nodes):  # noqa: ASYNC110
+                await trio.sleep(_LOOK_AGAIN_S)
+            return None
+        names = [place.name for place in self.cluster.places if place.number in healthy]
+        said = (
+            f"not every node was healthy within {HEAL_TIMEOUT_S:.0f} s of healing the cluster; "
+            f"healthy nodes: {', '.join(names) or 'none'}"
+        )
+        return "; ".join((said, *self._system.complaints()))
+
+    async def read_finally(self) -> str | None:
+        """Read every key from each node, once the system has had the time that it needs to settle."""
+        if self._workload.settles:
+            await trio.sleep(self._system.settle_s)
+        places = self.cluster.client_places
+        first = _concurrency(self._around.options) - len(places)
+        problem = await read_each_node(
+            [self._client(first + number, place) for number, place in enumerate(places)],
+            lambda client: self._play(self._workload.final(self._keys), [client]),
+            limit_s=HEAL_TIMEOUT_S + len(self._keys) * _READ_S,
+            has_secondaries=len(self._served) < len(places),
+        )
+        return problem and f"{problem} after the cluster was healed"
+
+    def end(self) -> None:
+        """Collect the unexpected server exits and the adapter bugs."""
+        self.cluster.check_alive()
+        observed = self._around.observed
+        observed.unexpected_ends += self.cluster.unexpected_ends
+        observed.unexpected_ends += self._system.complaints()
+        found = [*self.cluster.defects, *(d for client in self._clients for d in client.defects)]
+        observed.defects += dict.fromkeys(found)
+        for client in self._clients:
+            observed.tracebacks.update(client.tracebacks)
+        _add_problems(self._around, self.cluster.hook_errors)  # --keep gives its verdict now
+
+    def halt(self) -> None:
+        """Kill the servers, unless they exist apart from the run."""
+        if not self._system.implements("command"):
+            return
+        self.cluster.check_alive()
+        running = [node for node in self.cluster.nodes if self.cluster.is_up(node)]
+        for node in running:
+            self.cluster.pause(node)  # so that no node reacts to the end of another
+        for node in running:
+            self.cluster.kill(node)
+
+    def places(self) -> Sequence[NodePlace]:
+        """Return where each node is, with the address that clients use."""
+        cluster = self.cluster
+        if not self._system.implements("command"):
+            return [NodePlace(name=node.name) for node in cluster.places]
+        return [
+            NodePlace(
+                name=node.name,
+                address=node.address() if (node.number, MAIN) in cluster.ports else "has no port",
+                data=cluster.data(node),
+                log=str(cluster.logs / f"{node.name}.log"),
+                processes=cluster.processes(node.number),
+            )
+            for node in cluster.client_places
+        ]
+
+    def _client(self, number: int, place: Node | None = None) -> Client:
+        places = self.cluster.client_places
+        client = Client(
+            self._system,
+            place or places[number % len(places)],
+            self._around.recorder,
+            number=number,
+            concurrency=_concurrency(self._around.options),
+        )
+        self._clients.append(client)
+        return client
+
+    async def _play(
+        self,
+        load: Load,
+        clients: Sequence[Client],
+        *,
+        stop: trio.Event | None = None,
+        gate: Gate | None = None,
+    ) -> Played:
+        return await play_with(
+            clients,
+            load,
+            random=self._around.random,
+            stop=stop,
+            gate=gate,
+            played=Played(keeps_latencies=False),  # the history has them
+            heard=self._hear,
+            served=self._note_served,
+        )
+
+    def _hear(self, response: Response) -> None:
+        is_ok = isinstance(response, Ok)
+        self._around.progress.count(is_ok, isinstance(response, Info), is_read=response.f in READS)
+
+    def _note_served(self, client: Client) -> None:
+        if not self._around.observed.toll.faults:
+            self._served.add(client.node.number)

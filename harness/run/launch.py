@@ -1,0 +1,135 @@
+"""Perform a prepared run from start to finish, as `gong run` does.
+
+    finished = launch(prepare({"system": "etcd", "nemesis": "all"}))
+
+`launch` is `perform`, `judge` and `save` in a row. A caller that changes the result calls these.
+"""
+
+import shlex
+from collections.abc import Awaitable, Callable, Sequence
+from copy import copy
+from dataclasses import asdict, dataclass, replace
+from functools import partial
+from typing import Any
+
+import click
+import trio
+
+from gong.harness.errors import InputError
+from gong.harness.exit_codes import ExitCode
+from gong.harness.report import write_run_report
+from gong.harness.run.directory import RunDirectory
+from gong.harness.run.display import show_progress
+from gong.harness.run.preparation import PreparedRun
+from gong.harness.run.runner import run_cluster
+from gong.harness.run.system_under_test import NodePlace, Observed, Progress
+from gong.harness.run.verdicts import judge
+from gong.node.runtime.descriptors import raise_limit
+
+
+@dataclass(frozen=True, slots=True)
+class FinishedRun:
+    """A run that has been checked and stored."""
+
+    directory: RunDirectory
+    result: dict[str, Any]
+    """The object that `gong run --json` prints."""
+    code: ExitCode
+
+
+def launch(run: PreparedRun, *, shows_progress: bool = False) -> FinishedRun:
+    """Perform the run, check its history, and store the result and the report."""
+    directory, observed = perform(run, shows_progress=shows_progress)
+    return save(directory, *judge(run.options, directory, observed))
+
+
+def launch_and_keep(run: PreparedRun, announce: Callable[[FinishedRun], None]) -> FinishedRun:
+    """Like `launch`, but leave the cluster up after the verdict, until SIGINT or SIGTERM.
+
+    `announce` is called once with the verdict, whose result has "nodes" if the cluster is still up.
+    The nodes' data is never removed.
+    """
+    finished: FinishedRun | None = None
+    problem_before = None
+
+    async def keep(
+        directory: RunDirectory, observed: Observed, places: Sequence[NodePlace]
+    ) -> None:
+        nonlocal finished, problem_before
+        problem_before = observed.problem
+        # The event loop must go on, because it carries the traffic of proxied links.
+        verdict = await trio.to_thread.run_sync(
+            judge, run.options, directory, copy(observed), abandon_on_cancel=True
+        )
+        finished = await trio.to_thread.run_sync(
+            partial(save, directory, *verdict, keeps_data=True)
+        )
+        nodes = [asdict(place) for place in places]
+        announce(replace(finished, result=finished.result | {"nodes": nodes}))
+        await trio.sleep_forever()
+
+    directory, observed = perform(run, shows_progress=True, keep=keep)
+    if finished is None:
+        finished = save(directory, *judge(run.options, directory, observed), keeps_data=True)
+        announce(finished)
+    elif observed.problem != problem_before:  # for example, a fault could not be undone
+        click.echo(f"gong: {observed.problem}", err=True)
+    return finished
+
+
+def perform(
+    run: PreparedRun,
+    *,
+    shows_progress: bool = False,
+    keep: Callable[[RunDirectory, Observed, Sequence[NodePlace]], Awaitable[None]] | None = None,
+) -> tuple[RunDirectory, Observed]:
+    """Create the run directory and run the cluster. Call this in the main thread, outside Trio.
+
+    `keep` is awaited after the last phase, while the cluster is still up.
+    """
+    try:
+        directory = RunDirectory.create(run.options, model=run.model)
+    except OSError as error:
+        raise InputError(f"--out: {error.filename}: {error.strerror}") from error
+
+    async def run_and_show() -> Observed:
+        progress, display = Progress(), trio.CancelScope()
+
+        async def show() -> None:
+            with display:
+                await show_progress(progress)
+
+        async def end_display_and_keep(observed: Observed, places: Sequence[NodePlace]) -> None:
+            assert keep is not None
+            display.cancel()
+            await keep(directory, observed, places)
+
+        async with trio.open_nursery() as showing:
+            if shows_progress:
+                showing.start_soon(show)
+            observed = await run_cluster(
+                run.options,
+                directory,
+                progress,
+                system=run.system,
+                plan=run.plan,
+                keep=None if keep is None else end_display_and_keep,
+            )
+            showing.cancel_scope.cancel()
+        return observed
+
+    raise_limit()
+    return directory, trio.run(run_and_show)
+
+
+def save(
+    directory: RunDirectory, result: dict[str, Any], code: ExitCode, *, keeps_data: bool = False
+) -> FinishedRun:
+    """Store the result and the report, and remove the nodes' data if the run has passed."""
+    replay = result.get("replay") or shlex.join(["gong", "run", "--replay", str(directory.path)])
+    result = result | {"replay": replay}
+    directory.write_result(result)
+    write_run_report(directory.path)
+    if code is ExitCode.VALID and not keeps_data:
+        directory.remove_data()
+    return FinishedRun(directory, result, code)

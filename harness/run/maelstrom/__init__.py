@@ -1,0 +1,1 @@
+"""Run `gong maelstrom test`. `exercise` runs a workload, and `results` checks it."""

@@ -1,0 +1,187 @@
+"""The clients of `gong maelstrom test`, each of which sends all its requests to one node.
+
+They also notice a node that was written for another workload. Its responses can look like a
+violation: to the checker of lin-kv, a counter is a store that returns values that nobody wrote.
+"""
+
+from dataclasses import dataclass
+from typing import Any, Final
+
+import msgspec
+import trio
+from msgspec import UNSET
+
+from gong.harness.adapters.maelstrom.errors import (
+    KEY_DOES_NOT_EXIST,
+    MALFORMED_REQUEST,
+    NOT_SUPPORTED,
+    PRECONDITION,
+    ErrorReply,
+)
+from gong.harness.adapters.maelstrom.network import Messages
+from gong.harness.adapters.maelstrom.services import Body
+from gong.harness.adapters.maelstrom.workloads import Call, Workload
+from gong.harness.report.text import value_text
+from gong.harness.workloads import Request
+from gong.history import MISMATCH, Info, Invocation, Recorder, Response
+
+_ENVELOPE: Final = ("type", "msg_id", "in_reply_to")
+_SHARED_TYPES: Final = ("read", "txn")
+"""Several workloads have these requests, and only the form of the response differs."""
+_REJECTIONS_MAX: Final = 5
+"""The test ends when a type of request has been rejected this often and has never been accepted."""
+
+
+class Reactions:
+    """How the nodes have reacted to each type of request, over all clients."""
+
+    def __init__(self) -> None:
+        self.extra_fields: dict[str, list[str]] = {}
+        """The fields that Maelstrom would reject, by type of response."""
+        self.is_hopeless = False
+        """Whether the nodes so clearly do not implement the workload that the test should end."""
+        self._accepted: set[str] = set()
+        self._rejections: dict[str, list[str]] = {}
+        self._has_response: dict[str, bool] = {}
+
+    def note_request(self, kind: str, *, has_response: bool) -> None:
+        """Note that a request has received a response of any form, or has timed out."""
+        self._has_response[kind] = has_response or self._has_response.get(kind, False)
+
+    def accept(self, kind: str) -> None:
+        """Note a response that shows that the nodes implement this type of request."""
+        self._accepted.add(kind)
+        self._rejections.pop(kind, None)
+
+    def reject(self, kind: str, what: str, *, is_final: bool = False) -> None:
+        """Note a reaction that suggests that the nodes do not implement this type of request."""
+        if kind not in self._accepted:
+            rejections = self._rejections.setdefault(kind, [])
+            rejections.append(what)
+            self.is_hopeless |= is_final or len(rejections) >= _REJECTIONS_MAX
+
+    def mismatch(self) -> str | None:
+        """Return the evidence that the nodes do not implement a type of request, if there is any.
+
+        Silence is evidence only if the nodes respond to requests of another type.
+        """
+        if self._rejections:
+            return next(iter(self._rejections.values()))[0]
+        ignored = [kind for kind, has_response in self._has_response.items() if not has_response]
+        if 0 < len(ignored) < len(self._has_response):
+            return f"no node ever responded to a request of the type {ignored[0]}"
+        return None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Shared:
+    """What all clients of a test have in common."""
+
+    messages: Messages
+    workload: Workload
+    recorder: Recorder
+    concurrency: int
+    """The number of clients. Process numbers grow by it, so they never collide."""
+    reactions: Reactions
+
+
+class Client:
+    """A client of one node. After an unknown outcome, it continues as a new process."""
+
+    def __init__(self, shared: Shared, *, node: int, process: int) -> None:
+        self._shared = shared
+        self._node = node
+        self._name = shared.messages.name(node)
+        self._process = process
+        self._asker = shared.messages.asker()
+
+    async def perform(self, request: Request) -> Response:
+        """Send one request, and record it and its outcome."""
+        shared = self._shared
+        call = shared.workload.calls[request.f]
+        invocation = shared.recorder.invoke(
+            self._process,
+            request.f,
+            UNSET if request.value is None else request.value,
+            key=UNSET if request.key is None else request.key,
+            node=self._name,
+        )
+        body = {"type": call.type, **call.arguments(request.key, request.value)}
+        try:
+            with trio.fail_after(shared.workload.timeout_s):
+                answer = await self._asker.ask(self._node, body)
+        except ConnectionRefusedError as error:
+            response: Response = shared.recorder.fail(invocation, str(error))
+        except ConnectionResetError as error:
+            what = f"{self._name} exited after it was sent {value_text(body)}"
+            shared.reactions.reject(call.type, what, is_final=True)
+            response = shared.recorder.info(invocation, str(error))
+        except trio.TooSlowError:
+            shared.reactions.note_request(call.type, has_response=False)
+            response = shared.recorder.info(invocation, "no response in time")
+        else:
+            shared.reactions.note_request(call.type, has_response=True)
+            response = self._record(invocation, request, body, answer)
+        if isinstance(response, Info):
+            self._process += shared.concurrency
+        return response
+
+    def _record(
+        self, invocation: Invocation, request: Request, body: Body, answer: Body
+    ) -> Response:
+        shared = self._shared
+        call, reactions = shared.workload.calls[request.f], shared.reactions
+        if answer.get("type") == "error":
+            error = ErrorReply(self._name, answer)
+            if error.code in {NOT_SUPPORTED, MALFORMED_REQUEST}:
+                reactions.reject(call.type, f"{self._name} {_exchange(body, answer)}")
+            else:
+                reactions.accept(call.type)
+            return self._record_error(invocation, request, error)
+        try:
+            result = _result(call, answer)
+        except ValueError as why:
+            what = f"{_exchange(body, answer)}: {why}"
+            if call.type in _SHARED_TYPES:
+                reactions.reject(call.type, f"{self._name} {what}")
+            shared.messages.complain(self._node, what)
+            return shared.recorder.info(invocation, f"invalid response: {why}")
+        if call.if_null is None or result:  # an empty result fits any workload
+            reactions.accept(call.type)
+        if extra := [name for name in answer if name not in (*_ENVELOPE, call.result)]:
+            reactions.extra_fields.setdefault(answer["type"], extra)
+        return shared.recorder.ok(invocation, result if call.result else request.value)
+
+    def _record_error(
+        self, invocation: Invocation, request: Request, error: ErrorReply
+    ) -> Response:
+        recorder = self._shared.recorder
+        if request.f == "read" and request.key is not None and error.code == KEY_DOES_NOT_EXIST:
+            return recorder.ok(invocation, None)
+        if request.f == "cas" and error.code in {KEY_DOES_NOT_EXIST, PRECONDITION}:
+            return recorder.fail(invocation, MISMATCH)
+        record = recorder.fail if error.is_definite else recorder.info
+        return record(invocation, str(error))
+
+
+def _result(call: Call, answer: Body) -> Any:  # noqa: ANN401 - whatever the node sent
+    """Return the result in a successful response, or raise ValueError if its form is wrong."""
+    if answer.get("type") != f"{call.type}_ok":
+        raise ValueError(f"expected the type {call.type}_ok")
+    if call.result is None:
+        return None
+    if call.result not in answer:
+        raise ValueError(f"expected the field {call.result}")
+    result = answer[call.result]
+    if result is None and call.if_null is not None:
+        return call.if_null()
+    try:
+        msgspec.convert(result, call.shape)
+    except msgspec.ValidationError as error:
+        raise ValueError(f"the field {call.result} is invalid ({error})") from error
+    return result
+
+
+def _exchange(body: Body, answer: Body) -> str:
+    response = {name: value for name, value in answer.items() if name not in _ENVELOPE[1:]}
+    return f"responded to {value_text(body)} with {value_text(response)}"

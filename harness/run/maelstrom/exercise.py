@@ -1,0 +1,234 @@
+"""Connect `gong maelstrom test` to the runner: start the nodes, run the load, read finally."""
+
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from pathlib import Path
+from random import Random, SystemRandom
+from typing import Any, Final
+
+import msgspec
+import trio
+
+from gong.harness.adapters.maelstrom.adapter import Program
+from gong.harness.adapters.maelstrom.journal import JOURNAL, Journal
+from gong.harness.adapters.maelstrom.network import Wiring
+from gong.harness.adapters.maelstrom.services import Body
+from gong.harness.adapters.maelstrom.settings import Settings
+from gong.harness.adapters.maelstrom.workloads import WORKLOADS
+from gong.harness.cluster.nodes import SystemCluster, open_system
+from gong.harness.report.text import value_text, visible
+from gong.harness.run.maelstrom.clients import Client, Reactions, Shared
+from gong.harness.run.options import RunOptions
+from gong.harness.run.system_under_test import RunContext, SystemUnderTest
+from gong.harness.workloads import Gate, Load, Played, Request, Worker, play, stagger, time_limit
+from gong.history import Info, Ok, Response
+
+FINAL_READS_S: Final = 30.0
+"""The time after which a client starts no further final reads."""
+_EXIT_S: Final = 5.0
+_LOOK_AGAIN_S: Final = 0.1
+
+
+class Exercise:
+    """Implements `SystemFactory` for one test, and keeps what the test observed."""
+
+    def __init__(self, settings: Settings, log: Callable[[str], None]) -> None:
+        """`log` receives the lines that the settings ask to be shown during the test."""
+        self.settings: Final = settings
+        self.workload: Final = WORKLOADS[settings.workload](settings)
+        self.reactions: Final = Reactions()
+        self.operations = 0
+        """The number of operations so far, counted as Maelstrom counts them."""
+        self.log: Final = log
+        self.journal: Final = Journal(
+            log_sent=log if settings.log_net_send else None,
+            log_received=log if settings.log_net_recv else None,
+        )
+        wiring = Wiring(
+            names=settings.nodes,
+            latency_s=settings.latency_ms / 1000,
+            distribution=settings.latency_distribution,
+            journal=self.journal,
+        )
+        self.program: Final = Program(settings.command, wiring)
+
+    def header(self, options: RunOptions) -> Mapping[str, Any]:
+        """Return the model and the settings, for the history's header."""
+        return {
+            "model": self.workload.model,
+            "nodes": options.replicas,
+            "maelstrom": msgspec.to_builtins(self.settings),
+            **({"consistency": options.consistency} if options.consistency else {}),
+        }
+
+    @asynccontextmanager
+    async def open(self, around: RunContext) -> AsyncIterator[SystemUnderTest]:
+        """Create the network and the cluster in the run directory."""
+        names, directory = self.settings.nodes, around.directory.path
+        with self.journal.storing(directory / JOURNAL):
+            async with (
+                self.program.network(len(names), Random(around.options.seed)) as network,
+                open_system(
+                    self.program,
+                    directory=directory,
+                    nodes=len(names),
+                    names=names,
+                    random=SystemRandom(),
+                    network=network,
+                ) as cluster,
+                trio.open_nursery() as showing,
+            ):
+                for name in names if self.settings.log_stderr else ():
+                    showing.start_soon(_follow, cluster.logs / f"{name}.log", self.log)
+                yield _Running(self, cluster, around)
+                showing.cancel_scope.cancel()
+
+
+class _Running:
+    """The nodes of one test, and the clients that send requests to them."""
+
+    def __init__(self, exercise: Exercise, cluster: SystemCluster, around: RunContext) -> None:
+        self._exercise = exercise
+        self._settings = settings = exercise.settings
+        self._workload = exercise.workload
+        self._around = around
+        self._final_clients = max(settings.clients, len(settings.nodes))
+        self._shared = Shared(
+            messages=exercise.program.messages,
+            workload=exercise.workload,
+            recorder=around.recorder,
+            concurrency=settings.clients + self._final_clients,
+            reactions=exercise.reactions,
+        )
+        self._keys: Sequence[Any] = ()
+        self._stop = trio.Event()
+        self.cluster = cluster
+        self.crowd = Gate()
+        around.observed.is_exercise = True
+        around.observed.asked = self._workload.operations
+        around.progress.leader = ""
+
+    async def start(self) -> None:
+        """Start all nodes; raises StartError."""
+        self._around.observed.program = " ".join(self._settings.command)
+        await self.cluster.start_all()
+
+    @asynccontextmanager
+    async def watched(self) -> AsyncIterator[None]:
+        """Do nothing, because the protocol does not say which node leads."""
+        yield
+
+    async def wait_ready(self) -> str | None:
+        """Send the workload's setup request to every node. Return the problem if one refuses it."""
+        setup, messages = self._workload.setup, self._shared.messages
+        if setup is None:
+            return None
+        for node in self.cluster.nodes:
+            answer: Body = {}
+            with trio.move_on_after(self._workload.timeout_s), suppress(ConnectionError):
+                answer = await messages.asker().ask(node, setup)
+            if answer.get("type") != f"{setup['type']}_ok":
+                what = f"responded with {value_text(answer)}" if answer else "did not respond"
+                self._exercise.reactions.reject(
+                    setup["type"], f"{messages.name(node)} {what} to the {setup['type']} request"
+                )
+                return self._exercise.reactions.mismatch()
+        return None
+
+    async def load(self) -> None:
+        """Run the load until it is stopped, or until it is pointless to go on."""
+        if not self._settings.rate:
+            await self._stop.wait()
+            return
+        workers = [self._worker(number) for number in range(self._settings.clients)]
+        load = stagger(self._workload.load, rate=self._settings.rate)
+        self._keys = tuple((await self._play(load, workers, self._stop)).keys)
+        await self._notice_exits()
+
+    async def _notice_exits(self) -> None:
+        """Wait for the exit status of each node that has closed its output."""
+        cluster, messages = self.cluster, self._shared.messages
+        with trio.move_on_after(_EXIT_S):
+            while any(cluster.is_up(n) and not messages.is_ready(n) for n in cluster.nodes):
+                await trio.sleep(_LOOK_AGAIN_S)
+                cluster.check_alive()
+
+    def stop_loading(self) -> None:
+        """Stop sending new requests."""
+        self._stop.set()
+
+    async def wait_serving(self) -> str | None:
+        """Give the nodes time to converge, if there are final reads."""
+        if self._workload.final is not None:
+            self._around.progress.phase = "recovering"
+            await trio.sleep(self._settings.recovery_s)
+        return None
+
+    async def read_finally(self) -> str | None:
+        """Let every client perform the final reads, and at least one client for each node."""
+        final, silent = self._workload.final, list[str]()
+
+        async def read(load: Load, number: int) -> None:
+            worker = self._worker(number, process=self._settings.clients + number)
+            played = await self._play(time_limit(load, FINAL_READS_S), [worker])
+            if played.failed + played.unknown and not played.ok:
+                silent.append(self._settings.nodes[number % len(self._settings.nodes)])
+
+        if final is not None:
+            async with trio.open_nursery() as reading:
+                for number in range(self._final_clients):
+                    reading.start_soon(read, final(self._keys), number)
+        names = ", ".join(name for name in self._settings.nodes if name in silent)
+        return f"no final read succeeded on {names} after the recovery time" if names else None
+
+    def end(self) -> None:
+        """Collect the unexpected exits and the protocol violations."""
+        self.cluster.check_alive()
+        observed = self._around.observed
+        observed.unexpected_ends += self.cluster.unexpected_ends
+        observed.unexpected_ends += self._exercise.program.complaints()
+
+    def _worker(self, number: int, *, process: int | None = None) -> Worker:
+        reactions = self._exercise.reactions
+        client = Client(
+            self._shared,
+            node=number % len(self._settings.nodes) + 1,
+            process=number if process is None else process,
+        )
+
+        async def perform(request: Request) -> Response:
+            self._exercise.operations += request.f not in self._workload.follow_ups
+            response = await client.perform(request)
+            self._around.progress.count(isinstance(response, Ok), isinstance(response, Info))
+            if reactions.is_hopeless and not self._stop.is_set():
+                self._around.observed.problem = reactions.mismatch()
+                self._stop.set()
+            return response
+
+        return perform
+
+    async def _play(
+        self, load: Load, workers: Sequence[Worker], stop: trio.Event | None = None
+    ) -> Played:
+        return await play(load, workers, random=self._around.random, stop=stop, gate=self.crowd)
+
+
+async def _follow(path: Path, log: Callable[[str], None]) -> None:
+    """Pass each line that is appended to a node's log to `log`, until cancelled."""
+    shown = 0
+
+    def show_new_lines() -> None:
+        nonlocal shown
+        with suppress(FileNotFoundError), path.open("rb") as file:  # the node may not have started
+            file.seek(shown)
+            lines, newline, _ = file.read().rpartition(b"\n")
+            shown += len(lines + newline)
+            for line in lines.decode(errors="replace").splitlines():
+                log(f"{path.stem} {visible(line)}")
+
+    try:
+        while True:
+            show_new_lines()
+            await trio.sleep(_LOOK_AGAIN_S)
+    finally:
+        show_new_lines()

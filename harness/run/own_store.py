@@ -1,0 +1,279 @@
+"""gong's own replicas as a system under test: `gong run --system gong`."""
+
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager, nullcontext
+from random import Random, SystemRandom
+from typing import Any, Final
+
+import trio
+
+from gong.clients import Client, KvClient, RecordingClient, open_client
+from gong.harness.cluster.network.interface import Network
+from gong.harness.cluster.network.opening import open_network
+from gong.harness.own_store.bursts import MEAN, Bursts
+from gong.harness.own_store.cluster import LocalCluster, open_cluster
+from gong.harness.own_store.fault_targets import Replicas
+from gong.harness.own_store.kv_workload import KvWorkload
+from gong.harness.own_store.leader_observer import Observer
+from gong.harness.own_store.pacer import Pacer
+from gong.harness.own_store.placement import spread_leaders
+from gong.harness.own_store.session_client import SessionClient
+from gong.harness.own_store.timing import timing_of
+from gong.harness.run.options import RunOptions
+from gong.harness.run.system_under_test import NodePlace, RunContext, SystemUnderTest
+from gong.node.core.ballot import Ballot
+from gong.node.types import Address, ReplicaId
+from gong.node.wire.kv import Done, Get
+
+FIRST_LEADER_TIMEOUT_S: Final = 20.0
+HEAL_TIMEOUT_S: Final = 30.0
+"""The cluster is stuck if any replica does not serve within this time after healing."""
+OPERATION_TIMEOUT_S: Final = 2.0
+"""Longer than an election, so that most operations survive one by retrying."""
+SESSION_OPERATION_TIMEOUT_S: Final = 5.0
+"""The timeout for an operation in a session, which may have to wait for elections in two shards.
+
+If it expires, all later operations of the session also have unknown outcomes, and such operations
+are the most expensive ones to check.
+"""
+FINAL_READ_TIMEOUT_S: Final = 10.0
+
+
+class OwnReplicas:
+    """Implements `gong.harness.run.system_under_test.SystemFactory`."""
+
+    def header(self, options: RunOptions) -> Mapping[str, Any]:
+        """Return the fields that describe the cluster in the header of the history."""
+        said: dict[str, Any] = {
+            "model": "kv",
+            "protocol": options.protocol,
+            "replicas": options.replicas,
+        }
+        if options.shards > 1:
+            said["shards"] = options.shards
+        if options.coordination is not None:
+            said["coordination"] = options.coordination
+        return said
+
+    @asynccontextmanager
+    async def open(self, around: RunContext) -> AsyncIterator[SystemUnderTest]:
+        """Configure a master and the replicas in the run directory."""
+        options, open_links = around.options, nullcontext[Network | None](None)
+        if options.network != "direct":
+            open_links = open_network(  # type: ignore[assignment]
+                options.network, nodes=options.replicas, random=Random(options.seed)
+            )
+        async with (
+            open_links as network,
+            open_cluster(
+                replicas=options.replicas,
+                shards=options.shards,
+                protocol=options.protocol,
+                coordination=options.coordination,
+                timing=timing_of(
+                    replicas=options.replicas * options.shards, protocol=options.protocol
+                ),
+                directory=around.directory.path,
+                # The name and the ports must not depend on the seed. Otherwise, two concurrent runs
+                # with the same seed would share them, and clients would reach the wrong replicas.
+                cluster=f"run-{SystemRandom().getrandbits(64):016x}",
+                random=SystemRandom(),
+                network=network,
+                tls=options.tls,
+            ) as cluster,
+        ):
+            yield _Own(cluster, around, network)
+
+
+class _Own:
+    """gong's own replicas, and the clients that run the workload against them."""
+
+    def __init__(self, cluster: LocalCluster, around: RunContext, network: Network | None) -> None:
+        self._local = cluster
+        self._around = around
+        self._options = around.options
+        self._workload = KvWorkload(keys=around.options.keys, random=around.random)
+        self._has_sessions = cluster.config.rules.orders_sessions
+        rate = around.options.rate
+        if rate and self._has_sessions:
+            rate /= MEAN
+        self.crowd = Pacer(rate=rate, random=around.random)
+        self._observer = Observer(cluster.config, self._on_leader)
+        self.cluster = Replicas(cluster, self._observer, network)
+        self._node_names: dict[Address | None, str] = {
+            address: f"replica-{replica}"
+            for replicas, addresses in zip(cluster.config.shards, cluster.shards, strict=True)
+            for replica, address in zip(replicas, addresses, strict=True)
+        }
+
+    async def start(self) -> None:
+        """Start master and replicas; raises StartError."""
+        await self._local.start_all()
+
+    @asynccontextmanager
+    async def watched(self) -> AsyncIterator[None]:
+        """Poll the status of all replicas for the duration of the block."""
+        async with trio.open_nursery() as observing:
+            observing.start_soon(self._observer.run)
+            yield
+            observing.cancel_scope.cancel()
+
+    async def wait_ready(self) -> str | None:
+        """Wait until every shard has a leader, and spread the leaders over the processes."""
+        with trio.move_on_after(FIRST_LEADER_TIMEOUT_S):
+            await self._observer.wait(self._observer.all_led)
+        if not self._observer.all_led():
+            return f"no leader within {FIRST_LEADER_TIMEOUT_S:.0f} s"
+        if (
+            len(self._observer.shards) > 1
+            and self._local.config.rules.has_leader
+            and not await spread_leaders(self._local, self._observer)
+        ):
+            return "the leaders could not be spread over the processes"
+        return None
+
+    async def load(self) -> None:
+        """Run all clients until the pacer is closed."""
+        async with trio.open_nursery() as clients:
+            for number in range(self._options.clients):
+                clients.start_soon(self._client, number)
+
+    def stop_loading(self) -> None:
+        """Close the pacer, so that clients send no new requests."""
+        self.crowd.close()
+
+    async def _client(self, number: int) -> None:
+        around, concurrency = self._around, self._options.clients + 1
+        # Retries draw from another generator, so that they do not change the requests.
+        random = Random(f"client {self._options.seed} {number}")
+        workload = self._workload.of_client(number, clients=self._options.clients, random=random)
+        async with open_client(
+            cluster=self._local.config.cluster,
+            shards=self._local.shards,
+            master=self._local.config.master,
+            protocol=self._options.protocol,
+            timeout_s=SESSION_OPERATION_TIMEOUT_S if self._has_sessions else OPERATION_TIMEOUT_S,
+            random=Random(self._options.seed * 1000 + number),
+        ) as client:
+            if self._has_sessions:
+                sessions = SessionClient(
+                    KvClient(client),
+                    around.recorder,
+                    bursts=Bursts(workload, random),
+                    workload=workload,
+                    pacer=self.crowd,
+                    process=number,
+                    concurrency=concurrency,
+                    random=random,
+                    count=around.progress.count,
+                    node_names=self._node_names,
+                )
+                await sessions.run()
+                around.observed.retries += sessions.retries
+                return
+            recording = RecordingClient(
+                KvClient(client),
+                around.recorder,
+                process=number,
+                concurrency=concurrency,
+                served_by=self._served_by(client),
+            )
+            retries = 0
+            while await self.crowd.turn():
+                operation = workload.next()
+                process = recording.process
+                result = await recording.perform(operation)
+                around.progress.count(result is not None, recording.process != process)
+                around.observed.retries += client.retries - retries
+                retries = client.retries
+                if isinstance(result, Done):
+                    workload.done(operation, result)
+
+    def _served_by(self, client: Client) -> Callable[[str], str | None]:
+        """Return a function that names the replica that last responded to `client` for a key."""
+        return lambda key: self._node_names.get(client.responder(key))
+
+    async def wait_serving(self) -> str | None:
+        """Wait until each replica has executed all that was chosen."""
+        with trio.move_on_after(HEAL_TIMEOUT_S) as timeout:
+            await self._observer.wait(self._observer.all_serve)
+        if not timeout.cancelled_caught:
+            return None
+        return (
+            f"not every replica served requests within {HEAL_TIMEOUT_S:.0f} s after the cluster "
+            f"was healed; responding replicas: {sorted(self._observer.statuses)}, leader: "
+            f"{self._observer.leader}"
+        )
+
+    async def read_finally(self) -> str | None:
+        """Read every key, from each replica in turn if replicas serve reads without a leader."""
+        shards = self._local.shards
+        if self._local.config.rules.has_leader:
+            return await self._read_keys(shards)
+        for place in range(self._options.replicas):
+            alone = [[addresses[place]] for addresses in shards]
+            if problem := await self._read_keys(alone):
+                return f"replica {place + 1}: {problem}"
+        return None
+
+    async def _read_keys(self, shards: Sequence[Sequence[Address]]) -> str | None:
+        concurrency = self._options.clients + 1
+        process = self._options.clients
+        async with open_client(
+            cluster=self._local.config.cluster,
+            shards=shards,
+            protocol=self._options.protocol,
+            timeout_s=FINAL_READ_TIMEOUT_S,
+            random=Random(self._options.seed * 1000 + process),
+        ) as client:
+            recording = RecordingClient(
+                KvClient(client),
+                self._around.recorder,
+                process=process,
+                concurrency=concurrency,
+                served_by=self._served_by(client),
+            )
+            for key in self._workload.keys:
+                if await recording.perform(Get(key)) is None:
+                    return f"the key {key!r} could not be read after the cluster was healed"
+        return None
+
+    def end(self) -> None:
+        """Record the servers that exited unexpectedly."""
+        self._local.check_alive()
+        self._around.observed.unexpected_ends += self._local.unexpected_ends
+
+    def halt(self) -> None:
+        """Kill all replicas."""
+        self._local.check_alive()
+        for node in self.cluster.nodes:
+            if self.cluster.is_up(node):
+                self.cluster.kill(node)
+        for node in self.cluster.nodes:
+            self.cluster.resume(node)  # ends the guard of a replica that was paused
+
+    def places(self) -> Sequence[NodePlace]:
+        """Return where each replica is."""
+        local, run = self._local, self._around.directory.path.absolute()
+        addresses = {name: address for address, name in self._node_names.items()}
+        return [
+            NodePlace(
+                name=(name := f"replica-{replica}"),
+                address=str(addresses[name]),
+                data=str(run / "data" / name),
+                log=str(local.log_of(replica).absolute()),
+                processes=[local.pid(replica)] if local.is_up(replica) else [],
+            )
+            for replica in local.replicas
+        ]
+
+    def _on_leader(self, replica: ReplicaId, ballot: Ballot) -> None:
+        around = self._around
+        around.observed.leader_changes = self._observer.leader_changes
+        around.progress.leader = f"replica {replica}, ballot {ballot}"
+        told: dict[str, object] = {"replica": replica, "ballot": str(ballot)}
+        if self._options.shards > 1:
+            shard = self._local.config.replica(replica).shard
+            around.progress.leader = f"{around.progress.leader} (shard {shard})"
+            told["shard"] = shard
+        around.recorder.annotate("nemesis", "leader", told)

@@ -1,0 +1,293 @@
+"""Perform a test run against a cluster of real processes.
+
+    start ── wait until ready ── load, faults ── heal ── wait until serving ── final reads ── stop
+
+With `--fail-fast`, an alarm of the streaming checker skips the remaining phases. The servers are
+then killed with the faults still in place, so that nothing rewrites their data or logs.
+
+The history is written as the run proceeds. This module only reports what it did and observed;
+`gong.harness.run.verdicts` decides the verdict.
+"""
+
+import signal
+import time
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from random import Random
+from typing import Final, TypeAlias
+
+import trio
+
+from gong.harness.cluster.clocks import Clock, why_immovable
+from gong.harness.cluster.disk.mount import Disk, DiskError
+from gong.harness.cluster.hosts.shell import HostError
+from gong.harness.errors import StartError
+from gong.harness.faults import Target
+from gong.harness.faults.plan import Plan
+from gong.harness.faults.planning import Settings, make_plan
+from gong.harness.faults.schedule import Schedule
+from gong.harness.log_times import timing_logs
+from gong.harness.run.devices import clocks_for, disks_for
+from gong.harness.run.directory import RunDirectory
+from gong.harness.run.fail_fast import Watch, open_watch
+from gong.harness.run.options import ALL, RunOptions
+from gong.harness.run.own_store import OwnReplicas
+from gong.harness.run.system_under_test import (
+    Debuggable,
+    NodePlace,
+    Observed,
+    Progress,
+    RunContext,
+    SystemFactory,
+    SystemUnderTest,
+)
+from gong.history import Recorder
+from gong.node.runtime.nursery import bare_errors
+
+Keep: TypeAlias = Callable[[Observed, Sequence[NodePlace]], Awaitable[None]]
+"""Is awaited after the last phase. The cluster stays up until it returns or a signal arrives."""
+
+_KEPT: Final = "kept"
+_LOOK_AGAIN_S: Final = 0.01
+
+
+def plan_for(options: RunOptions, kinds: Sequence[str], *, timeout_s: float = 5.0) -> Plan:
+    """Generate the plan for these options and kinds of fault, and for this client timeout."""
+    is_all = ALL in options.nemesis
+    settings = Settings(
+        seed=options.seed,
+        nodes=options.replicas,
+        time_limit_s=options.time_limit_s,
+        interval_s=options.nemesis_interval_s,
+        timeout_s=timeout_s,
+        shuffles=is_all,
+        named=options.named_faults,
+        overlaps=is_all if options.overlap is None else options.overlap,
+    )
+    return make_plan(kinds, settings)
+
+
+async def run_cluster(
+    options: RunOptions,
+    directory: RunDirectory,
+    progress: Progress,
+    *,
+    system: SystemFactory | None = None,
+    plan: Plan | None = None,
+    keep: Keep | None = None,
+) -> Observed:
+    """Perform all phases of a run, but do not check the history.
+
+    Without a `plan`, one is generated for the faults that the options name.
+
+    SIGINT and SIGTERM end the run early. All processes have ended when this function returns.
+    """
+    observed = Observed(toll=progress.toll, streaming=progress.streaming)
+    system = system or OwnReplicas()
+    if plan is None:
+        plan = plan_for(options, options.named_faults)
+    directory.write_plan(plan)
+    header = {
+        "workload": options.workload,
+        "seed": options.seed,
+        "system": options.system,
+        "clients": options.clients,
+        "concurrency": options.clients + 1,
+        "nemesis": list(options.nemesis),
+        **system.header(options),
+        **({"consistency": options.consistency} if options.consistency else {}),
+    }
+    with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
+        async with trio.open_nursery() as watchers:
+            running = trio.CancelScope()
+
+            async def watch_signals() -> None:
+                # Keep receiving signals until the end, so that a second Ctrl-C cannot interrupt the
+                # shutdown of the cluster.
+                async for number in signals:
+                    if progress.phase != _KEPT:
+                        observed.problem = f"interrupted by {signal.Signals(number).name}"
+                    running.cancel()
+
+            watchers.start_soon(watch_signals)
+            with (
+                running,
+                timing_logs(directory.path / "logs", time.monotonic_ns),
+                Recorder(directory.history, time.monotonic_ns, header=header) as recorder,
+            ):
+                around = RunContext(
+                    options=options,
+                    directory=directory,
+                    recorder=recorder,
+                    random=Random(options.seed),
+                    observed=observed,
+                    progress=progress,
+                )
+                async with open_watch(
+                    options, directory.history, header, observed.streaming
+                ) as watch:
+                    await _open_and_run(system, around, plan, watch, keep)
+            watchers.cancel_scope.cancel()
+    return observed
+
+
+async def _open_and_run(
+    system: SystemFactory, around: RunContext, plan: Plan, watch: Watch, keep: Keep | None
+) -> None:
+    try:
+        with (
+            bare_errors(DiskError, HostError),
+            clocks_for(plan, around.options, around.directory) as clocks,
+        ):
+            async with (
+                disks_for(plan, around.options, around.directory) as disks,
+                system.open(around) as tested,
+            ):
+                run = _Run(tested, around, plan, disks, clocks, watch=watch, keeps=keep is not None)
+                try:
+                    await run.all_phases()
+                    watch.end()
+                    tested.end()
+                    if keep is not None:
+                        around.progress.phase = _KEPT
+                        places = tested.places() if isinstance(tested, Debuggable) else ()
+                        await keep(around.observed, places)
+                finally:
+                    run.halt_after_alarm()
+    except (DiskError, HostError) as error:
+        around.observed.problem = str(error)
+
+
+class _Run:
+    """The phases of one run against one system."""
+
+    def __init__(
+        self,
+        tested: SystemUnderTest,
+        around: RunContext,
+        plan: Plan,
+        disks: Mapping[int, Disk],
+        clocks: Mapping[int, Clock],
+        *,
+        watch: Watch,
+        keeps: bool,
+    ) -> None:
+        self._watch = watch
+        self._keeps = keeps
+        self._tested = tested
+        self._disks = disks
+        self._clocks = clocks
+        self._around = around
+        self._options = around.options
+        self._observed = around.observed
+        self._progress = around.progress
+        target = Target(
+            cluster=tested.cluster,
+            recorder=around.recorder,
+            crowd=tested.crowd,
+            clients=around.options.clients,
+            interval_s=0.0,  # the plan gives the lengths
+            random=around.random,
+            toll=around.observed.toll,
+            processes=around.options.replicas,
+            disks=disks,
+            clocks=clocks,
+        )
+        self._schedule = Schedule(
+            target,
+            plan,
+            required=around.options.named_faults,
+            writes=lambda: around.progress.writes,
+            store=around.directory.write_plan,
+        )
+
+    async def all_phases(self) -> None:
+        """Start the system, run the workload with faults, heal, and perform the final reads."""
+        cluster = self._tested.cluster
+        for node, clock in self._clocks.items():
+            cluster.use_clock(node, clock)
+        try:
+            await self._tested.start()
+        except StartError as error:
+            self._observed.problem = str(error)
+            return
+        async with self._tested.watched():
+            self._observed.problem = (
+                why_immovable(pid for node in self._clocks for pid in cluster.processes(node))
+                or await self._tested.wait_ready()
+            )
+            if self._observed.problem is None:
+                await self._load_with_faults()
+                await self._watch.catch_up()
+            if self._observed.problem is None and self._watch.alarm is None:
+                self._progress.phase = "healing"
+                with self._watch.until_alarm():
+                    self._observed.stuck = await self._heal_and_read()
+                    await self._watch.catch_up()
+
+    def halt_after_alarm(self) -> None:
+        """Kill the servers if there was an alarm. No fault may be running any more."""
+        if self._watch.alarm is not None and isinstance(self._tested, Debuggable):
+            self._tested.halt()
+
+    async def _load_with_faults(self) -> None:
+        for disk in self._disks.values():
+            await disk.sync()  # as if the system had been installed long ago
+        self._progress.phase = "loading"
+        began = self._progress.started_at = trio.current_time()
+        try:
+            async with trio.open_nursery() as loading:
+                loading.start_soon(self._load, loading.cancel_scope)
+                with self._watch.until_alarm():
+                    end = await self._time_to_end()
+                    await self._inject_faults(end)
+                    await trio.sleep_until(end)
+                # Let operations in flight finish. If they were cancelled, their outcomes would be
+                # unknown.
+                self._tested.stop_loading()
+                if self._watch.alarm is not None:
+                    loading.cancel_scope.cancel()
+                    if not self._keeps:
+                        self.halt_after_alarm()  # closing the clients can take a second
+        finally:
+            # This can be later than `end`: a fault in progress finishes under load, and the
+            # operations that complete meanwhile count.
+            self._observed.load_s = trio.current_time() - began
+
+    async def _load(self, loading: trio.CancelScope) -> None:
+        await self._tested.load()
+        if self._observed.problem is not None:  # the system has given up the run
+            loading.cancel()
+
+    async def _time_to_end(self) -> float:
+        """Wait for the first successful response, and return the time at which the load ends.
+
+        The time limit counts from that response, because faults on an idle system prove nothing. If
+        no request succeeds within the time limit, the load ends at once.
+        """
+        limit_s = self._options.time_limit_s
+        with trio.move_on_after(limit_s):
+            while not self._progress.ok:  # noqa: ASYNC110 - a display reads the same counter
+                await trio.sleep(_LOOK_AGAIN_S)
+            return trio.current_time() + limit_s
+        return trio.current_time()
+
+    async def _inject_faults(self, end: float) -> None:
+        """Carry out the plan. A node that cannot be restarted ends it."""
+        try:
+            with bare_errors(StartError):
+                await self._schedule.run(end)
+        except StartError as error:
+            self._observed.unexpected_ends.append(str(error))
+
+    async def _heal_and_read(self) -> str | None:
+        """Heal, wait until the system serves, and do the final reads. Return any problem."""
+        try:
+            await self._schedule.heal()
+        except StartError as error:
+            return str(error)
+        self._around.recorder.annotate("nemesis", "heal")
+        stuck = await self._tested.wait_serving()
+        if stuck is None:
+            self._progress.phase = "final reads"
+            stuck = await self._tested.read_finally()
+        return stuck
