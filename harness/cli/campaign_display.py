@@ -77,7 +77,7 @@ def print_tally(tally: Tally, seconds: float, *, is_whole: bool) -> None:
     """Print the totals, the faults that took effect, and the marks that were never reached."""
     console = Console(highlight=False)
     console.print(_figures(tally, seconds))
-    if tally.bite_times:
+    if tally.effect_times:
         console.print(_fault_table(tally))
     if tally.marks_never_passed and is_whole:
         console.print("\n".join(_never_reached(tally)), markup=False)
@@ -138,8 +138,8 @@ def _fault_table(tally: Tally) -> Table:
     table.add_column("in seeds", justify="right")
     table.add_column("share", justify="right")
     table.add_column("times", justify="right")
-    for kind, times in tally.bite_times.most_common():
-        seeds = tally.bite_seeds[kind]
+    for kind, times in tally.effect_times.most_common():
+        seeds = tally.effect_seeds[kind]
         share = share_text(round(seeds * 1_000_000 / tally.seeds))
         table.add_row(kind, f"{seeds:,}", share, f"{times:,}")
     return table

@@ -388,8 +388,8 @@ def _as_json(asked: _Options, tally: Tally, seconds: float, findings: _Findings)
         "quiet": tally.quiet,
         "unavailable": tally.unavailable,
         "bites": {
-            kind: {"seeds": tally.bite_seeds[kind], "times": times}
-            for kind, times in sorted(tally.bite_times.items())
+            kind: {"seeds": tally.effect_seeds[kind], "times": times}
+            for kind, times in sorted(tally.effect_times.items())
         },
         "marks_never_passed": tally.marks_never_passed,
         "reason": None if tally.failures else tally.too_quiet or None,

@@ -141,7 +141,7 @@ def _checked(result: int) -> int:
     return result
 
 
-def why_immovable(processes: Iterable[int]) -> str | None:
+def why_clock_faults_are_unavailable(processes: Iterable[int]) -> str | None:
     """Return why one of these server processes does not follow its node's clock, if one does not."""
     reason = next(_obstacles(processes), None)
     return reason and f"the clock cannot be moved: {reason}"

@@ -10,7 +10,7 @@ class Leadership:
 
     ballot: str = ""
     """The ballot under which they lead, if the system has ballots."""
-    told: Mapping[str, object] = field(default_factory=dict)
+    details: Mapping[str, object] = field(default_factory=dict)
     """The fields that describe this leadership in annotations."""
     wait_successors: Callable[[], Awaitable[None]]
     """Waits until other nodes have taken over. The caller sets the deadline."""

@@ -59,7 +59,7 @@ class _Failure(Kills):
         if self._fault is not None:
             nodes = self._fault.nodes
             hits = await self._heal_disks(nodes)
-            target.toll.bite(self.name, hits)
+            target.fault_stats.count_effect(self.name, hits)
             self._effects = {"affected_operations": hits}
             for node in self._running(nodes) if hits else ():
                 if cluster.is_up(node):  # it may have shared a process with another node
@@ -169,6 +169,6 @@ class DiskSlow(Fault):
         """End the delays."""
         if self._fault is not None:
             hits = sum([await disk.heal("slow") for disk in self._target.disks.values()])
-            self._target.toll.bite(self.name, hits)
+            self._target.fault_stats.count_effect(self.name, hits)
             self._annotate_end(f"heal-{self.name}")
             self._end()

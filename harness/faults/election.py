@@ -59,7 +59,7 @@ class KillVoters(Kills):
         leaders = await self._choose()
         if not leaders:
             return
-        hold_clients = partial(self._target.crowd.gather, maxsize, timeout_s=self._length_s / 2)
+        hold_clients = partial(self._target.barrier.gather, maxsize, timeout_s=self._length_s / 2)
         async with trio.open_nursery() as background:
             async with trio.open_nursery() as quiet:
                 quiet.start_soon(hold_clients)
@@ -92,7 +92,9 @@ class KillVoters(Kills):
         hits = self._network.hits
         successor = await self._wait_successor(leaders)
         # An election whose messages bypass the links cannot be disturbed, so it does not count.
-        target.toll.bite(self.name, int(successor is not None and self._network.hits > hits))
+        target.fault_stats.count_effect(
+            self.name, int(successor is not None and self._network.hits > hits)
+        )
         if successor is not None:
             # The election began after one election timeout, which randomization at most doubles.
             # With half of that as a head start, the old leader times out after the voters have
@@ -197,7 +199,7 @@ class KillVoters(Kills):
 
     @property
     def _election_timeout_s(self) -> float:
-        if self._target.toll.bites.get(self.name) == 0:
+        if self._target.fault_stats.effects.get(self.name) == 0:
             return self._length_s  # no election has been affected so far, and maybe none will be
         return max(ELECTION_TIMEOUT_S, self._length_s)
 

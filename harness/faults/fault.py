@@ -67,9 +67,9 @@ class Fault:
 
     def _begin(self, nodes: Sequence[int]) -> ActiveFault:
         """Count the fault, which has just been injected, and mark it as active."""
-        toll = self._target.toll
-        toll.count(self.name)
-        self._fault = ActiveFault(number=sum(toll.faults.values()), nodes=tuple(nodes))
+        fault_stats = self._target.fault_stats
+        fault_stats.count(self.name)
+        self._fault = ActiveFault(number=sum(fault_stats.faults.values()), nodes=tuple(nodes))
         self._target.active.append(self._fault)
         return self._fault
 

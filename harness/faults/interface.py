@@ -11,6 +11,7 @@ from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.network.interface import Network
 from gong.harness.faults.plan import PlannedFault
 from gong.history import Recorder
+from gong.old_members import with_old_members
 
 
 @dataclass(slots=True)
@@ -25,6 +26,7 @@ class Kill:
     """Seconds until a leader with a higher ballot was seen; None if there was none in time."""
 
 
+@with_old_members
 @dataclass(slots=True)
 class FaultStats:
     """Statistics on the faults that were injected, and on their effect."""
@@ -32,16 +34,16 @@ class FaultStats:
     faults: dict[str, int] = field(default_factory=dict)
     """The number of injections of each fault."""
     kills: list[Kill] = field(default_factory=list)
-    bites: dict[str, int] = field(default_factory=dict)
+    effects: dict[str, int] = field(default_factory=dict)
     """The number of packets, disk operations or elections that each fault affected, if known."""
 
     def count(self, fault: str) -> None:
         """Count one injection of this fault."""
         self.faults[fault] = self.faults.get(fault, 0) + 1
 
-    def bite(self, fault: str, times: int) -> None:
+    def count_effect(self, fault: str, times: int) -> None:
         """Count the packets, disk operations or elections that this fault has affected."""
-        self.bites[fault] = self.bites.get(fault, 0) + times
+        self.effects[fault] = self.effects.get(fault, 0) + times
 
 
 class Cluster(Protocol):
@@ -130,18 +132,19 @@ class ActiveFault:
     """Applies a network fault again, after the end of another has restored all links."""
 
 
+@with_old_members
 @dataclass(slots=True, kw_only=True)
 class Target:
     """A running system under load, with everything that a nemesis needs to inject faults."""
 
     cluster: Cluster
     recorder: Recorder
-    crowd: ClientBarrier
+    barrier: ClientBarrier
     clients: int
     interval_s: float
     """Without a plan, a fault lasts half of this."""
     random: Random
-    toll: FaultStats
+    fault_stats: FaultStats
     processes: int | None = None
     """The number of server processes, if each runs several nodes. Node n runs in process
     `(n - 1) % processes + 1`."""

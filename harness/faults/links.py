@@ -13,7 +13,7 @@ from gong.harness.cluster.network.partitions import SHAPES, Cut
 from gong.harness.faults.fault import Fault
 from gong.harness.faults.interface import Target
 from gong.harness.faults.plan import Aim
-from gong.harness.faults.process import wait_crowd
+from gong.harness.faults.process import wait_in_flight
 
 SLOW_S: Final = 0.15
 """Half the election timeout of gong's replicas, and about a third of etcd's. Messages still arrive,
@@ -56,7 +56,7 @@ class Links(Fault):
         self._annotate_start(self.name, nodes, details)
         await self._hold()
         await self._target.cluster.settle()  # remote hosts report their hits only when asked
-        self._target.toll.bite(self.name, network.hits - before)
+        self._target.fault_stats.count_effect(self.name, network.hits - before)
         await self.heal()
 
     async def heal(self) -> None:
@@ -100,7 +100,7 @@ class _Partition(Links):
             chosen = [target.host_of(node) for node in await self._choose()]
             if not chosen:
                 return
-            self._cuts = _around(self._shape, chosen[0], target.hosts, target.random)
+            self._cuts = _context(self._shape, chosen[0], target.hosts, target.random)
         else:
             nodes = target.hosts
             if self._shape == "clients":
@@ -139,7 +139,7 @@ class PartitionLeader(_Partition):
     default_aim: ClassVar[Aim] = "leader"
 
 
-def _around(shape: str, node: int, nodes: Sequence[int], random: Random) -> list[Cut]:
+def _context(shape: str, node: int, nodes: Sequence[int], random: Random) -> list[Cut]:
     """Return the cuts of a shape in which `node` is among the nodes that are hit worst."""
     cuts = SHAPES[shape](nodes, random)
     hit = _worst_hit(cuts)
@@ -212,7 +212,7 @@ class Break(Links):
 
     async def strike(self) -> None:
         """Reset the connections while many operations are in flight, so that clients retry."""
-        await wait_crowd(self._target)
+        await wait_in_flight(self._target)
         await super().strike()
 
     def _inject(self, network: Network) -> Mapping[str, object]:

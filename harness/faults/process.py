@@ -23,7 +23,7 @@ _CROWD_LOOKS: Final = 50
 """The number of turns of the event loop that released clients get to send their requests."""
 
 
-async def wait_crowd(target: Target, tries: int = 1) -> None:
+async def wait_in_flight(target: Target, tries: int = 1) -> None:
     """Wait for a moment at which many operations are in flight, at different stages."""
     size = min(CROWD_MIN, target.clients)
     if target.recorder.in_flight >= size:
@@ -31,7 +31,7 @@ async def wait_crowd(target: Target, tries: int = 1) -> None:
     if target.active:
         return  # the timing relative to the other fault matters more
     for attempt in range(tries):
-        await target.crowd.gather(size + (target.clients - size) // 2, timeout_s=1.0)
+        await target.barrier.gather(size + (target.clients - size) // 2, timeout_s=1.0)
         if attempt == 0:
             # After this delay, some requests have reached the leader, some its disk and some
             # its followers. A very fast system has answered them all, so later attempts skip it.
@@ -45,10 +45,10 @@ async def wait_crowd(target: Target, tries: int = 1) -> None:
 class _OfProcesses(Fault):
     """The base class of faults that are most revealing while many operations are in flight."""
 
-    _crowd_tries = 1
+    _barrier_tries = 1
 
     async def _wait_moment(self) -> None:
-        await wait_crowd(self._target, self._crowd_tries)
+        await wait_in_flight(self._target, self._barrier_tries)
 
     def _running(self, nodes: Sequence[int]) -> list[int]:
         self._target.cluster.check_alive()
@@ -116,7 +116,7 @@ class KillLeader(Kills):
 
     name = "kill-leader"
     default_aim: ClassVar[Aim] = "leader"
-    _crowd_tries = CROWD_TRIES
+    _barrier_tries = CROWD_TRIES
 
     async def strike(self) -> None:
         """Kill a leader, wait for a new leader, and restart the killed node."""
@@ -128,12 +128,12 @@ class KillLeader(Kills):
         leadership = target.cluster.leadership(*leaders)
         kill = Kill(leaders[0], leadership.ballot, target.recorder.in_flight)
         is_alone = not target.active  # another fault may well prevent an election
-        await self._kill(leaders, leadership.told)
+        await self._kill(leaders, leadership.details)
         killed_at = trio.current_time()
         async with trio.open_nursery() as waiting:
             waiting.start_soon(self._hold)
             if is_alone:
-                target.toll.kills.append(kill)
+                target.fault_stats.kills.append(kill)
                 with trio.move_on_after(ELECTION_TIMEOUT_S):
                     await leadership.wait_successors()
                     kill.new_leader_s = trio.current_time() - killed_at

@@ -96,7 +96,8 @@ class Schedule:
             fault, now = self._plan[index], trio.current_time()
             if not self._running:
                 is_owed = (
-                    fault.kind in self._required and fault.kind not in self._target.toll.faults
+                    fault.kind in self._required
+                    and fault.kind not in self._target.fault_stats.faults
                 )
                 is_late = self._origin + fault.start_s > end + _OVERTIME_SHARE * (end - began)
                 if (is_late or began + fault.start_s > end + _LOOK_AGAIN_S) and not is_owed:

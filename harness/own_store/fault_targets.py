@@ -131,14 +131,14 @@ class Replicas:
             for number, seen in enumerate(self._observer.shards)
             if seen.leader in dying or len(dying) == len(self.nodes)
         ]
-        told: dict[str, object] = {}
+        details: dict[str, object] = {}
         ballot = ""
         if len(nodes) == 1:
             shard = self._cluster.config.replica(ReplicaId(nodes[0])).shard
             ballot = str(self._observer.shards[shard].ballot)
-            told["ballot"] = ballot
+            details["ballot"] = ballot
             if len(self._observer.shards) > 1:
-                told["shards"] = [number for number, _ in bereft]
+                details["shards"] = [number for number, _ in bereft]
 
         async def wait_successors() -> None:
             if self._cluster.config.rules.has_leader:
@@ -147,4 +147,4 @@ class Replicas:
             if len(dying) == len(self.nodes):
                 await self._observer.wait(self._observer.all_led)
 
-        return Leadership(ballot=ballot, told=told, wait_successors=wait_successors)
+        return Leadership(ballot=ballot, details=details, wait_successors=wait_successors)

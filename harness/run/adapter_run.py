@@ -53,18 +53,18 @@ class Adapted:
         return "kv" if model in {"register", "cas-register"} else model
 
     @asynccontextmanager
-    async def open(self, around: RunContext) -> AsyncIterator[SystemUnderTest]:
+    async def open(self, context: RunContext) -> AsyncIterator[SystemUnderTest]:
         """Create the cluster in the run directory."""
-        options = around.options
+        options = context.options
         nodes, random = options.replicas, Random(options.seed)
         async with (
-            self._on_hosts(around)
+            self._on_hosts(context)
             if options.hosts
             else self._system.network(nodes, random)
             or open_network(options.network, nodes=nodes, random=random) as network,
             open_system(
                 self._system,
-                directory=around.directory.path,
+                directory=context.directory.path,
                 nodes=nodes,
                 # Ports are not generated from the seed, because runs with one seed must not share
                 # them.
@@ -73,17 +73,17 @@ class Adapted:
             ) as cluster,
         ):
             try:
-                yield _Adapted(self._system, cluster, around)
+                yield _Adapted(self._system, cluster, context)
             finally:
                 with trio.CancelScope(shield=True):
                     await cluster.stop()
                 # Even an interrupted run must report a fault that it could not undo.
-                _add_problems(around, cluster.hook_errors)
+                _add_problems(context, cluster.hook_errors)
 
     @asynccontextmanager
-    async def _on_hosts(self, around: RunContext) -> AsyncIterator[Network]:
+    async def _on_hosts(self, context: RunContext) -> AsyncIterator[Network]:
         """Connect to the hosts. If one is lost, cancel the block and make the run undecided."""
-        hosts, transport = parse_hosts(around.options.hosts), around.options.transport
+        hosts, transport = parse_hosts(context.options.hosts), context.options.transport
         network = None
         try:
             async with (
@@ -103,14 +103,14 @@ class Adapted:
                 yield network
                 watching.cancel_scope.cancel()
         finally:
-            _add_problems(around, () if network is None else network.problems)
+            _add_problems(context, () if network is None else network.problems)
 
 
-def _add_problems(around: RunContext, problems: Sequence[str]) -> None:
+def _add_problems(context: RunContext, problems: Sequence[str]) -> None:
     """Add reasons why the run is undecided."""
-    known = around.observed.problem or ""
+    known = context.observed.problem or ""
     new = [problem for problem in dict.fromkeys(problems) if problem not in known]
-    around.observed.problem = "; ".join(filter(None, (known, *new))) or None
+    context.observed.problem = "; ".join(filter(None, (known, *new))) or None
 
 
 def _concurrency(options: RunOptions) -> int:
@@ -121,59 +121,59 @@ def _concurrency(options: RunOptions) -> int:
 class _Adapted:
     """The nodes of one run, and the clients that send requests to them."""
 
-    def __init__(self, system: System, cluster: SystemCluster, around: RunContext) -> None:
+    def __init__(self, system: System, cluster: SystemCluster, context: RunContext) -> None:
         self._system = system
-        self._workload = find_workload(around.options.workload)
+        self._workload = find_workload(context.options.workload)
         self._keys: tuple[Any, ...] = ()
         """The keys that the load used, for the final reads."""
-        self._around = around
+        self._context = context
         self._stop = trio.Event()
         self._clients: list[Client] = []
         self._served: set[int] = set()
         """The nodes whose clients had a request served before the first fault."""
         self.cluster = cluster
-        self.crowd = Gate()
+        self.barrier = Gate()
 
     async def start(self) -> None:
         """Start all nodes; raises StartError."""
         try:
             await self.cluster.start_all()
         finally:
-            self._around.observed.program = self.cluster.program
+            self._context.observed.program = self.cluster.program
 
     @asynccontextmanager
     async def watched(self) -> AsyncIterator[None]:
         """Poll for leader changes during the block, if the adapter implements `leads`."""
         async with trio.open_nursery() as watching:
             if not self.cluster.has_leaders:
-                self._around.progress.leader = ""
+                self._context.progress.leader = ""
             else:
                 watching.start_soon(self._watch)
             yield
             watching.cancel_scope.cancel()
 
     async def _watch(self) -> None:
-        around, before = self._around, None
+        context, before = self._context, None
         while True:
             leader = await self.cluster.wait_leader()
             if leader != before:
                 if before is not None:
-                    around.observed.leader_changes += 1
+                    context.observed.leader_changes += 1
                 before = leader
                 named = self.cluster.named(leader)
-                around.progress.leader = str(named["node"])
-                around.recorder.annotate("nemesis", "leader", dict(named))
+                context.progress.leader = str(named["node"])
+                context.recorder.annotate("nemesis", "leader", dict(named))
             await trio.sleep(_LOOK_AGAIN_S)
 
     async def wait_ready(self) -> str | None:
         """Fit the workload to the methods of a first client. Return the reason if that fails."""
-        options = self._around.options
+        options = self._context.options
         probe = self._client(0)
         try:
             with trio.fail_after(self._system.start_timeout_s):
                 methods = await probe.methods()
             self._workload = find_workload(options.workload, methods=methods, keys=options.keys)
-            self._around.observed.asked = self._workload.operations
+            self._context.observed.asked = self._workload.operations
         except WorkloadError as error:
             return str(error)
         except trio.TooSlowError:
@@ -186,7 +186,7 @@ class _Adapted:
 
     async def load(self) -> None:
         """Run the workload's load at the rate given in the options."""
-        options = self._around.options
+        options = self._context.options
         # Without reads, standby clients would mostly add operations with unknown outcomes.
         has_standbys = options.nemesis and not READS.isdisjoint(self._workload.operations)
         count = options.clients + (STANDBYS_PER_NODE * options.replicas if has_standbys else 0)
@@ -197,7 +197,7 @@ class _Adapted:
             load = with_standbys(load, nodes=nodes, timeout_s=self._system.operation_timeout_s)
         if options.rate:
             load = stagger(load, rate=options.rate)
-        played = await self._play(load, clients, stop=self._stop, gate=self.crowd)
+        played = await self._play(load, clients, stop=self._stop, gate=self.barrier)
         self._keys = tuple(played.keys)
 
     def stop_loading(self) -> None:
@@ -223,7 +223,7 @@ class _Adapted:
         if self._workload.settles:
             await trio.sleep(self._system.settle_s)
         places = self.cluster.client_places
-        first = _concurrency(self._around.options) - len(places)
+        first = _concurrency(self._context.options) - len(places)
         problem = await read_each_node(
             [self._client(first + number, place) for number, place in enumerate(places)],
             lambda client: self._play(self._workload.final(self._keys), [client]),
@@ -235,14 +235,14 @@ class _Adapted:
     def end(self) -> None:
         """Collect the unexpected server exits and the adapter bugs."""
         self.cluster.check_alive()
-        observed = self._around.observed
+        observed = self._context.observed
         observed.unexpected_ends += self.cluster.unexpected_ends
         observed.unexpected_ends += self._system.complaints()
         found = [*self.cluster.defects, *(d for client in self._clients for d in client.defects)]
         observed.defects += dict.fromkeys(found)
         for client in self._clients:
             observed.tracebacks.update(client.tracebacks)
-        _add_problems(self._around, self.cluster.hook_errors)  # --keep gives its verdict now
+        _add_problems(self._context, self.cluster.hook_errors)  # --keep gives its verdict now
 
     def halt(self) -> None:
         """Kill the servers, unless they exist apart from the run."""
@@ -276,9 +276,9 @@ class _Adapted:
         client = Client(
             self._system,
             place or places[number % len(places)],
-            self._around.recorder,
+            self._context.recorder,
             number=number,
-            concurrency=_concurrency(self._around.options),
+            concurrency=_concurrency(self._context.options),
         )
         self._clients.append(client)
         return client
@@ -294,7 +294,7 @@ class _Adapted:
         return await play_with(
             clients,
             load,
-            random=self._around.random,
+            random=self._context.random,
             stop=stop,
             gate=gate,
             played=Played(keeps_latencies=False),  # the history has them
@@ -304,8 +304,8 @@ class _Adapted:
 
     def _hear(self, response: Response) -> None:
         is_ok = isinstance(response, Ok)
-        self._around.progress.count(is_ok, isinstance(response, Info), is_read=response.f in READS)
+        self._context.progress.count(is_ok, isinstance(response, Info), is_read=response.f in READS)
 
     def _note_served(self, client: Client) -> None:
-        if not self._around.observed.toll.faults:
+        if not self._context.observed.fault_stats.faults:
             self._served.add(client.node.number)

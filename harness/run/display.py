@@ -49,7 +49,7 @@ def progress_line(progress: Progress, now: float) -> str:
     """Format the elapsed time, the phase, the counts of operations and faults, and the leader."""
     if not progress.started_at:
         return f"{progress.phase} …"
-    faults = "  ".join(f"{name} {count}" for name, count in progress.toll.faults.items())
+    faults = "  ".join(f"{name} {count}" for name, count in progress.fault_stats.faults.items())
     return (
         f"{now - progress.started_at:6.1f} s  {progress.phase:<11}  {progress.ok:,} ok  "
         f"{progress.failed:,} failed  {progress.unknown:,} unknown  {faults}  "
@@ -79,9 +79,9 @@ def summary(result: Mapping[str, Any], figures: Sequence[str] = ()) -> str:
         ),
     ]
     if result["faults"]:
-        bites = result.get("bites", {})
+        effects = result.get("bites", {})
         faults = ", ".join(
-            f"{name} {count}" + (_effect(name, bites[name]) if name in bites else "")
+            f"{name} {count}" + (_effect(name, effects[name]) if name in effects else "")
             for name, count in result["faults"].items()
         )
         if changes := result["leader_changes"]:

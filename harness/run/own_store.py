@@ -56,9 +56,9 @@ class OwnReplicas:
         return said
 
     @asynccontextmanager
-    async def open(self, around: RunContext) -> AsyncIterator[SystemUnderTest]:
+    async def open(self, context: RunContext) -> AsyncIterator[SystemUnderTest]:
         """Configure a master and the replicas in the run directory."""
-        options, open_links = around.options, nullcontext[Network | None](None)
+        options, open_links = context.options, nullcontext[Network | None](None)
         if options.network != "direct":
             open_links = open_network(  # type: ignore[assignment]
                 options.network, nodes=options.replicas, random=Random(options.seed)
@@ -73,7 +73,7 @@ class OwnReplicas:
                 timing=timing_of(
                     replicas=options.replicas * options.shards, protocol=options.protocol
                 ),
-                directory=around.directory.path,
+                directory=context.directory.path,
                 # The name and the ports must not depend on the seed. Otherwise, two concurrent runs
                 # with the same seed would share them, and clients would reach the wrong replicas.
                 cluster=f"run-{SystemRandom().getrandbits(64):016x}",
@@ -82,22 +82,22 @@ class OwnReplicas:
                 tls=options.tls,
             ) as cluster,
         ):
-            yield _Own(cluster, around, network)
+            yield _Own(cluster, context, network)
 
 
 class _Own:
     """gong's own replicas, and the clients that run the workload against them."""
 
-    def __init__(self, cluster: LocalCluster, around: RunContext, network: Network | None) -> None:
+    def __init__(self, cluster: LocalCluster, context: RunContext, network: Network | None) -> None:
         self._local = cluster
-        self._around = around
-        self._options = around.options
-        self._workload = KvWorkload(keys=around.options.keys, random=around.random)
+        self._context = context
+        self._options = context.options
+        self._workload = KvWorkload(keys=context.options.keys, random=context.random)
         self._has_sessions = cluster.config.rules.orders_sessions
-        rate = around.options.rate
+        rate = context.options.rate
         if rate and self._has_sessions:
             rate /= MEAN
-        self.crowd = Pacer(rate=rate, random=around.random)
+        self.barrier = Pacer(rate=rate, random=context.random)
         self._observer = Observer(cluster.config, self._on_leader)
         self.cluster = Replicas(cluster, self._observer, network)
         self._node_names: dict[Address | None, str] = {
@@ -140,10 +140,10 @@ class _Own:
 
     def stop_loading(self) -> None:
         """Close the pacer, so that clients send no new requests."""
-        self.crowd.close()
+        self.barrier.close()
 
     async def _client(self, number: int) -> None:
-        around, concurrency = self._around, self._options.clients + 1
+        context, concurrency = self._context, self._options.clients + 1
         # Retries draw from another generator, so that they do not change the requests.
         random = Random(f"client {self._options.seed} {number}")
         workload = self._workload.of_client(number, clients=self._options.clients, random=random)
@@ -158,33 +158,33 @@ class _Own:
             if self._has_sessions:
                 sessions = SessionClient(
                     KvClient(client),
-                    around.recorder,
+                    context.recorder,
                     bursts=Bursts(workload, random),
                     workload=workload,
-                    pacer=self.crowd,
+                    pacer=self.barrier,
                     process=number,
                     concurrency=concurrency,
                     random=random,
-                    count=around.progress.count,
+                    count=context.progress.count,
                     node_names=self._node_names,
                 )
                 await sessions.run()
-                around.observed.retries += sessions.retries
+                context.observed.retries += sessions.retries
                 return
             recording = RecordingClient(
                 KvClient(client),
-                around.recorder,
+                context.recorder,
                 process=number,
                 concurrency=concurrency,
                 served_by=self._served_by(client),
             )
             retries = 0
-            while await self.crowd.turn():
+            while await self.barrier.turn():
                 operation = workload.next()
                 process = recording.process
                 result = await recording.perform(operation)
-                around.progress.count(result is not None, recording.process != process)
-                around.observed.retries += client.retries - retries
+                context.progress.count(result is not None, recording.process != process)
+                context.observed.retries += client.retries - retries
                 retries = client.retries
                 if isinstance(result, Done):
                     workload.done(operation, result)
@@ -228,7 +228,7 @@ class _Own:
         ) as client:
             recording = RecordingClient(
                 KvClient(client),
-                self._around.recorder,
+                self._context.recorder,
                 process=process,
                 concurrency=concurrency,
                 served_by=self._served_by(client),
@@ -241,7 +241,7 @@ class _Own:
     def end(self) -> None:
         """Record the servers that exited unexpectedly."""
         self._local.check_alive()
-        self._around.observed.unexpected_ends += self._local.unexpected_ends
+        self._context.observed.unexpected_ends += self._local.unexpected_ends
 
     def halt(self) -> None:
         """Kill all replicas."""
@@ -254,7 +254,7 @@ class _Own:
 
     def places(self) -> Sequence[NodePlace]:
         """Return where each replica is."""
-        local, run = self._local, self._around.directory.path.absolute()
+        local, run = self._local, self._context.directory.path.absolute()
         addresses = {name: address for address, name in self._node_names.items()}
         return [
             NodePlace(
@@ -268,12 +268,12 @@ class _Own:
         ]
 
     def _on_leader(self, replica: ReplicaId, ballot: Ballot) -> None:
-        around = self._around
-        around.observed.leader_changes = self._observer.leader_changes
-        around.progress.leader = f"replica {replica}, ballot {ballot}"
-        told: dict[str, object] = {"replica": replica, "ballot": str(ballot)}
+        context = self._context
+        context.observed.leader_changes = self._observer.leader_changes
+        context.progress.leader = f"replica {replica}, ballot {ballot}"
+        details: dict[str, object] = {"replica": replica, "ballot": str(ballot)}
         if self._options.shards > 1:
             shard = self._local.config.replica(replica).shard
-            around.progress.leader = f"{around.progress.leader} (shard {shard})"
-            told["shard"] = shard
-        around.recorder.annotate("nemesis", "leader", told)
+            context.progress.leader = f"{context.progress.leader} (shard {shard})"
+            details["shard"] = shard
+        context.recorder.annotate("nemesis", "leader", details)

@@ -17,7 +17,7 @@ from typing import Final, TypeAlias
 
 import trio
 
-from gong.harness.cluster.clocks import Clock, why_immovable
+from gong.harness.cluster.clocks import Clock, why_clock_faults_are_unavailable
 from gong.harness.cluster.disk.mount import Disk, DiskError
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.errors import StartError
@@ -81,7 +81,7 @@ async def run_cluster(
 
     SIGINT and SIGTERM end the run early. All processes have ended when this function returns.
     """
-    observed = Observed(toll=progress.toll, streaming=progress.streaming)
+    observed = Observed(fault_stats=progress.fault_stats, streaming=progress.streaming)
     system = system or OwnReplicas()
     if plan is None:
         plan = plan_for(options, options.named_faults)
@@ -114,7 +114,7 @@ async def run_cluster(
                 timing_logs(directory.path / "logs", time.monotonic_ns),
                 Recorder(directory.history, time.monotonic_ns, header=header) as recorder,
             ):
-                around = RunContext(
+                context = RunContext(
                     options=options,
                     directory=directory,
                     recorder=recorder,
@@ -125,36 +125,38 @@ async def run_cluster(
                 async with open_watch(
                     options, directory.history, header, observed.streaming
                 ) as watch:
-                    await _open_and_run(system, around, plan, watch, keep)
+                    await _open_and_run(system, context, plan, watch, keep)
             watchers.cancel_scope.cancel()
     return observed
 
 
 async def _open_and_run(
-    system: SystemFactory, around: RunContext, plan: Plan, watch: Watch, keep: Keep | None
+    system: SystemFactory, context: RunContext, plan: Plan, watch: Watch, keep: Keep | None
 ) -> None:
     try:
         with (
             bare_errors(DiskError, HostError),
-            clocks_for(plan, around.options, around.directory) as clocks,
+            clocks_for(plan, context.options, context.directory) as clocks,
         ):
             async with (
-                disks_for(plan, around.options, around.directory) as disks,
-                system.open(around) as tested,
+                disks_for(plan, context.options, context.directory) as disks,
+                system.open(context) as tested,
             ):
-                run = _Run(tested, around, plan, disks, clocks, watch=watch, keeps=keep is not None)
+                run = _Run(
+                    tested, context, plan, disks, clocks, watch=watch, keeps=keep is not None
+                )
                 try:
                     await run.all_phases()
                     watch.end()
                     tested.end()
                     if keep is not None:
-                        around.progress.phase = _KEPT
+                        context.progress.phase = _KEPT
                         places = tested.places() if isinstance(tested, Debuggable) else ()
-                        await keep(around.observed, places)
+                        await keep(context.observed, places)
                 finally:
                     run.halt_after_alarm()
     except (DiskError, HostError) as error:
-        around.observed.problem = str(error)
+        context.observed.problem = str(error)
 
 
 class _Run:
@@ -163,7 +165,7 @@ class _Run:
     def __init__(
         self,
         tested: SystemUnderTest,
-        around: RunContext,
+        context: RunContext,
         plan: Plan,
         disks: Mapping[int, Disk],
         clocks: Mapping[int, Clock],
@@ -176,28 +178,28 @@ class _Run:
         self._tested = tested
         self._disks = disks
         self._clocks = clocks
-        self._around = around
-        self._options = around.options
-        self._observed = around.observed
-        self._progress = around.progress
+        self._context = context
+        self._options = context.options
+        self._observed = context.observed
+        self._progress = context.progress
         target = Target(
             cluster=tested.cluster,
-            recorder=around.recorder,
-            crowd=tested.crowd,
-            clients=around.options.clients,
+            recorder=context.recorder,
+            barrier=tested.barrier,
+            clients=context.options.clients,
             interval_s=0.0,  # the plan gives the lengths
-            random=around.random,
-            toll=around.observed.toll,
-            processes=around.options.replicas,
+            random=context.random,
+            fault_stats=context.observed.fault_stats,
+            processes=context.options.replicas,
             disks=disks,
             clocks=clocks,
         )
         self._schedule = Schedule(
             target,
             plan,
-            required=around.options.named_faults,
-            writes=lambda: around.progress.writes,
-            store=around.directory.write_plan,
+            required=context.options.named_faults,
+            writes=lambda: context.progress.writes,
+            store=context.directory.write_plan,
         )
 
     async def all_phases(self) -> None:
@@ -212,7 +214,9 @@ class _Run:
             return
         async with self._tested.watched():
             self._observed.problem = (
-                why_immovable(pid for node in self._clocks for pid in cluster.processes(node))
+                why_clock_faults_are_unavailable(
+                    pid for node in self._clocks for pid in cluster.processes(node)
+                )
                 or await self._tested.wait_ready()
             )
             if self._observed.problem is None:
@@ -285,7 +289,7 @@ class _Run:
             await self._schedule.heal()
         except StartError as error:
             return str(error)
-        self._around.recorder.annotate("nemesis", "heal")
+        self._context.recorder.annotate("nemesis", "heal")
         stuck = await self._tested.wait_serving()
         if stuck is None:
             self._progress.phase = "final reads"

@@ -38,7 +38,7 @@ class Progress:
     """The successful operations that are not known to be reads. They show the end of a failover."""
     leader: str = "none"
     """A description of the leader, or the empty string if the system does not report one."""
-    toll: FaultStats = field(default_factory=FaultStats)
+    fault_stats: FaultStats = field(default_factory=FaultStats)
     streaming: Streaming = field(default_factory=Streaming)
 
     def count(self, is_ok: bool, is_unknown: bool, *, is_read: bool = False) -> None:
@@ -58,7 +58,7 @@ class Observed:
 
     program: str = ""
     """A description of the server program, for systems other than gong's own."""
-    toll: FaultStats = field(default_factory=FaultStats)
+    fault_stats: FaultStats = field(default_factory=FaultStats)
     leader_changes: int = 0
     retries: int = 0
     load_s: float = 0.0
@@ -99,7 +99,7 @@ class SystemUnderTest(Protocol):
         """The nodes into which a nemesis injects faults."""
 
     @property
-    def crowd(self) -> ClientBarrier:
+    def barrier(self) -> ClientBarrier:
         """The barrier with which a nemesis makes clients send their requests at the same time."""
 
     async def start(self) -> None:
@@ -155,7 +155,7 @@ class SystemFactory(Protocol):
     def header(self, options: RunOptions) -> Mapping[str, Any]:
         """Return the fields that describe the system in the header of the history."""
 
-    def open(self, around: RunContext) -> AbstractAsyncContextManager[SystemUnderTest]:
+    def open(self, context: RunContext) -> AbstractAsyncContextManager[SystemUnderTest]:
         """Prepare the system without starting it. Leaving the block ends all its processes."""
 
 

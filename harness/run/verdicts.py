@@ -220,17 +220,17 @@ def _too_little_stress(options: RunOptions, history: History, observed: Observed
 
 def _ineffective_faults(options: RunOptions, observed: Observed) -> str | None:
     """Return why a fault that the options ask for was not tested, or None if each was."""
-    toll = observed.toll
+    fault_stats = observed.fault_stats
     advice = "raise --time-limit or lower --nemesis-interval"
     for nemesis in options.named_faults:
-        if not toll.faults.get(nemesis):
+        if not fault_stats.faults.get(nemesis):
             return f"too quiet: {nemesis} was never injected; {advice}"
-        if toll.bites.get(nemesis, 1) == 0:
+        if fault_stats.effects.get(nemesis, 1) == 0:
             return f"too quiet: {nemesis} affected no {KINDS[nemesis].affects}"
-    if options.nemesis and not any(toll.faults.values()):
+    if options.nemesis and not any(fault_stats.faults.values()):
         return f"too quiet: no fault was injected; {advice}"
     weak = _weak_kills(options, observed)
-    if "kill-leader" in options.named_faults and weak and len(weak) == len(toll.kills):
+    if "kill-leader" in options.named_faults and weak and len(weak) == len(fault_stats.kills):
         return f"too quiet: {weak[0]}"
     return None
 
@@ -238,13 +238,13 @@ def _ineffective_faults(options: RunOptions, observed: Observed) -> str | None:
 def _weak_kills(options: RunOptions, observed: Observed) -> list[str]:
     """Describe each kill of a leader that proved little."""
     found = []
-    crowd = min(CROWD_MIN, options.clients)
-    for number, kill in enumerate(observed.toll.kills, start=1):
+    barrier = min(CROWD_MIN, options.clients)
+    for number, kill in enumerate(observed.fault_stats.kills, start=1):
         if kill.new_leader_s is None:
             found.append(f"after kill {number} no leader with a higher ballot was seen")
-        elif kill.in_flight < crowd:
+        elif kill.in_flight < barrier:
             in_flight = count_of(kill.in_flight, "operation was", "operations were")
-            required = count_of(crowd, "is required", "are required")
+            required = count_of(barrier, "is required", "are required")
             found.append(f"at kill {number} only {in_flight} in flight, but {required}")
     return found
 
@@ -268,7 +268,9 @@ def _outages(options: RunOptions, history: History, timings: Timings) -> Unavail
 def _figures(timings: Timings, outages: Unavailability, observed: Observed) -> dict[str, Any]:
     tally = counts(timings)
     percentiles = latency(timings)
-    elections = [kill.new_leader_s for kill in observed.toll.kills if kill.new_leader_s is not None]
+    elections = [
+        kill.new_leader_s for kill in observed.fault_stats.kills if kill.new_leader_s is not None
+    ]
     return {
         "operations": tally.total,
         "ok": tally.ok,
@@ -285,9 +287,9 @@ def _figures(timings: Timings, outages: Unavailability, observed: Observed) -> d
             "max": round(percentiles.max, 3),
         },
         "leader_changes": observed.leader_changes,
-        "faults": observed.toll.faults,
-        "bites": observed.toll.bites,
-        "kills": [asdict(kill) for kill in observed.toll.kills],
+        "faults": observed.fault_stats.faults,
+        "bites": observed.fault_stats.effects,
+        "kills": [asdict(kill) for kill in observed.fault_stats.kills],
         "slowest_election_s": round(max(elections), 3) if elections else None,
         "unavailable_s": round(outages.total_s, 3),
         "longest_unavailable_s": round(outages.longest_s, 3),

@@ -499,14 +499,14 @@ def numbered_from(number: int, load: Load) -> Load:
     """
     if isinstance(load, ObjectsLoad | TransactionsLoad):
         return replace(load, number=number)
-    around: Any = load
-    parts = {each.name: getattr(load, each.name) for each in fields(around)}
+    context: Any = load
+    parts = {each.name: getattr(load, each.name) for each in fields(context)}
     changed = {
         name: tuple(numbered_from(number, part) for part in value)
         for name, value in parts.items()
         if isinstance(value, tuple) and all(isinstance(part, Load) for part in value)
     }
-    numbered: Load = replace(around, **changed)
+    numbered: Load = replace(context, **changed)
     return numbered
 
 

@@ -33,7 +33,7 @@ import pytest
 import trio
 
 from gong.harness.adapters.catalogue import UnknownSystem, find_system
-from gong.harness.cluster.clocks import why_immovable, why_not as why_no_clocks
+from gong.harness.cluster.clocks import why_clock_faults_are_unavailable, why_not as why_no_clocks
 from gong.harness.cluster.disk.mount import open_disks, why_not as why_no_disks
 from gong.harness.cluster.hooks import NO_NETWORK
 from gong.harness.cluster.hosts.network import HostNetwork, open_hosts
@@ -298,7 +298,9 @@ class Systems:
                 for node, clock in skewed.clocks.items():
                     cluster.use_clock(node, clock)
                 await cluster.start_all()
-                if why := why_immovable(pid for n in skewed.clocks for pid in cluster.processes(n)):
+                if why := why_clock_faults_are_unavailable(
+                    pid for n in skewed.clocks for pid in cluster.processes(n)
+                ):
                     raise NotJudged(why)
                 for disk in disks.values():
                     await disk.sync()  # as if the system had been installed long ago

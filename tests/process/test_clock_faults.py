@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from gong.harness.cluster.clocks import Skew, open_clocks, why_immovable, why_not
+from gong.harness.cluster.clocks import Skew, open_clocks, why_clock_faults_are_unavailable, why_not
 from tests.support.needed import is_missing
 from tests.support.processes import gong
 
@@ -52,7 +52,7 @@ def test_a_program_with_jemalloc_starts_and_a_killed_one_leaves_nothing(clock):
 
 
 def test_a_process_without_libfaketime_is_recognised():
-    assert "has not loaded libfaketime" in why_immovable([os.getpid()])
+    assert "has not loaded libfaketime" in why_clock_faults_are_unavailable([os.getpid()])
 
 
 def test_a_skew_strobes_and_drifts():

@@ -51,7 +51,7 @@ def test_a_leader_without_followers_answers_from_an_old_state(
 ) -> None:
     healthy = run(world(kind, length=length, replicas=replicas))
     assert healthy.failure is None
-    assert healthy.bites[kind.value] > 0
+    assert healthy.effects[kind.value] > 0
     failure = run(world(kind, length=length, replicas=replicas, mutant=mutant)).failure
     assert failure is not None
     assert failure.rule == "fresh reads"
@@ -65,4 +65,4 @@ def test_a_leader_without_followers_answers_from_an_old_state(
 def test_where_nobody_else_can_lead_nothing_happens(kind: Kind, replicas: int) -> None:
     outcome = run(world(kind, replicas=replicas))
     assert outcome.failure is None
-    assert kind.value not in outcome.bites
+    assert kind.value not in outcome.effects

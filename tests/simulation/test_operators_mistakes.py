@@ -41,11 +41,11 @@ def world(kind: Kind, protocol: str = "multipaxos") -> World:
 def test_a_mistake_is_survived(floor: str, kind: Kind) -> None:
     outcome = find_simulator(floor).run(world(kind))
     assert (outcome.failure, outcome.undecided) == (None, "")
-    assert outcome.bites[kind.value] > 0
+    assert outcome.effects[kind.value] > 0
     if kind is Kind.RESTORE_COPY:
-        assert outcome.bites["old-copy-noticed"] > 0
+        assert outcome.effects["old-copy-noticed"] > 0
     if kind is Kind.EDIT_MEMBERS:
-        assert outcome.bites["turned-away"] > 1
+        assert outcome.effects["turned-away"] > 1
 
 
 @pytest.mark.parametrize("floor", ["core", "runtime"])
@@ -55,7 +55,7 @@ def test_an_old_copy_is_noticed_where_nobody_leads(floor: str, protocol: str) ->
     copied = structs.replace(world(Kind.RESTORE_COPY, protocol), seed=2)
     outcome = find_simulator(floor).run(copied)
     assert outcome.failure is None
-    assert outcome.bites["old-copy-noticed"] > 0
+    assert outcome.effects["old-copy-noticed"] > 0
 
 
 @pytest.mark.parametrize("floor", ["core", "runtime"])
@@ -84,7 +84,7 @@ def test_a_second_cluster_does_harm_only_if_cluster_ids_are_not_compared(
     outcome = simulator.run(mistaken)
     assert outcome.failure is None
     if floor == "core":
-        assert outcome.bites["other-cluster-refused"] > 0
+        assert outcome.effects["other-cluster-refused"] > 0
     else:
         assert outcome.marks["a replica of another cluster is refused"] > 0
     planted = structs.replace(mistaken, mutant="cluster-ids-not-compared")
@@ -104,7 +104,7 @@ def test_nobody_lets_in_who_looks_for_another_replica(amount: int) -> None:
     mistaken = structs.replace(mistaken, faults=(fault,), is_founded=False)
     outcome = find_simulator("runtime").run(mistaken)
     assert outcome.failure is None
-    assert outcome.bites["mistype-address"] > 0
+    assert outcome.effects["mistype-address"] > 0
     planted = structs.replace(mistaken, mutant="takes-misdirected-links")
     failure = find_simulator("runtime").run(planted).failure
     assert failure is not None
@@ -121,7 +121,7 @@ def test_a_copy_of_a_running_replica_is_noticed_whoever_proposes(
     fault = structs.replace(copied.faults[0], target=target, amount=1)
     outcome = find_simulator("runtime").run(structs.replace(copied, faults=(fault,)))
     assert outcome.failure is None
-    assert outcome.bites["old-copy-noticed"] > 0
+    assert outcome.effects["old-copy-noticed"] > 0
 
 
 def test_a_replica_notices_an_old_copy_by_what_it_has_written_down() -> None:
@@ -163,7 +163,7 @@ def test_a_full_disk_ends_no_replica(mutant: str, rule: str | None) -> None:
     full = structs.replace(world(Kind.FILL_DISK), is_founded=False, snapshot_slots=3, mutant=mutant)
     outcome = find_simulator("runtime").run(full)
     assert (outcome.failure and outcome.failure.rule) == rule
-    assert outcome.bites["fill-disk"] > 0
+    assert outcome.effects["fill-disk"] > 0
 
 
 @pytest.mark.parametrize("protocol", ["multipaxos", "epaxos"])
@@ -185,7 +185,7 @@ def test_a_replica_that_finds_no_room_for_its_first_journal_is_started_again() -
     full = Fault(number=2, kind=Kind.FILL_DISK, at=0, target=2, until=1500 * MS, amount=1)
     outcome = find_simulator("runtime").run(structs.replace(late, faults=(*late.faults, full)))
     assert outcome.failure is None
-    assert outcome.bites["stopped-by-disk"] > 0
+    assert outcome.effects["stopped-by-disk"] > 0
 
 
 @pytest.mark.parametrize(
@@ -198,7 +198,7 @@ def test_a_process_without_files_for_connections_tries_again(mutant: str, rule: 
     used_up = structs.replace(used_up, is_founded=False, faults=faults, mutant=mutant)
     outcome = find_simulator("runtime").run(used_up)
     assert (outcome.failure and outcome.failure.rule) == rule
-    assert outcome.bites["use-up-files"] > 0
+    assert outcome.effects["use-up-files"] > 0
 
 
 @pytest.mark.parametrize(("mutant", "rule"), [("", None), ("never-dials-anew", "stuck")])
@@ -208,7 +208,7 @@ def test_a_link_that_leads_nowhere_is_opened_anew(mutant: str, rule: str | None)
     forgotten = structs.replace(forgotten, replicas=2, is_founded=False, mutant=mutant)
     outcome = find_simulator("runtime").run(forgotten)
     assert (outcome.failure and outcome.failure.rule) == rule
-    assert outcome.bites["forget-connections"] > 0
+    assert outcome.effects["forget-connections"] > 0
     if not mutant:
         assert outcome.marks["a link on which nobody is heard is replaced"] > 0
 

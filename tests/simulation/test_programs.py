@@ -104,7 +104,7 @@ def test_a_run_is_the_same_first_and_last_in_a_process() -> None:
     last = run(a_bad_day, 1)
     assert first == last
     assert len({first.trace_hash, *others}) == 3, "another seed is another run"
-    assert first.bites["crash"] == first.bites["kill"] == 1
+    assert first.effects["crash"] == first.effects["kill"] == 1
 
 
 def trace_in_another_process(script: str, hash_seed: int) -> str:

@@ -383,10 +383,10 @@ def test_a_connection_breaks_behind_what_was_heard_and_its_sender_cannot_know() 
                 except trio.BrokenResourceError:
                     broken.append(number)
             await stream.aclose()
-        return world.bites["heard-then-reset"]
+        return world.effects["heard-then-reset"]
 
     heard: list[bytes] = []
     broken: list[int] = []
-    bites = simulate(main, seed=1, rates=structs.replace(CALM, duplicate=MILLION)).result
+    effects = simulate(main, seed=1, rates=structs.replace(CALM, duplicate=MILLION)).result
     assert heard == [b"%d" % number for number in range(100)], "all of it arrives, once"
-    assert bites >= len(broken) > 0
+    assert effects >= len(broken) > 0

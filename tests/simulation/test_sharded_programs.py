@@ -95,7 +95,7 @@ def test_the_leaders_of_all_shards_are_lost_in_the_same_instant(coordination: st
     crash = fault(Kind.CRASH_LEADER, shard=ALL_SHARDS)
     outcome = run(world(crash, coordination=coordination), trace=trace)
     assert (outcome.failure, outcome.undecided) == (None, "")
-    assert outcome.bites["crash-leader"] == outcome.crashes == 2
+    assert outcome.effects["crash-leader"] == outcome.crashes == 2
     assert [event.at for event in crashes(trace)] == [900 * MS, 900 * MS]
     assert {shard_at(event) for event in crashes(trace)} == {0, 1}
     assert outcome.operations > 90, "they went on"
@@ -144,7 +144,7 @@ def test_what_befalls_leaders_and_machines_bites_and_is_survived(
 ) -> None:
     outcome = run(world(struck, shared_machines=shared))
     assert (outcome.failure, outcome.undecided) == (None, "")
-    assert outcome.bites[struck.kind.value] > 0
+    assert outcome.effects[struck.kind.value] > 0
 
 
 def test_a_cut_between_shards_spares_their_insides() -> None:
@@ -152,7 +152,7 @@ def test_a_cut_between_shards_spares_their_insides() -> None:
     cut = fault(Kind.CUT_SHARDS, shard=1, amount=1)
     outcome = run(world(cut), trace=trace)
     assert outcome.failure is None
-    assert outcome.bites["cut-shards"] > 0
+    assert outcome.effects["cut-shards"] > 0
     ways = {event.text.split(" fault")[0] for event in trace.events if event.kind == "cut"}
     assert len(ways) == 2 * 3 * 3
     assert all(len({(int(n) - 1) // 3 for n in way.split() if n.isdigit()}) == 2 for way in ways)
@@ -162,14 +162,14 @@ def test_what_one_process_cannot_read_stops_all_its_replicas() -> None:
     crash = structs.replace(fault(Kind.CRASH, target=2), number=2)
     outcome = run(world(fault(Kind.FAIL_READ, at=800 * MS, target=5), crash, shared_machines=True))
     assert outcome.failure is None
-    assert outcome.bites["fail-read"] == outcome.bites["stopped-by-disk"] == 1
+    assert outcome.effects["fail-read"] == outcome.effects["stopped-by-disk"] == 1
 
 
 def test_a_damaged_machine_is_done_without() -> None:
     flip = structs.replace(fault(Kind.FLIP_BIT, at=1000 * MS, target=4), number=2)
     outcome = run(world(flip, fault(Kind.CRASH, at=1100 * MS), shared_machines=True))
     assert (outcome.failure, outcome.unavailable) == (None, False)
-    assert outcome.bites["flip-bit"] == outcome.bites["stopped-by-disk"] == 1
+    assert outcome.effects["flip-bit"] == outcome.effects["stopped-by-disk"] == 1
 
 
 def test_keys_are_looked_for_where_they_belong() -> None:
@@ -201,7 +201,7 @@ def test_drawn_worlds_are_survived_and_their_faults_bite(coordination: str) -> N
     for seed in range(SEEDS):
         outcome = run(draw_world(seed, size))
         assert (outcome.failure, outcome.undecided) == (None, ""), seed
-        seen.update(dict.fromkeys(outcome.bites, 1))
+        seen.update(dict.fromkeys(outcome.effects, 1))
     for kind in ("crash-leader", "hide-leader", "cut-shards"):
         assert seen[kind] >= SEEDS // 10, (kind, seen)
 

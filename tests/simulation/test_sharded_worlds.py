@@ -142,7 +142,7 @@ def test_while_shards_cannot_hear_each_other_clients_get_on_when_they_can_again(
         number=1, kind=Kind.CUT_SHARDS, at=300 * MS, target=1, until=1300 * MS, shard=0, amount=1
     )
     outcome = run(quiet(5, cut))
-    assert outcome.bites == {"cut-shards": outcome.bites["cut-shards"]}
+    assert outcome.effects == {"cut-shards": outcome.effects["cut-shards"]}
     assert outcome.failure is None
     assert outcome.completed == outcome.operations
 
@@ -154,7 +154,7 @@ def test_a_hidden_leader_is_replaced_and_goes_on_talking_to_other_shards() -> No
     trace = Trace(is_kept=True)
     outcome = run(world, trace=trace)
     assert outcome.failure is None
-    assert outcome.bites["hide-leader"]
+    assert outcome.effects["hide-leader"]
     hidden = next(e.host for e in trace.events if e.kind == "lose" and e.at > 400 * MS)
     assert hidden in {"replica 1", "replica 2", "replica 3"}
 
@@ -199,8 +199,8 @@ def test_leaders_lose_what_they_decided_and_the_next_ones_learn_of_it(
     )  # fmt: skip
     outcome = run(world)
     assert outcome.failure is None
-    assert outcome.bites["lose-decisions"]
-    assert outcome.bites["held-back"]
+    assert outcome.effects["lose-decisions"]
+    assert outcome.effects["held-back"]
     assert outcome.marks[mark]
     assert (outcome.crashes > 0) == (manner in {Manner.AGAIN | Manner.CRASH, Manner.HOLES})
 
@@ -256,7 +256,7 @@ def test_worlds_of_the_swarm_are_survived_and_their_faults_bite(coordination: st
     for seed in range(SEEDS):
         outcome = run(draw_world(seed, size))
         assert (outcome.failure, outcome.undecided) == (None, ""), seed
-        seen.update(dict.fromkeys(outcome.bites, 1))
+        seen.update(dict.fromkeys(outcome.effects, 1))
     for kind in OF_SHARDS:
         assert seen[kind.value] >= SEEDS // 20, (kind, seen)
 

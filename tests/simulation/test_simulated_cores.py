@@ -104,7 +104,7 @@ def test_the_cluster_survives_and_every_kind_of_fault_bites_in_a_tenth_of_the_se
         assert outcome.failure is None, (seed, outcome.failure)
         assert not outcome.undecided, (seed, outcome.undecided)
         assert outcome.completed > 0, seed
-        seen.update(dict.fromkeys(outcome.bites, 1))
+        seen.update(dict.fromkeys(outcome.effects, 1))
     kinds = [
         kind.value
         for kind in Kind
@@ -134,7 +134,7 @@ def quiet(seed: int) -> World:
 
 def test_a_world_in_which_nothing_bit_says_so() -> None:
     outcome = run(quiet(3))
-    assert (outcome.failure, outcome.bites, outcome.crashes) == (None, {}, 0)
+    assert (outcome.failure, outcome.effects, outcome.crashes) == (None, {}, 0)
 
 
 def test_a_fault_that_is_taken_out_changes_nothing_before_it() -> None:
@@ -178,7 +178,7 @@ def test_a_cluster_without_a_quorum_of_intact_disks_is_unavailable_and_not_stuck
         for n, (kind, at) in enumerate(((Kind.FLIP_BIT, 400 * MS), (Kind.CRASH, 500 * MS)))
     )
     outcome = run(structs.replace(quiet(4), faults=faults))
-    assert outcome.bites["flip-bit"] >= 2
+    assert outcome.effects["flip-bit"] >= 2
     assert (outcome.failure, outcome.unavailable) == (None, True)
 
 

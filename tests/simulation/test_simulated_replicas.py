@@ -62,13 +62,13 @@ def test_a_calm_world_answers_everything() -> None:
     outcome = run(world())
     assert outcome.failure is None
     assert outcome.operations == outcome.completed == 78
-    assert not {kind.value for kind in Kind} & set(outcome.bites)
+    assert not {kind.value for kind in Kind} & set(outcome.effects)
     assert outcome.crashes == 0
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("struck", "bite"),
+    ("struck", "effect"),
     [
         (fault(Kind.CRASH), "crash"),
         (fault(Kind.CRASH_AT_FAILPOINT, where="before-save"), "crash-at-failpoint"),
@@ -90,10 +90,10 @@ def test_a_calm_world_answers_everything() -> None:
     ],
     ids=lambda value: value if isinstance(value, str) else value.where or value.kind.name.lower(),
 )
-def test_every_kind_of_fault_bites_and_is_survived(struck: Fault, bite: str) -> None:
+def test_every_kind_of_fault_bites_and_is_survived(struck: Fault, effect: str) -> None:
     outcome = run(world(struck))
     assert outcome.failure is None
-    assert outcome.bites[bite] > 0
+    assert outcome.effects[effect] > 0
     assert outcome.operations >= 30
 
 
@@ -127,11 +127,11 @@ def test_a_wrong_wall_clock_bites_when_somebody_looks(kind: Kind) -> None:
     wrong = fault(kind, amount=SECOND, target=3)
     calm = run(world(wrong))
     assert calm.failure is None
-    assert kind.value not in calm.bites  # it had nothing to log
+    assert kind.value not in calm.effects  # it had nothing to log
     crash = Fault(number=2, kind=Kind.CRASH, at=870 * MS, target=3, until=890 * MS)
     outcome = run(world(wrong, crash))
     assert outcome.failure is None
-    assert outcome.bites[kind.value] > 0
+    assert outcome.effects[kind.value] > 0
 
 
 @pytest.mark.slow
@@ -139,7 +139,7 @@ def test_a_disk_that_cannot_be_read_once_is_started_from_at_the_second_try() -> 
     crash = fault(Kind.CRASH)
     outcome = run(world(structs.replace(fault(Kind.FAIL_READ, at=700 * MS), number=2), crash))
     assert outcome.failure is None
-    assert outcome.bites["fail-read"] == outcome.bites["stopped-by-disk"] == 1
+    assert outcome.effects["fail-read"] == outcome.effects["stopped-by-disk"] == 1
 
 
 @pytest.mark.slow
@@ -147,7 +147,7 @@ def test_a_damaged_replica_refuses_to_start_and_is_done_without() -> None:
     flip = structs.replace(fault(Kind.FLIP_BIT, at=1000 * MS), number=2)
     outcome = run(world(flip, fault(Kind.CRASH, at=1100 * MS)))
     assert outcome.failure is None
-    assert outcome.bites["flip-bit"] == outcome.bites["stopped-by-disk"] == 1
+    assert outcome.effects["flip-bit"] == outcome.effects["stopped-by-disk"] == 1
     assert not outcome.unavailable
 
 
@@ -364,4 +364,4 @@ def test_a_replica_that_dies_right_after_it_has_sent_its_vote_has_cast_it() -> N
     """The simulator would take note of the vote behind the failpoint, and so never."""
     outcome = run(draw_world(140, Size()))
     assert outcome.failure is None
-    assert outcome.bites["crash-at-failpoint"] > 0
+    assert outcome.effects["crash-at-failpoint"] > 0

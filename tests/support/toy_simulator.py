@@ -70,11 +70,11 @@ def run(world: World, *, trace: Trace | None = None) -> Outcome:
         trace_hash=trace.digest(),
         virtual=world.horizon,
         messages=play.messages,
-        crashes=play.bites.get("crash", 0),
+        crashes=play.effects.get("crash", 0),
         operations=world.operations,
         completed=len(play.confirmed),
-        bites=play.bites,
-        marks={"a crash": play.bites.get("crash", 0), "a comet": 0},
+        effects=play.effects,
+        marks={"a crash": play.effects.get("crash", 0), "a comet": 0},
     )
 
 
@@ -83,7 +83,7 @@ class _Play:
         self.world = world
         self.messages = 0
         self.confirmed: list[int] = []
-        self.bites: dict[str, int] = {}
+        self.effects: dict[str, int] = {}
         draws = Draws(world.seed)
         events: list[tuple[int, str, str, str, int, str]] = []
         for fault in world.faults:
@@ -123,7 +123,7 @@ class _Play:
         return events
 
     def _bite(self, kind: str) -> None:
-        self.bites[kind] = self.bites.get(kind, 0) + 1
+        self.effects[kind] = self.effects.get(kind, 0) + 1
 
     def failure(self) -> Failure | None:
         """What the docstring of the module says."""

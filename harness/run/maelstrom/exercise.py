@@ -62,12 +62,12 @@ class Exercise:
         }
 
     @asynccontextmanager
-    async def open(self, around: RunContext) -> AsyncIterator[SystemUnderTest]:
+    async def open(self, context: RunContext) -> AsyncIterator[SystemUnderTest]:
         """Create the network and the cluster in the run directory."""
-        names, directory = self.settings.nodes, around.directory.path
+        names, directory = self.settings.nodes, context.directory.path
         with self.journal.storing(directory / JOURNAL):
             async with (
-                self.program.network(len(names), Random(around.options.seed)) as network,
+                self.program.network(len(names), Random(context.options.seed)) as network,
                 open_system(
                     self.program,
                     directory=directory,
@@ -80,37 +80,37 @@ class Exercise:
             ):
                 for name in names if self.settings.log_stderr else ():
                     showing.start_soon(_follow, cluster.logs / f"{name}.log", self.log)
-                yield _Running(self, cluster, around)
+                yield _Running(self, cluster, context)
                 showing.cancel_scope.cancel()
 
 
 class _Running:
     """The nodes of one test, and the clients that send requests to them."""
 
-    def __init__(self, exercise: Exercise, cluster: SystemCluster, around: RunContext) -> None:
+    def __init__(self, exercise: Exercise, cluster: SystemCluster, context: RunContext) -> None:
         self._exercise = exercise
         self._settings = settings = exercise.settings
         self._workload = exercise.workload
-        self._around = around
+        self._context = context
         self._final_clients = max(settings.clients, len(settings.nodes))
         self._shared = Shared(
             messages=exercise.program.messages,
             workload=exercise.workload,
-            recorder=around.recorder,
+            recorder=context.recorder,
             concurrency=settings.clients + self._final_clients,
             reactions=exercise.reactions,
         )
         self._keys: Sequence[Any] = ()
         self._stop = trio.Event()
         self.cluster = cluster
-        self.crowd = Gate()
-        around.observed.is_exercise = True
-        around.observed.asked = self._workload.operations
-        around.progress.leader = ""
+        self.barrier = Gate()
+        context.observed.is_exercise = True
+        context.observed.asked = self._workload.operations
+        context.progress.leader = ""
 
     async def start(self) -> None:
         """Start all nodes; raises StartError."""
-        self._around.observed.program = " ".join(self._settings.command)
+        self._context.observed.program = " ".join(self._settings.command)
         await self.cluster.start_all()
 
     @asynccontextmanager
@@ -160,7 +160,7 @@ class _Running:
     async def wait_serving(self) -> str | None:
         """Give the nodes time to converge, if there are final reads."""
         if self._workload.final is not None:
-            self._around.progress.phase = "recovering"
+            self._context.progress.phase = "recovering"
             await trio.sleep(self._settings.recovery_s)
         return None
 
@@ -184,7 +184,7 @@ class _Running:
     def end(self) -> None:
         """Collect the unexpected exits and the protocol violations."""
         self.cluster.check_alive()
-        observed = self._around.observed
+        observed = self._context.observed
         observed.unexpected_ends += self.cluster.unexpected_ends
         observed.unexpected_ends += self._exercise.program.complaints()
 
@@ -199,9 +199,9 @@ class _Running:
         async def perform(request: Request) -> Response:
             self._exercise.operations += request.f not in self._workload.follow_ups
             response = await client.perform(request)
-            self._around.progress.count(isinstance(response, Ok), isinstance(response, Info))
+            self._context.progress.count(isinstance(response, Ok), isinstance(response, Info))
             if reactions.is_hopeless and not self._stop.is_set():
-                self._around.observed.problem = reactions.mismatch()
+                self._context.observed.problem = reactions.mismatch()
                 self._stop.set()
             return response
 
@@ -210,7 +210,7 @@ class _Running:
     async def _play(
         self, load: Load, workers: Sequence[Worker], stop: trio.Event | None = None
     ) -> Played:
-        return await play(load, workers, random=self._around.random, stop=stop, gate=self.crowd)
+        return await play(load, workers, random=self._context.random, stop=stop, gate=self.barrier)
 
 
 async def _follow(path: Path, log: Callable[[str], None]) -> None:

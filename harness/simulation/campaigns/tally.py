@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from hashlib import blake2b
 from typing import Any
 
+import msgspec
 from msgspec import Struct
 
 from gong.harness.simulation.judging.outcome import Failure, Outcome
@@ -26,7 +27,7 @@ class Finished(Struct, frozen=True, kw_only=True, omit_defaults=True):
     crashes: int
     operations: int
     completed: int
-    bites: dict[str, int]
+    effects: dict[str, int] = msgspec.field(name="bites")
     marks: dict[str, int]
     unavailable: bool = False
     seconds: float = 0.0
@@ -45,7 +46,7 @@ class Finished(Struct, frozen=True, kw_only=True, omit_defaults=True):
             crashes=outcome.crashes,
             operations=outcome.operations,
             completed=outcome.completed,
-            bites=outcome.bites,
+            effects=outcome.effects,
             marks=outcome.marks,
             unavailable=outcome.unavailable,
             seconds=seconds,
@@ -68,9 +69,9 @@ class Tally:
     """The number of runs that ended without a quorum of intact disks."""
     quiet: int = 0
     """The number of runs in which no fault took effect."""
-    bite_seeds: Counter[str] = field(default_factory=Counter)
+    effect_seeds: Counter[str] = field(default_factory=Counter)
     """For each kind of fault, the number of runs in which it took effect."""
-    bite_times: Counter[str] = field(default_factory=Counter)
+    effect_times: Counter[str] = field(default_factory=Counter)
     """For each kind of fault, how often it took effect."""
     marks: Counter[str] = field(default_factory=Counter)
     """How often each mark in the code was reached, including marks with a count of 0."""
@@ -90,10 +91,10 @@ class Tally:
         self.operations += finished.operations
         self.completed += finished.completed
         self.unavailable += finished.unavailable
-        bites = {kind: times for kind, times in finished.bites.items() if times}
-        self.quiet += not bites
-        self.bite_seeds.update(bites.keys())
-        self.bite_times.update(bites)
+        effects = {kind: times for kind, times in finished.effects.items() if times}
+        self.quiet += not effects
+        self.effect_seeds.update(effects.keys())
+        self.effect_times.update(effects)
         for name, times in finished.marks.items():
             self.marks[name] += times
         self.worker_seconds += finished.seconds

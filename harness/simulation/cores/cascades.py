@@ -88,8 +88,8 @@ class _Cascade:
         is_cut = sender in self._alone or to in self._alone
         return is_cut and (self._about is None or _instance_of(message) != self._about)
 
-    def _bites(self) -> None:
-        self._cluster.bites[self._fault.kind.value] += 1
+    def _effects(self) -> None:
+        self._cluster.effects[self._fault.kind.value] += 1
 
     def _nothing(self, _: ReplicaId, __: ReplicaId, ___: object) -> bool:
         return False
@@ -109,7 +109,7 @@ class _Cascade:
         if isinstance(message, Accept):
             self._ballot = max(self._ballot, message.ballot)
         if isinstance(message, Commit):
-            self._bites()
+            self._effects()
             self._alone = (sender,)
             self._see = self._is_taken_care_of
         return False
@@ -150,7 +150,7 @@ class _Cascade:
             if self._commands[0] in message.commands:
                 self._again = message.instance
         elif isinstance(message, Commit) and message.instance == self._again:
-            self._bites()
+            self._effects()
             self._about = message.instance
             self._see = self._is_left_to_others
             return True

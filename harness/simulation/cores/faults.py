@@ -47,7 +47,7 @@ class Faults:
             spares=[
                 ReplicaInfo(member, "", "") for member in first.hosts if member not in first.members
             ],
-            bites=cluster.bites,
+            effects=cluster.effects,
             after=cluster.loop.after,
             ask=self._ask_leaders,
             note=lambda text: cluster.note("world", "operator", text),
@@ -89,7 +89,7 @@ class Faults:
         for fault in self._armed.values():
             if fault.target == replica.number and fault.where == name:
                 del self._armed[fault.number]
-                self.bite(fault)
+                self.count_effect(fault)
                 self._cluster.note(f"replica {replica.number}", "failpoint", name)
                 self._cluster.loop.after(fault.until - fault.at, self.restart, replica.number)
                 raise Died
@@ -146,7 +146,7 @@ class Faults:
     def _crash(self, fault: Fault) -> None:
         for replica in self._victims(fault):
             if replica.is_up:
-                self.bite(fault)
+                self.count_effect(fault)
                 self._cluster.crash(replica, "power")
                 self._cluster.loop.at(fault.until, self.restart, replica.number)
 
@@ -195,7 +195,7 @@ class Faults:
         """Destroy a replica's disk or journal, and restart it at `until`. False if not allowed."""
         if not self.may_lose_disk(replica):
             return False
-        self.bite(fault)
+        self.count_effect(fault)
         self._cluster.lose_disk(replica, leaves_snapshots=leaves_snapshots)
         self._atlas(replica.number).replaced(replica.number)
         self._cluster.loop.at(fault.until, self.restart, replica.number)
@@ -217,7 +217,7 @@ class Faults:
         for member in self._cluster.group_of(fault.target).hosts:
             replica = self._cluster.replicas[member]
             if replica.leader() == replica.number != fault.target:
-                self.bite(fault)
+                self.count_effect(fault)
                 replica.post(Transfer(ReplicaId(fault.target)))
 
     def _ask_leaders(self, change: Add | Remove) -> None:
@@ -230,7 +230,7 @@ class Faults:
     def _hold_up(self, fault: Fault, replica: Replica) -> None:
         if not replica.is_up:
             return
-        self.bite(fault)
+        self.count_effect(fault)
         match fault.kind:
             case Kind.PAUSE:
                 replica.paused_until = max(replica.paused_until, fault.until)
@@ -281,7 +281,7 @@ class Faults:
             return
         waiting = list(dict.fromkeys(replica.waiting.values()))
         length = fault.until - fault.at
-        self.bite(fault)
+        self.count_effect(fault)
         self._cluster.crash(replica, fault.kind.value)
         self._cluster.loop.after(length, self.restart, replica.number)
         if waiting:
@@ -292,7 +292,7 @@ class Faults:
     def _crash_client(self, fault: Fault) -> None:
         client = self._cluster.simulated_clients.clients.get(fault.target)
         if client is not None and not client.is_crashed:
-            self.bite(fault)
+            self.count_effect(fault)
             client.crash()
             self._cluster.note(f"client {client.number}", "crash")
             self._cluster.loop.at(
@@ -316,9 +316,9 @@ class Faults:
     def _replica(self, fault: Fault) -> Replica:
         return self._cluster.replicas[ReplicaId(fault.target)]
 
-    def bite(self, fault: Fault) -> None:
+    def count_effect(self, fault: Fault) -> None:
         """Count that a fault took effect."""
-        self._cluster.bites[fault.kind.value] += 1
+        self._cluster.effects[fault.kind.value] += 1
 
 
 class _SimulatedGroup:

@@ -36,7 +36,7 @@ class CoreFaults(Protocol):
     def restart(self, number: ReplicaId, /) -> None:
         """Start a replica again, unless the faults are over."""
 
-    def bite(self, fault: Fault, /) -> None:
+    def count_effect(self, fault: Fault, /) -> None:
         """Count that a fault took effect."""
 
 
@@ -85,7 +85,7 @@ class Mistakes:
                 self._cluster.crash(replica, "corrected")
 
     def _stop(self, fault: Fault, replica: Replica) -> None:
-        self._faults.bite(fault)
+        self._faults.count_effect(fault)
         self._cluster.crash(replica, fault.kind.value)
 
     def _copy(self, fault: Fault, replica: Replica) -> None:

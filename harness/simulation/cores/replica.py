@@ -444,7 +444,7 @@ class Replica:
             failpoint("before-sync")
             delay, stalls = sync_time(self._sync_draws, self.rates)
             if stalls:
-                self.disk.bites["sync-stall"] += 1
+                self.disk.effects["sync-stall"] += 1
         self._loop.after(delay, self._saved, self.incarnation, group, must_sync)
 
     def _saved(self, incarnation: int, group: list[Work], must_sync: bool) -> None:

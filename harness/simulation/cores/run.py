@@ -50,9 +50,9 @@ def _judged(cluster: Cluster, *, unavailable: bool) -> Outcome:
         if judgement.failure is not None:
             found = judgement.failure
             cluster.fail(found.kind, found.rule, found.what)
-    bites = cluster.bites
+    effects = cluster.effects
     for replica in cluster.replicas.values():
-        bites.update(replica.disk.bites)
+        effects.update(replica.disk.effects)
     return Outcome(
         world=cluster.world,
         failure=cluster.failure,
@@ -63,7 +63,7 @@ def _judged(cluster: Cluster, *, unavailable: bool) -> Outcome:
         crashes=cluster.crashes,
         operations=len(operations),
         completed=sum(o.outcome is not Response.UNKNOWN for o in operations),
-        bites={name: bites[name] for name in sorted(bites) if bites[name]},
+        effects={name: effects[name] for name in sorted(effects) if effects[name]},
         marks={name: count for name, count in marks.counts().items() if count},
         unavailable=unavailable,
     )

@@ -52,7 +52,7 @@ class SecondCluster:
         if self._may_link(_affiliation(target, to), _affiliation(source, sender), shard=0):
             replica.post(Received(sender, message))
         else:
-            self._first.bites["other-cluster-refused"] += 1
+            self._first.effects["other-cluster-refused"] += 1
 
 
 def _affiliation(cluster: Cluster, number: ReplicaId) -> Affiliation:

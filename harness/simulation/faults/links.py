@@ -18,10 +18,10 @@ _DRAWS_PER_MESSAGE: Final = 8
 class Links:
     """All links of a run."""
 
-    def __init__(self, draws: Draws, rates: Rates, bites: Counter[str]) -> None:
+    def __init__(self, draws: Draws, rates: Rates, effects: Counter[str]) -> None:
         self._draws = draws
         self._rates = rates
-        self._bites = bites
+        self._effects = effects
         self._links: dict[tuple[Host, Host], tuple[Stream, list[int]]] = {}
         self._cuts: dict[int, tuple[str, dict[tuple[Host, Host], None]]] = {}
         self._salt = 0
@@ -60,28 +60,28 @@ class Links:
         cut = self.is_cut(sender, to)
         if cut is not None:
             if not self._is_healed:
-                self._bites[cut] += 1
+                self._effects[cut] += 1
             return []
         rates = self._rates
         is_worse = kind == rates.kind
         loss = rates.loss + rates.kind_loss * is_worse
         late = rates.late + rates.kind_late * is_worse
         if loss and stream.chance(loss):
-            self._bites["loss"] += 1
+            self._effects["loss"] += 1
             return []
         arrivals = [self._delay(stream, late)]
         # Clients use connections, which never duplicate a message. If one copy were refused and
         # another accepted, a client that trusted the refusal would record a wrong outcome.
         is_stream = max(sender, to) >= FIRST_CLIENT
         if rates.duplicate and stream.chance(rates.duplicate) and not is_stream:
-            self._bites["duplicate"] += 1
+            self._effects["duplicate"] += 1
             arrivals.append(self._delay(stream, late))
         return arrivals
 
     def _delay(self, stream: Stream, late: int) -> int:
         rates = self._rates
         if late and stream.chance(late):
-            self._bites["late"] += 1
+            self._effects["late"] += 1
             return stream.below(rates.late_max)
         return rates.delay_min + stream.exponential(rates.delay_mean)
 

@@ -33,7 +33,7 @@ class Operator:
         atlas: Atlas,
         draws: Stream,
         spares: Iterable[ReplicaInfo],
-        bites: Counter[str],
+        effects: Counter[str],
         after: Callable[[int, Callable[[], None]], object],
         ask: Callable[[Add | Remove], None],
         note: Callable[[str], None],
@@ -43,7 +43,7 @@ class Operator:
         self._atlas = atlas
         self._draws = draws
         self._spares = deque(spares)
-        self._bites = bites
+        self._effects = effects
         self._after = after
         self._ask = ask
         self._note = note
@@ -71,7 +71,7 @@ class Operator:
             return
         if self._change is not None and self._invariants.needed == [self._goal]:
             self._change = None
-            self._bites["members-changed"] += 1
+            self._effects["members-changed"] += 1
             self._atlas.turn_to(self._goal)
         if self._change is None and self._wishes:
             self._begin(self._wishes[0])
@@ -97,7 +97,7 @@ class Operator:
                 self._spares.popleft()
             self._change, self._goal = change, goal
             self._atlas.turn_to(members, goal)
-            self._bites[wish.kind.value] += 1
+            self._effects[wish.kind.value] += 1
             self._note(f"wants the members {goal}")
 
 

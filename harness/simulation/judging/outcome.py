@@ -51,7 +51,7 @@ class Outcome(Struct, frozen=True, kw_only=True):
     """The number of operations that clients invoked."""
     completed: int
     """The number of operations with a known outcome."""
-    bites: dict[str, int]
+    effects: dict[str, int]
     """How often each kind of fault took effect, for example by losing a message or crashing a
     running replica. A run in which no fault took effect is inconclusive.
     """

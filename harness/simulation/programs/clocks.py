@@ -12,10 +12,10 @@ EPOCH_NS: Final = 1_700_000_000_000_000_000
 class WallClock:
     """A clock that faults can shift. Such a fault takes effect each time the clock is read."""
 
-    def __init__(self, bites: Counter[str]) -> None:
+    def __init__(self, effects: Counter[str]) -> None:
         self.offset = 0
         """How far the clock is ahead, in nanoseconds."""
-        self._bites = bites
+        self._effects = effects
         self._turned: dict[str, int] = {}
         """The total shift for each kind of fault."""
 
@@ -27,18 +27,18 @@ class WallClock:
     def read(self, true: int) -> int:
         """Return the time that the clock shows when the correct time is `true`."""
         for kind, amount in self._turned.items():
-            self._bites[kind] += amount != 0
+            self._effects[kind] += amount != 0
         return true + self.offset
 
 
 class HostClock:
     """A host's monotonic clock, which runs at an adjustable rate, and its wall clock."""
 
-    def __init__(self, bites: Counter[str]) -> None:
+    def __init__(self, effects: Counter[str]) -> None:
         self._rate = MILLION
         self._set_at = 0
         self._shown_then = 0
-        self.wall_clock: Final = WallClock(bites)
+        self.wall_clock: Final = WallClock(effects)
         """Call `wall_clock.turn()` to make the host's time of day wrong."""
 
     @property

@@ -44,7 +44,7 @@ class Connecting:
         await trio.lowlevel.checkpoint()
         life, agenda = _current(), self._world.agenda
         if life.host.is_out_of_files:
-            life.host.bites("use-up-files")
+            life.host.count_effect("use-up-files")
             raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
         name = host.decode() if isinstance(host, bytes) else host
         addresses = to_dial(name)
@@ -59,7 +59,7 @@ class Connecting:
                 if stream is not None:
                     return stream
             else:
-                self._world.bites["no connection"] += 1
+                self._world.effects["no connection"] += 1
             await agenda.sleep(asked + timeout_s * SECOND - agenda.now)
             life.check()
         raise OSError(errno.ETIMEDOUT, f"{target.name}:{port}: {os.strerror(errno.ETIMEDOUT)}")

@@ -33,6 +33,7 @@ from typing import Final
 from gong.harness.cluster.disk.sectors import pieces
 from gong.harness.simulation.programs.draws import MILLION, Stream
 from gong.node.errors import StorageError
+from gong.old_members import with_old_members
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,11 +87,12 @@ class _Entry:
             names[self.path] = self.contents
 
 
+@with_old_members
 class SimulatedDisk:
     """Implements `gong.node.runtime.persistence.disk.Disk` for one replica."""
 
     def __init__(self, draws: Stream) -> None:
-        self.bites: Final[Counter[str]] = Counter()
+        self.effects: Final[Counter[str]] = Counter()
         """How often each fault took effect: "lost-write", "torn-write", "survived-write",
         "lost-name", "sync-stall", and each kind of damage under its own name.
         """
@@ -193,11 +195,11 @@ class SimulatedDisk:
             if Stream(entry.draw).chance(max(survive, tear // 2)):
                 entry.apply(self._durable_names)
             else:
-                self.bites["lost-name"] += 1
+                self.effects["lost-name"] += 1
         self._entries.clear()
         for path in [p for p in self._durable_names if not lost.isdisjoint(p.parents)]:
             del self._durable_names[path]
-            self.bites["lost-name"] += 1
+            self.effects["lost-name"] += 1
         self._files = dict(self._durable_names)
         for contents in self._files.values():
             for operation in contents.pending:
@@ -303,7 +305,7 @@ class SimulatedDisk:
         """Raise EIO if a read failure has been injected."""
         if self._next_read_fails:
             self._next_read_fails = False
-            self.bites["fail-read"] += 1
+            self.effects["fail-read"] += 1
             raise _io_error()
 
     def sync_file(self, contents: _Contents) -> None:
@@ -311,7 +313,7 @@ class SimulatedDisk:
         pending, contents.pending = contents.pending, []
         if self._next_sync_fails:
             self._next_sync_fails = False
-            self.bites["fail-fsync"] += 1
+            self.effects["fail-fsync"] += 1
             raise _io_error()
         for operation in pending:
             _apply(contents.durable, operation)
@@ -331,7 +333,7 @@ class SimulatedDisk:
             ):
                 lost.add(directory)
                 del self._directories[directory]
-                self.bites["lost-name"] += 1
+                self.effects["lost-name"] += 1
             else:
                 self._directories[directory] = True
         return lost
@@ -343,7 +345,7 @@ class SimulatedDisk:
         fate = draws.below(MILLION)
         if fate < survive:
             _apply(contents.durable, operation)
-            self.bites["survived-write"] += 1
+            self.effects["survived-write"] += 1
         elif fate < survive + tear and isinstance(operation, _Write):
             sectors = _sectors(operation)
             there = [sector for sector in sectors if draws.chance(MILLION // 2)]
@@ -353,12 +355,12 @@ class SimulatedDisk:
             missing = operation.offset + len(operation.data) - len(contents.durable)
             if missing > 0 and draws.chance(MILLION // 2):
                 contents.durable += bytes(missing)
-                self.bites["torn-write"] += 1
+                self.effects["torn-write"] += 1
                 return
             whole = {0: "lost-write", len(sectors): "survived-write"}
-            self.bites[whole.get(len(there), "torn-write")] += 1
+            self.effects[whole.get(len(there), "torn-write")] += 1
         else:
-            self.bites["lost-write"] += 1
+            self.effects["lost-write"] += 1
 
     def _flip(self, contents: _Contents, place: int, bit: int) -> None:
         for image in (contents.durable, contents.visible):
@@ -392,7 +394,7 @@ class SimulatedFile:
         self._check()
         self._disk.check_read()
         if self._contents.flipped:
-            self._disk.bites["flip-bit"] += 1
+            self._disk.effects["flip-bit"] += 1
         return bytes(self._contents.visible)
 
     def view(self) -> bytes:
@@ -403,7 +405,7 @@ class SimulatedFile:
         """Write `data` at the end."""
         self._check()
         if self._disk.is_full:
-            self._disk.bites["fill-disk"] += 1
+            self._disk.effects["fill-disk"] += 1
             if not self._keeps_room:
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
             self.is_short = True

@@ -25,6 +25,7 @@ from gong.harness.simulation.programs.durability import SimulatedDisk
 from gong.harness.simulation.programs.rates import Rates, sync_time
 from gong.harness.simulation.programs.scheduling import creation
 from gong.harness.simulation.programs.trace import Trace
+from gong.old_members import with_old_members
 
 CURRENT: Final[ContextVar["Life | None"]] = ContextVar("CURRENT", default=None)
 """The incarnation that the current task belongs to, or None outside a simulation."""
@@ -108,7 +109,7 @@ class Life:
         """
         total, stalls = sync_time(self.host.disk_draws, self.host.world.rates)
         if stalls:
-            self.host.bites("sync-stall")
+            self.host.count_effect("sync-stall")
         before, after = total - total // 8, total // 8
         self.check()
         job = JOB.get()
@@ -164,7 +165,7 @@ class Life:
             # Sort first, because tasks that are cancelled together arrive in arbitrary order.
             self._held.sort(key=creation)
             self.host.world.make_ready(self._held.pop(self.host.slow_draws.below(len(self._held))))
-            self.host.bites("slow")
+            self.host.count_effect("slow")
             self.release()
 
 
@@ -185,7 +186,7 @@ class SimulatedWorld(Protocol):
     @property
     def trace(self) -> Trace: ...  # noqa: D102
     @property
-    def bites(self) -> Counter[str]: ...  # noqa: D102
+    def effects(self) -> Counter[str]: ...  # noqa: D102
 
     def stream(self, *name: str | int) -> Stream:
         """Return a random stream that depends only on the seed and `name`."""
@@ -202,6 +203,7 @@ class SimulatedWorld(Protocol):
         """Cancel all tasks of an incarnation that has ended."""
 
 
+@with_old_members
 class Host:
     """A simulated machine. Create one with `Simulation.host`."""
 
@@ -212,7 +214,7 @@ class Host:
         """The host's disk, which outlasts incarnations."""
         self.disk_draws: Final[Stream] = world.stream("disk time", name)
         self.slow_draws: Final[Stream] = world.stream("slow", name)
-        self.clock: Final = HostClock(world.bites)
+        self.clock: Final = HostClock(world.effects)
         self.life: Life | None = None
         """The incarnation that is running now, if any."""
         self.has_power = True
@@ -321,9 +323,9 @@ class Host:
             detail=detail,
         )
 
-    def bites(self, kind: str) -> None:
+    def count_effect(self, kind: str) -> None:
         """Count that a fault of this kind took effect."""
-        self.world.bites[kind] += 1
+        self.world.effects[kind] += 1
 
     def _end(self, ending: Ending, why: str) -> None:
         self.note(ending.value, why)
@@ -331,7 +333,7 @@ class Host:
         self._paused_by.clear()
         self.slowness = 0
         if life is not None:
-            self.bites(why)
+            self.count_effect(why)
             life.end(ending)
             life.disk.close_all()
             self.world.cancel(life)

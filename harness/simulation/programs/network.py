@@ -196,13 +196,13 @@ class Network:
         draws = link.draws()
         delay = rates.delay_min + draws.exponential(rates.delay_mean)
         if draws.chance(rates.late):
-            world.bites["late"] += 1
+            world.effects["late"] += 1
             delay = draws.below(rates.late_max)
         if draws.chance(rates.loss):
-            world.bites["loss"] += 1
+            world.effects["loss"] += 1
             delay += RETRANSMIT << draws.below(3)
             if draws.chance(_BREAKS):
-                world.bites["reset"] += 1
+                world.effects["reset"] += 1
                 return delay, self._break
         if draws.chance(rates.duplicate) and draws.chance(_BREAKS):
             return delay, self._arrive_and_break
@@ -219,7 +219,7 @@ class Network:
         if obstacle is None:
             self._deliver(stream, data, message)
             return
-        self._world.bites[obstacle] += 1
+        self._world.effects[obstacle] += 1
         stream.link.target.note("stall", obstacle, message=message, peer=stream.link.source.name)
         stream.stalled.append((data, message))
         self._waiting.setdefault(stream.link, {})[stream] = None
@@ -230,7 +230,7 @@ class Network:
         target = stream.peer
         if self._is_forgotten(stream):
             # The sender does not time out either, because that takes longer than a run.
-            self._world.bites["forget-connections"] += 1
+            self._world.effects["forget-connections"] += 1
             stream.link.target.note("lose", message=message, peer=stream.link.source.name)
             return
         stream.note_acknowledged()
@@ -261,7 +261,7 @@ class Network:
         """Time out the sender's end of the connection. The other end is not notified."""
         if stream.stalled and not stream.is_deaf and self.obstacle(stream.link) is not None:
             stream.link.source.note("give up", str(stream.number), peer=stream.link.target.name)
-            self._world.bites["timeout"] += 1
+            self._world.effects["timeout"] += 1
             stream.break_off("the connection timed out")
             self._waiting[stream.link].pop(stream, None)
 
@@ -285,7 +285,7 @@ class Network:
         )
         self._arrive(stream, data, message)
         if was_heard and not stream.peer.is_deaf and not stream.is_deaf:
-            self._world.bites["heard-then-reset"] += 1
+            self._world.effects["heard-then-reset"] += 1
             self._break_off(stream, END, 0, "the connection broke after the data was delivered")
 
     def _break_off(self, stream: SimulatedStream, data: bytes, message: int, why: str) -> None:

@@ -45,6 +45,7 @@ from gong.harness.simulation.programs.substitutes import substitutes
 from gong.harness.simulation.programs.trace import Trace
 from gong.harness.simulation.programs.watchdog import STEPS_MAX, STUCK_S, Hung, Watchdog
 from gong.node.runtime.nursery import bare_errors
+from gong.old_members import with_old_members
 
 T = TypeVar("T")
 
@@ -61,6 +62,7 @@ class TooLongError(Exception):
     """`main` did not return within the limit on virtual time."""
 
 
+@with_old_members
 class Simulation(trio.abc.Instrument):
     """The hosts, network and virtual time of one run. `simulate` passes it to `main`."""
 
@@ -70,7 +72,7 @@ class Simulation(trio.abc.Instrument):
         """The current delays and fault rates. You can replace them at any time."""
         self.draws: Final = Draws(seed)
         self.trace: Final = trace
-        self.bites: Final[Counter[str]] = Counter()
+        self.effects: Final[Counter[str]] = Counter()
         """How often each kind of fault took effect."""
         self.describe: Callable[[bytes], str] = repr
         """Formats the bytes of a message for the trace."""
@@ -132,7 +134,7 @@ class Simulation(trio.abc.Instrument):
         """Block traffic between two hosts until `mend(name)`.
 
         With `both_ways=False`, only traffic from `source` to `target` is blocked. Blocked messages
-        are counted in `bites` under `kind`.
+        are counted in `effects` under `kind`.
         """
         ways = [(source, target), (target, source)] if both_ways else [(source, target)]
         for one, other in ways:
@@ -283,6 +285,7 @@ class Simulation(trio.abc.Instrument):
         self._nursery.cancel_scope.cancel()
 
 
+@with_old_members
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Simulated(Generic[T]):
     """The outcome of a finished simulation."""
@@ -294,7 +297,7 @@ class Simulated(Generic[T]):
     virtual: int
     """The virtual duration of the run, in nanoseconds."""
     messages: int
-    bites: dict[str, int]
+    effects: dict[str, int]
     """How often each kind of fault took effect."""
 
 
@@ -366,7 +369,7 @@ def simulate(
         trace_hash=way,
         virtual=world.agenda.now,
         messages=world.network.messages,
-        bites=dict(sorted(world.bites.items())),
+        effects=dict(sorted(world.effects.items())),
     )
 
 

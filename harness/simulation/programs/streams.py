@@ -346,7 +346,7 @@ class SimulatedListener(trio.abc.Listener[SimulatedStream]):
         stream = await self._arrived.receive()
         self.life.check()
         if self.life.host.is_out_of_files:
-            self.life.host.bites("use-up-files")
+            self.life.host.count_effect("use-up-files")
             # Reject the connection, as `gong.node.runtime.network.listening` does. Trio retries
             # soon.
             stream.close()

@@ -60,7 +60,7 @@ class Faults:
             atlas=first.atlas,
             draws=cluster.simulation.stream("operator"),
             spares=cluster.config.group(0)[len(first.members) :],
-            bites=cluster.simulation.bites,
+            effects=cluster.simulation.effects,
             after=self._agenda.after,
             ask=self._ask_leaders,
             note=lambda text: cluster.simulation.note("operator", text),
@@ -162,7 +162,7 @@ class Faults:
         shard = self._cluster.group_of(fault.target).hosts
         for member, replica in self._cluster.running.items():
             if member in shard and self._believes_to_lead(member) and member != fault.target:
-                self.bite(fault)
+                self.count_effect(fault)
                 replica.transfer(ReplicaId(fault.target))
 
     def _ask_leaders(self, change: Add | Remove) -> None:
@@ -286,7 +286,7 @@ class Faults:
         host = self._host(fault)
         if not host.is_up:
             return
-        self.bite(fault)
+        self.count_effect(fault)
         match fault.kind:
             case Kind.PAUSE:
                 host.pause(name_of(fault))
@@ -308,6 +308,6 @@ class Faults:
     def _host(self, fault: Fault) -> Host:
         return self._cluster.hosts[ReplicaId(fault.target)]
 
-    def bite(self, fault: Fault) -> None:
+    def count_effect(self, fault: Fault) -> None:
         """Count that a fault took effect."""
-        self._simulation.bites[fault.kind.value] += 1
+        self._simulation.effects[fault.kind.value] += 1

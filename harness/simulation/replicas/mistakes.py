@@ -31,7 +31,7 @@ HALF: Final = MILLION // 2
 class BitingFaults(HostFaults, Protocol):
     """Operations on hosts, and a counter of the faults that took effect."""
 
-    def bite(self, fault: Fault, /) -> None:
+    def count_effect(self, fault: Fault, /) -> None:
         """Count that a fault took effect."""
 
 
@@ -65,7 +65,7 @@ class Mistakes:
                 self._lengthen_leases(fault, member)
 
     def _stop(self, fault: Fault, machine: Machine) -> None:
-        self._faults.bite(fault)
+        self._faults.count_effect(fault)
         if machine.is_up:
             self._faults.crash(machine, fault.kind)
 

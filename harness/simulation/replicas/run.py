@@ -100,9 +100,9 @@ def _judged(played: "_Played", trace: Trace, hung: Hung | None) -> Outcome:
             is_settled=not played.liveness_phase.is_unavailable,
         )
         failure, undecided = judgement.failure, judgement.undecided
-    bites = simulation.bites
+    effects = simulation.effects
     for host in cluster.residents:
-        bites.update(host.stored.bites)
+        effects.update(host.stored.effects)
     return Outcome(
         world=cluster.world,
         failure=failure,
@@ -114,7 +114,7 @@ def _judged(played: "_Played", trace: Trace, hung: Hung | None) -> Outcome:
         crashes=played.faults.crashes,
         operations=len(operations),
         completed=sum(o.outcome is not Response.UNKNOWN for o in operations),
-        bites={name: bites[name] for name in sorted(bites) if bites[name]},
+        effects={name: effects[name] for name in sorted(effects) if effects[name]},
         marks={name: count for name, count in marks.counts().items() if count},
         unavailable=played.liveness_phase.is_unavailable,
     )

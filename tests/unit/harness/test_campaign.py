@@ -65,7 +65,7 @@ def figures(tally: Tally) -> dict[str, Any]:
         "undecided": [each.seed for each in tally.undecided],
         "virtual": tally.virtual,
         "messages": tally.messages,
-        "bites": (tally.bite_seeds, tally.bite_times),
+        "bites": (tally.effect_seeds, tally.effect_times),
         "marks": tally.marks,
         "quiet": tally.quiet,
     }
@@ -76,7 +76,7 @@ def test_all_seeds_are_added_up() -> None:
     assert tally.seeds == 60
     assert 5 < len(tally.failures) < 25
     assert "a comet" in tally.marks_never_passed
-    assert tally.bite_times["crash"] > tally.bite_seeds["crash"] > 0
+    assert tally.effect_times["crash"] > tally.effect_seeds["crash"] > 0
     assert tally.too_quiet == ""
 
 

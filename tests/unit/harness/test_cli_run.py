@@ -17,7 +17,7 @@ from gong.harness.run.system_under_test import Observed, Progress, SystemFactory
 from gong.history import Recorder
 
 OBSERVED = Observed(
-    toll=FaultStats(faults={"kill-leader": 1}, kills=[Kill(1, "1.1", 12, 0.4)]), load_s=1.0
+    fault_stats=FaultStats(faults={"kill-leader": 1}, kills=[Kill(1, "1.1", 12, 0.4)]), load_s=1.0
 )
 
 

@@ -109,7 +109,7 @@ def test_what_is_undecided_is_not_valid_either() -> None:
 
 def test_a_campaign_in_which_nothing_bit_proves_nothing() -> None:
     size = Size(operations=1)
-    quiet = next(seed for seed in range(100) if not run(draw_world(seed, size)).bites)
+    quiet = next(seed for seed in range(100) if not run(draw_world(seed, size)).effects)
     found, code = as_json("--seeds", f"{quiet}:{quiet + 1}", "--operations", 1)
     assert code is ExitCode.UNDECIDED
     assert (found["quiet"], found["reason"]) == (1, "no fault took effect in any run")

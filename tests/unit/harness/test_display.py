@@ -44,7 +44,7 @@ def test_a_line_says_how_far_the_run_is() -> None:
         failed=3,
         unknown=5,
         leader="replica 2, ballot 4.2",
-        toll=FaultStats(faults={"kill-leader": 2}),
+        fault_stats=FaultStats(faults={"kill-leader": 2}),
     )
     line = progress_line(progress, 112.3)
     for part in ("12.3 s", "loading", "4,321 ok", "3 failed", "5 unknown", "kill-leader 2"):
@@ -54,7 +54,7 @@ def test_a_line_says_how_far_the_run_is() -> None:
 
 def test_where_no_leaders_are_known_nothing_is_said_of_them() -> None:
     progress = Progress(
-        phase="loading", started_at=1.0, leader="", toll=FaultStats(faults={"kill": 2})
+        phase="loading", started_at=1.0, leader="", fault_stats=FaultStats(faults={"kill": 2})
     )
     assert progress_line(progress, 2.0).endswith("kill 2")
     lines = summary({**RESULT, "leader_changes": 0}).splitlines()

@@ -83,11 +83,11 @@ class Run:
         target = Target(
             cluster=cluster,
             recorder=self._recorder,
-            crowd=self.gate,
+            barrier=self.gate,
             clients=0,
             interval_s=0,
             random=Random(),
-            toll=self.stats,
+            fault_stats=self.stats,
         )
         self.schedule = Schedule(
             target,
@@ -270,7 +270,7 @@ async def test_the_voters_die_at_once_and_restart_after_the_old_leader(autojump_
         (4.2, "partition-bridge", "n3"),
         (5.2, "heal-partition-bridge", "n3"),
     ]
-    assert run.stats.bites == {"kill-voters": 1}
+    assert run.stats.effects == {"kill-voters": 1}
 
 
 @pytest.mark.parametrize(
@@ -319,7 +319,7 @@ async def test_kill_voters_counts_no_election_if_there_was_none(autojump_clock):
     await run.schedule.run(60)
     assert run.events[:2] == [(0.1, "kill", "n2"), (10.1, "restart", "n2")]
     assert run.events[2:] == [(20.1, "kill", "n2"), (25.1, "restart", "n2")]  # a shorter wait
-    assert run.stats.bites == {"kill-voters": 0}
+    assert run.stats.effects == {"kill-voters": 0}
 
 
 async def test_kill_voters_counts_no_election_that_bypasses_the_links(autojump_clock):
@@ -327,7 +327,7 @@ async def test_kill_voters_counts_no_election_that_bypasses_the_links(autojump_c
     cluster.uses_links = False
     run = Run(cluster, KILL_VOTERS)
     await run.schedule.run(60)
-    assert run.stats.bites == {"kill-voters": 0}
+    assert run.stats.effects == {"kill-voters": 0}
 
 
 async def test_kill_voters_heals_its_partition_although_a_restart_takes_long(autojump_clock):

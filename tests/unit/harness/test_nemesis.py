@@ -109,11 +109,11 @@ class Stage:
         self.target = Target(
             cluster=Replicas(cast("LocalCluster", self.cluster), self.observer),
             recorder=self.recorder,
-            crowd=self.pacer,
+            barrier=self.pacer,
             clients=12,
             interval_s=3.0,
             random=Random(1),
-            toll=FaultStats(),
+            fault_stats=FaultStats(),
         )
         for process in range(12):
             nursery.start_soon(self._client, process)
@@ -140,11 +140,11 @@ async def test_the_leader_is_killed_in_a_crowd_and_restarted_after_its_successor
         nemesis = KillLeader(stage.target)
         await nemesis.strike()
         nursery.cancel_scope.cancel()
-    (kill,) = stage.target.toll.kills
+    (kill,) = stage.target.fault_stats.kills
     assert (kill.replica, kill.ballot) == (1, "1.1")
     assert kill.in_flight >= 10
     assert kill.new_leader_s == pytest.approx(ELECTION_S)
-    assert stage.target.toll.faults == {"kill-leader": 1}
+    assert stage.target.fault_stats.faults == {"kill-leader": 1}
     (killed_at, killed), (started_at, started) = stage.cluster.diary
     assert (killed, started) == ("kill 1", "start [1]")
     assert started_at - killed_at >= DOWN_MIN_S
@@ -165,10 +165,10 @@ async def test_each_strike_hits_whoever_leads_then(autojump_clock: MockClock) ->
             await nemesis.strike()
             await trio.sleep(1)
         nursery.cancel_scope.cancel()
-    kills = stage.target.toll.kills
+    kills = stage.target.fault_stats.kills
     assert len(kills) == 3
     assert len({kill.ballot for kill in kills}) == 3
-    assert stage.target.toll.faults == {"kill-leader": 3}
+    assert stage.target.fault_stats.faults == {"kill-leader": 3}
 
 
 async def test_a_cluster_that_elects_nobody_is_not_waited_for_for_ever(
@@ -179,7 +179,7 @@ async def test_a_cluster_that_elects_nobody_is_not_waited_for_for_ever(
         stage.cluster.elects = False
         await KillLeader(stage.target).strike()
         nursery.cancel_scope.cancel()
-    assert stage.target.toll.kills[0].new_leader_s is None
+    assert stage.target.fault_stats.kills[0].new_leader_s is None
     assert stage.cluster.up == {ONE, TWO, THREE}, "restarted all the same"
     assert stage.cluster.diary[1][0] - stage.cluster.diary[0][0] == ELECTION_TIMEOUT_S
 
@@ -207,7 +207,7 @@ async def test_all_are_killed_at_once(autojump_clock: MockClock) -> None:
         f"start {[1, 2, 3]}",
     ]
     assert len({when for when, _ in stage.cluster.diary[:3]}) == 1
-    assert stage.target.toll.faults == {"kill-all": 1}
+    assert stage.target.fault_stats.faults == {"kill-all": 1}
 
 
 @pytest.mark.parametrize("nemesis", [KillAll, KillLeader, KillOne])
@@ -269,8 +269,8 @@ async def test_clients_are_cut_from_whoever_leads_for_half_an_interval(
         nursery.cancel_scope.cancel()
     assert sorted(network.cuts) == [(0, 2), (2, 0)]
     assert network.heals == 1
-    assert stage.target.toll.faults == {"partition-clients": 1}
-    assert stage.target.toll.bites == {"partition-clients": 2}
+    assert stage.target.fault_stats.faults == {"partition-clients": 1}
+    assert stage.target.fault_stats.effects == {"partition-clients": 2}
     assert [f for f, _ in stage.annotations()] == ["partition-clients", "heal-partition-clients"]
 
 

@@ -155,7 +155,7 @@ def test_a_pass_without_faults_says_so_and_suggests_all_faults(run):
 
 def test_one_weak_kill_among_others_is_a_warning(run):
     kills = [Kill(1, "1.1", 15, 0.4), Kill(2, "2.2", 3, 0.4)]
-    observed = Observed(toll=FaultStats({"kill-leader": 2}, kills))
+    observed = Observed(fault_stats=FaultStats({"kill-leader": 2}, kills))
     result, _ = result_of(run, observed, nemesis=("kill-leader",))
     assert result["outcome"] == "passed"
     assert result["warnings"][0].startswith("at kill 2 only 3 operations")
@@ -163,13 +163,13 @@ def test_one_weak_kill_among_others_is_a_warning(run):
 
 @pytest.mark.parametrize(("faults", "outcome"), [({}, "undecided"), ({"pause": 1}, "passed")])
 def test_all_faults_require_at_least_one(run, faults, outcome):
-    result, _ = result_of(run, Observed(toll=FaultStats(faults)), nemesis=("all",))
+    result, _ = result_of(run, Observed(fault_stats=FaultStats(faults)), nemesis=("all",))
     assert result["outcome"] == outcome
 
 
 @pytest.mark.parametrize(("fault", "what"), [("slow", "traffic"), ("disk-slow", "disk I/O")])
 def test_an_exercise_passes_with_a_warning_if_a_fault_had_no_effect(run, fault, what):
-    observed = Observed(toll=FaultStats({fault: 1}, bites={fault: 0}), is_exercise=True)
+    observed = Observed(fault_stats=FaultStats({fault: 1}, effects={fault: 0}), is_exercise=True)
     result, _ = result_of(run, observed, nemesis=(fault,))
     assert (result["outcome"], result["warnings"]) == (
         "passed",

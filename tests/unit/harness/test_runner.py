@@ -219,7 +219,7 @@ async def test_a_run_loads_kills_heals_and_reads_every_key_last(
 ) -> None:
     observed, directory, progress = await run(tmp_path, nemesis=("kill-leader",))
     assert (observed.problem, observed.stuck, observed.unexpected_ends) == (None, None, [])
-    assert observed.toll.faults == {"kill-leader": 2}
+    assert observed.fault_stats.faults == {"kill-leader": 2}
     assert observed.leader_changes >= 2
     # Replicas in memory answer at once, so the last strike may try again and again for its crowd.
     assert 4 <= observed.load_s < 4 + 2 * CROWD_TRIES
@@ -274,7 +274,7 @@ async def test_a_strike_that_outlasts_the_time_limit_counts_as_time_under_load(
 ) -> None:
     """Clients go on until it is over; with less time, the rate would be too good."""
     observed, _, _ = await run(tmp_path, time_limit_s=1.01, nemesis=("kill-leader",))
-    assert observed.toll.faults == {"kill-leader": 1}
+    assert observed.fault_stats.faults == {"kill-leader": 1}
     assert observed.load_s > 1.0 + DOWN_MIN_S
 
 

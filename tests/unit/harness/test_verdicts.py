@@ -59,8 +59,8 @@ STALE = "v1"
 
 
 def observed(**changes: Any) -> Observed:  # noqa: ANN401 - whatever Observed has
-    toll = FaultStats(faults={"kill-leader": 1}, kills=[GOOD_KILL])
-    return replace(Observed(toll=toll, load_s=2.0, leader_changes=1), **changes)
+    fault_stats = FaultStats(faults={"kill-leader": 1}, kills=[GOOD_KILL])
+    return replace(Observed(fault_stats=fault_stats, load_s=2.0, leader_changes=1), **changes)
 
 
 def conclude(
@@ -82,7 +82,7 @@ def test_a_loud_and_clean_run_is_valid(run: RunDirectory) -> None:
         {"stuck": "nobody serves"},
         {"problem": "interrupted by SIGINT"},
         {"unexpected_ends": ["replica-1 ended by itself"]},
-        {"toll": FaultStats()},
+        {"fault_stats": FaultStats()},
     ],
     ids=["alone", "stuck", "interrupted", "a replica ended", "too quiet"],
 )
@@ -112,14 +112,14 @@ def test_a_replica_that_ended_by_itself_is_not_valid(run: RunDirectory) -> None:
 def test_a_run_that_broke_off_is_undecided_whatever_it_left_behind(run: RunDirectory) -> None:
     write(run, PUT, GET, CAS)
     seen = observed(
-        problem="interrupted by SIGINT", stuck="x", unexpected_ends=["y"], toll=FaultStats()
+        problem="interrupted by SIGINT", stuck="x", unexpected_ends=["y"], fault_stats=FaultStats()
     )
     verdict = conclude(run, seen)
     assert verdict == ("undecided", "interrupted by SIGINT", ExitCode.UNDECIDED)
 
 
 @pytest.mark.parametrize(
-    ("toll", "reason"),
+    ("fault_stats", "reason"),
     [
         (FaultStats(), "kill-leader was never injected"),
         (
@@ -134,10 +134,10 @@ def test_a_run_that_broke_off_is_undecided_whatever_it_left_behind(run: RunDirec
     ids=["no kill", "no new leader", "no crowd"],
 )
 def test_kills_that_prove_nothing_leave_the_run_undecided(
-    run: RunDirectory, toll: FaultStats, reason: str
+    run: RunDirectory, fault_stats: FaultStats, reason: str
 ) -> None:
     write(run, PUT, GET, CAS)
-    verdict, why, code = conclude(run, observed(toll=toll))
+    verdict, why, code = conclude(run, observed(fault_stats=fault_stats))
     assert (verdict, code) == ("undecided", ExitCode.UNDECIDED)
     assert why is not None
     assert why.startswith("too quiet: ")
@@ -156,8 +156,8 @@ def test_every_nemesis_must_have_struck(run: RunDirectory) -> None:
 def test_few_clients_make_a_small_crowd(run: RunDirectory) -> None:
     write(run, PUT, GET, CAS)
     options = RunOptions(seed=1, clients=3, nemesis=("kill-leader",))
-    toll = FaultStats({"kill-leader": 1}, [Kill(1, "1.1", 3, 0.4)])
-    assert conclude(run, observed(toll=toll), options)[2] is ExitCode.VALID
+    fault_stats = FaultStats({"kill-leader": 1}, [Kill(1, "1.1", 3, 0.4)])
+    assert conclude(run, observed(fault_stats=fault_stats), options)[2] is ExitCode.VALID
 
 
 @pytest.mark.parametrize(
@@ -179,7 +179,7 @@ def test_every_kind_of_operation_must_have_succeeded(
 
 def test_without_a_nemesis_nothing_has_to_strike(run: RunDirectory) -> None:
     write(run, PUT, GET, CAS)
-    verdict = conclude(run, observed(toll=FaultStats()), RunOptions(seed=1))
+    verdict = conclude(run, observed(fault_stats=FaultStats()), RunOptions(seed=1))
     assert verdict == ("linearizable", None, ExitCode.VALID)
 
 

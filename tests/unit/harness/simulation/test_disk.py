@@ -38,7 +38,7 @@ def test_a_reader_sees_what_a_crash_would_lose() -> None:
     assert disk.durable(PATH) == b"old"
     disk.crash()
     assert disk.open(PATH).read() == b"old"
-    assert disk.bites == {"lost-write": 1}
+    assert disk.effects == {"lost-write": 1}
 
 
 def test_what_is_synced_survives() -> None:
@@ -49,7 +49,7 @@ def test_what_is_synced_survives() -> None:
     file.sync()
     disk.crash()
     assert disk.open(PATH).read() == b"0123!"
-    assert not disk.bites
+    assert not disk.effects
 
 
 def test_rates_of_a_million_leave_no_choice() -> None:
@@ -59,7 +59,7 @@ def test_rates_of_a_million_leave_no_choice() -> None:
         file.append(b"x" * 100)
     disk.crash(survive=MILLION)
     assert disk.open(PATH).read() == b"x" * 5000
-    assert disk.bites == {"survived-write": 50}
+    assert disk.effects == {"survived-write": 50}
 
 
 def test_a_torn_write_leaves_any_of_its_sectors_and_zeros_between_them() -> None:
@@ -70,7 +70,7 @@ def test_a_torn_write_leaves_any_of_its_sectors_and_zeros_between_them() -> None
         new_file(disk).append(b"".join(sectors))
         disk.crash(**TORN)
         seen.add(disk.contents(PATH))
-        assert disk.bites.total() == 1
+        assert disk.effects.total() == 1
     assert sectors[0] + bytes(SECTOR_BYTES) + sectors[2] in seen
     # Where the last sector is missing the length may be there all the same.
     assert len(seen) == 4 + 2 * 4
@@ -121,7 +121,7 @@ def test_a_name_is_durable_after_its_directory_is_synced() -> None:
     file.append(b"x")
     file.sync()
     disk.crash()
-    assert disk.bites == {"lost-name": 1}
+    assert disk.effects == {"lost-name": 1}
     assert disk.open(PATH).read() == b""
     disk.sync_directory(PATH.parent)
     disk.crash()
@@ -167,7 +167,7 @@ def test_after_a_failed_sync_the_next_one_succeeds_and_the_data_is_gone() -> Non
     assert file.read() == b"lostkept"
     disk.crash(survive=MILLION)
     assert disk.contents(PATH) == b"\0\0\0\0kept"
-    assert disk.bites == {"fail-fsync": 1}
+    assert disk.effects == {"fail-fsync": 1}
 
 
 def test_a_read_fails_once() -> None:
@@ -177,7 +177,7 @@ def test_a_read_fails_once() -> None:
     with pytest.raises(OSError, match="Input/output"):
         file.read()
     assert file.read() == b"x"
-    assert disk.bites == {"fail-read": 1}
+    assert disk.effects == {"fail-read": 1}
 
 
 # With the journal that the disk is made for.
@@ -207,10 +207,10 @@ def test_no_bit_is_flipped_before_a_durable_write_vouches_for_it() -> None:
     assert where is not None
     assert where[1] < end
     assert disk.is_damaged
-    assert disk.bites["flip-bit"] == 0  # so far nobody has noticed
+    assert disk.effects["flip-bit"] == 0  # so far nobody has noticed
     disk.crash()
     disk.open(PATH).read()
-    assert disk.bites["flip-bit"] == 1
+    assert disk.effects["flip-bit"] == 1
 
 
 @pytest.mark.parametrize("seed", range(25))
@@ -309,7 +309,7 @@ def test_a_directory_that_was_made_survives_a_crash() -> None:
     disk.make_directory(PATH.parent)
     disk.crash()
     disk.open(PATH)
-    assert not disk.bites
+    assert not disk.effects
 
 
 def test_a_crash_while_a_directory_is_made_takes_it_and_what_is_in_it() -> None:
@@ -319,7 +319,7 @@ def test_a_crash_while_a_directory_is_made_takes_it_and_what_is_in_it() -> None:
     file.append(b"x")
     file.sync()
     disk.crash()
-    assert disk.bites == {"lost-name": 2}
+    assert disk.effects == {"lost-name": 2}
     with pytest.raises(FileNotFoundError):
         disk.open(PATH)
 

@@ -24,14 +24,14 @@ class Cluster:
         self.needed = [FOUR_MEMBERS]
         self.atlas = Atlas(FOUR_MEMBERS)
         self.asked: list[Add | Remove] = []
-        self.bites: Counter[str] = Counter()
+        self.effects: Counter[str] = Counter()
         self._later: list[Callable[[], None]] = []
         self.operator = Operator(
             invariants=cast("Any", self),
             atlas=self.atlas,
             draws=Draws(1).stream("operator"),
             spares=[ReplicaInfo(FIVE, "", "")],
-            bites=self.bites,
+            effects=self.effects,
             after=lambda _, call: self._later.append(call),
             ask=self.asked.append,
             note=lambda _: None,
@@ -59,7 +59,7 @@ def test_he_asks_until_it_is_done() -> None:
     it.look()
     it.look()
     assert len(it.asked) == 2
-    assert it.bites["members-changed"] == 1
+    assert it.effects["members-changed"] == 1
 
 
 def test_those_before_a_change_keep_a_quorum_of_intact_disks_until_it_is_settled() -> None:
