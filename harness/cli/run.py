@@ -174,6 +174,13 @@ recover, 2 undecided (for example, too little happened to prove anything),
     "node.  [default: chosen to suit the faults and the machine]",
 )
 @click.option(
+    "--disk-model",
+    type=click.Choice(["ext4", "posix"]),
+    default="ext4",
+    show_default=True,
+    help="What a power cut may lose: what ext4 can lose, or everything that POSIX allows.",
+)
+@click.option(
     "--hosts",
     metavar="A,B,…",
     help="Run the nodes on these machines over SSH, one on each. Write NAME=ADDRESS to choose the "

@@ -44,6 +44,9 @@ class RunOptions(Struct, frozen=True, kw_only=True):
     """Whether the streaming checker watches the run, and stops it at the first violation."""
     network: Literal["direct", "proxies", "namespaces"] = "direct"
     """How the nodes are connected; see `gong.harness.cluster.network`."""
+    disk_model: Literal["ext4", "posix"] = "posix"
+    """What a power cut may lose. This default is for stored runs that predate the option; a new run
+    uses "ext4"."""
     hosts: tuple[str, ...] = ()
     """The machine of each node, as NAME or NAME=ADDRESS. Without any, the nodes run locally."""
     transport: str | None = None

@@ -180,7 +180,7 @@ def _with_recommendations(given: Mapping[str, Any], adapter: System | None) -> R
             f"{', '.join(sorted(unknown))}; expected any of "
             f"{', '.join(RunOptions.__struct_fields__)}"
         )
-    fields: dict[str, Any] = {**recommended, **given}
+    fields: dict[str, Any] = {"disk_model": "ext4", **recommended, **given}
     fields["nemesis"] = _names(fields.get("nemesis", ()))
     options = RunOptions(**fields)
     interval_s, faults = options.nemesis_interval_s, len(options.nemesis)

@@ -77,6 +77,13 @@ class Observed:
     is_exercise: bool = False
     """Whether a light load or an ineffective fault is only a warning, as it is in Maelstrom."""
     streaming: Streaming = field(default_factory=Streaming)
+    faults_skipped: dict[str, str] = field(default_factory=dict)
+    """The kinds of fault that were left out, each with the reason and the remedy."""
+    notes: list[str] = field(default_factory=list)
+    """Sentences that are shown with any verdict, such as what a power cut lost."""
+    warnings: list[str] = field(default_factory=list)
+    log_patterns: Sequence[str] = ()
+    """The adapter's regular expressions for log lines that fail the run."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
