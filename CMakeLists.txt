@@ -98,12 +98,16 @@ endif()
 
 # Servers preload this library for clock faults. It is installed beside gong.node._native, under a name that is not a
 # module's. It links no C++ runtime and is never sanitized, because it runs inside other people's programs.
-if(CMAKE_SYSTEM_NAME STREQUAL "Linux")
-  add_library(clock_shim MODULE harness/native/clock_shim.cpp)
+include(CheckCXXSymbolExists)
+check_cxx_symbol_exists(__GLIBC__ threads.h GONG_HAS_GLIBC)
+if(GONG_HAS_GLIBC)
+  file(GLOB sources CONFIGURE_DEPENDS harness/native/*.cpp)
+  add_library(clock_shim MODULE ${sources})
   set_target_properties(clock_shim PROPERTIES
     PREFIX "" SUFFIX .preload LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/node)
-  target_compile_options(clock_shim PRIVATE -Wall -Wextra -fno-exceptions -fno-threadsafe-statics)
+  # glibc declares deadlines as non-null, but accepts null in some functions.
+  target_compile_options(clock_shim PRIVATE -Wall -Wextra -fno-exceptions -fno-delete-null-pointer-checks)
   target_link_options(clock_shim PRIVATE LINKER:--as-needed)
-  target_link_libraries(clock_shim PRIVATE ${CMAKE_DL_LIBS})
+  target_link_libraries(clock_shim PRIVATE ${CMAKE_DL_LIBS} Threads::Threads rt)
   install(TARGETS clock_shim LIBRARY DESTINATION gong/node)
 endif()

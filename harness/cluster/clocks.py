@@ -1,36 +1,41 @@
-"""Move the wall clock of a server, through libfaketime.
+"""Move the wall clock of a server, through a library that it preloads (`harness/native`).
 
-Each node has a file with the offset of its clock, which libfaketime reads whenever the server asks
-for the time. gong rewrites that file, and learns from inotify whether anybody has read it. Monotonic
-clocks are left alone, as they are when a real clock is set. gong's own clock never changes.
+Each node has a file with the offset of its clock, which gong and the library map into memory.
+Monotonic clocks are left alone, as they are when a real clock is set. gong's own clock never changes.
 """
 
-import ctypes
 import mmap
 import os
+import platform
 import sys
 from collections.abc import Iterable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final, NamedTuple
 
 import trio
 
-_LIBRARY: Final = "faketime/libfaketimeMT.so.1"
-_LIBRARY_DIRECTORIES: Final = ("usr/lib/*-linux-*", "usr/lib64", "usr/lib", "usr/local/lib")
+UNHANDLED_CALLS: Final = (
+    "Clock faults do not reach file and socket timestamps, io_uring timeouts, futex_waitv, "
+    "priority-inheriting futexes, TFD_TIMER_CANCEL_ON_SET, or other system calls that bypass the "
+    "C library's functions. If the server relies on one of them, confirm the violation by setting "
+    "a real clock."
+)
+"""The note that accompanies a violation under clock faults."""
+
+_FILE_NAME: Final = "gong-clock"
+_OFFSET_NS, _WAS_READ = range(2)
+"""The file consists of these two 64-bit integers."""
 _GO_MARK: Final = b"\xff Go buildinf:"
-_IN_ACCESS: Final = 1
 _STEP_S: Final = 0.01
 """A clock that strobes or drifts is set this often."""
 
 
 def why_not() -> str:
     """Return what must be installed before clocks can be moved, or ""."""
-    if sys.platform != "linux":
-        return "clock faults need Linux"
-    if _libfaketime() is None:
-        return "clock faults need libfaketime: install the package faketime"
+    if sys.platform != "linux" or platform.libc_ver()[0] != "glibc":
+        return "clock faults need Linux with glibc"
     if (shim := _shim()) is None:
         return "clock faults need gong's native parts: install a C++ compiler, and reinstall gong"
     if {" ", ":"} & set(str(shim)):
@@ -38,13 +43,8 @@ def why_not() -> str:
     return ""
 
 
-def _libfaketime() -> Path | None:
-    found = (path for each in _LIBRARY_DIRECTORIES for path in Path("/").glob(f"{each}/{_LIBRARY}"))
-    return next(found, None)
-
-
 def _shim() -> Path | None:
-    """Return the library that is built from harness/native/clock_shim.cpp."""
+    """Return the library that is built from harness/native."""
     native = find_spec("gong.node._native")
     if native is None or native.origin is None:
         return None
@@ -75,26 +75,17 @@ class Skew(NamedTuple):
 class Clock:
     """The wall clock of one node. Created by `open_clocks`."""
 
-    def __init__(self, file: Path, reads: int) -> None:
+    def __init__(self, file: Path, shared: memoryview) -> None:
         self._file = file
-        self._reads = reads
+        self._shared = shared
 
     def environment(self, preloaded: str = "") -> dict[str, str]:
         """Return the variables that put a server on this clock, given its own LD_PRELOAD."""
-        return {
-            "LD_PRELOAD": f"{_shim()}:{_libfaketime()}:{preloaded}".rstrip(":"),
-            "FAKETIME_TIMESTAMP_FILE": str(self._file),
-            "FAKETIME_NO_CACHE": "1",
-            "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-            "FAKETIME_FORCE_MONOTONIC_FIX": "0",  # it would make timed waits return at once
-            "NO_FAKE_STAT": "1",
-        }
+        return {"LD_PRELOAD": f"{_shim()}:{preloaded}".rstrip(":"), "GONG_CLOCK": str(self._file)}
 
     def set(self, offset_s: float) -> None:
         """Set the clock to the true time plus `offset_s`."""
-        fresh = self._file.with_suffix(".new")
-        fresh.write_text(f"{offset_s:+.6f}\n")
-        fresh.replace(self._file)
+        self._shared[_OFFSET_NS] = round(offset_s * 1e9)
 
     async def follow(
         self, skew: Skew, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED
@@ -112,10 +103,8 @@ class Clock:
 
     def was_read(self) -> bool:
         """Return whether a process of the node has read the clock since the last call."""
-        was_read = False
-        with suppress(BlockingIOError):
-            while os.read(self._reads, 2**16):
-                was_read = True
+        was_read = bool(self._shared[_WAS_READ])
+        self._shared[_WAS_READ] = 0
         return was_read
 
 
@@ -125,20 +114,15 @@ def open_clocks(directory: Path, nodes: Iterable[int]) -> Iterator[dict[int, Clo
     clocks = {}
     with ExitStack() as stack:
         for node in nodes:
-            libc = ctypes.CDLL(None, use_errno=True)
-            (place := directory.absolute() / f"n{node}").mkdir(parents=True)
-            reads = _checked(libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC))
-            stack.callback(os.close, reads)
-            _checked(libc.inotify_add_watch(reads, os.fsencode(place), _IN_ACCESS))
-            clocks[node] = Clock(place / "offset", reads)
-            clocks[node].set(0)
+            path = directory.absolute() / f"n{node}" / _FILE_NAME
+            path.parent.mkdir(parents=True)
+            path.write_bytes(bytes(16))
+            if os.geteuid() == 0:
+                path.chmod(0o666)  # root may start the server as another user
+            with path.open("r+b") as file:
+                memory = stack.enter_context(mmap.mmap(file.fileno(), 0))
+            clocks[node] = Clock(path, stack.enter_context(memoryview(memory).cast("q")))
         yield clocks
-
-
-def _checked(result: int) -> int:
-    if result < 0:
-        raise OSError(ctypes.get_errno(), f"inotify: {os.strerror(ctypes.get_errno())}")
-    return result
 
 
 def why_clock_faults_are_unavailable(processes: Iterable[int]) -> str | None:
@@ -151,7 +135,7 @@ def _obstacles(processes: Iterable[int]) -> Iterator[str]:
     for pid in processes:
         try:
             program = Path(f"/proc/{pid}/exe").readlink()
-            is_loaded = "libfaketime" in Path(f"/proc/{pid}/maps").read_text(errors="replace")
+            is_loaded = f"/{_FILE_NAME}\n" in Path(f"/proc/{pid}/maps").read_text(errors="replace")
             with (
                 Path(f"/proc/{pid}/exe").open("rb") as file,
                 mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as image,
@@ -166,6 +150,6 @@ def _obstacles(processes: Iterable[int]) -> Iterator[str]:
             yield f"{program} is a Go program, which reads the time without the C library"
         elif not is_loaded:
             yield (
-                f"{program} has not loaded libfaketime: it is statically linked or setuid, or was "
-                "started without LD_PRELOAD"
+                f"{program} does not use gong's clock: it is statically linked or setuid, was "
+                "started without LD_PRELOAD or GONG_CLOCK, or may not open the run directory"
             )

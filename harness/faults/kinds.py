@@ -47,7 +47,7 @@ class Need(Enum):
     DISK = auto()
     """gong can mount its own file system on the nodes' data directories."""
     CLOCK = auto()
-    """gong can start the nodes with libfaketime."""
+    """gong can start the nodes on clocks that it controls."""
 
 
 Lacks: TypeAlias = Mapping[Need | Ability, str]
@@ -143,7 +143,7 @@ KINDS: Final = {
         FaultKind(DiskErrors, Role.NODE, (Need.DISK,)),
         FaultKind(DiskSlow, Role.BACKGROUND, (Need.DISK,)),
         FaultKind(Corrupt, Role.NODE, (Need.DISK,), in_all=False),
-        # Many correct systems assume bounded clock error, and libfaketime cannot move every clock.
+        # Many correct systems assume bounded clock error, and gong cannot move every clock.
         FaultKind(ClockJump, Role.NODE, (Need.CLOCK,), in_all=False),
         FaultKind(ClockStrobe, Role.NODE, (Need.CLOCK,), in_all=False),
         FaultKind(ClockDrift, Role.NODE, (Need.CLOCK,), in_all=False),

@@ -23,7 +23,7 @@ class SkewedClocks:
     def skew(self, node: int, skew: Skew, recording: SharedRecording) -> None:
         """Replace the node's skew. `Skew()` is the true time."""
         if self._nursery is None or not self.clocks:
-            raise Misuse("clock faults need libfaketime: use system(Adapter, clocks=True)")
+            raise Misuse("clock faults must be enabled: use system(Adapter, clocks=True)")
         if node not in self.clocks:
             raise Misuse(f"there is no node {node}: the nodes are numbered 1 to {len(self.clocks)}")
         if skew.rate < 0 or (skew.strobe_s is not None and skew.strobe_s <= 0):

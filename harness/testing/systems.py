@@ -204,7 +204,7 @@ class Systems:
             network: the kind of network. Pass "proxies" to be able to cut links.
             disks: whether to mount gong's file system on the data directories, for disk faults. The
                 test is skipped if the machine does not allow that.
-            clocks: whether to start the servers with libfaketime, for clock faults. The test is
+            clocks: whether to start the servers on movable clocks, for clock faults. The test is
                 skipped if it is not installed.
             hosts: the machine of each node, as for `gong run --hosts`.
             transport: a command prefix that reaches the hosts, as for `gong run --transport`.

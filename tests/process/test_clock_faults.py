@@ -1,7 +1,6 @@
 """Clock faults on real processes."""
 
 import json
-import os
 import shutil
 import subprocess
 import sys
@@ -21,7 +20,7 @@ LOCK = Path(__file__).parents[2] / "docs" / "examples" / "lease_lock.py"
 
 
 @pytest.fixture(autouse=True)
-def _has_libfaketime():
+def _can_move_clocks():
     if problem := why_not():
         is_missing(problem)
 
@@ -43,16 +42,15 @@ def test_only_the_wall_clock_moves_and_sleeping_still_works(clock):
     assert clock.was_read()
 
 
-def test_a_program_with_jemalloc_starts_and_a_killed_one_leaves_nothing(clock):
+def test_a_program_with_jemalloc_starts(clock):
     redis = shutil.which("redis-server") or is_missing("apt install redis-server")
-    subprocess.run([redis, "--version"], env=clock.environment(), check=True, timeout=60)
-    with subprocess.Popen(["sh", "-c", "kill -9 $$"], env=clock.environment()) as killed:
-        pass
-    assert not list(Path("/dev/shm").glob(f"*faketime_*_{killed.pid}"))
+    printed = subprocess.check_output([redis, "--version"], env=clock.environment(), timeout=60)
+    assert printed.startswith(b"Redis")
 
 
-def test_a_process_without_libfaketime_is_recognised():
-    assert "has not loaded libfaketime" in why_clock_faults_are_unavailable([os.getpid()])
+def test_a_process_on_the_true_clock_is_recognised():
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as process:
+        assert "does not use gong's clock" in why_clock_faults_are_unavailable([process.pid])
 
 
 def test_a_skew_strobes_and_drifts():
