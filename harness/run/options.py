@@ -1,17 +1,32 @@
 """The options of a run, as `gong run` accepts them and `run.json` stores them."""
 
+from collections.abc import Mapping
+from math import inf
 from pathlib import Path
-from typing import Final, Literal
+from typing import Any, Final, Literal
 
+import msgspec
 from msgspec import Struct
 
+from gong.harness.errors import InputError
+
 ALL: Final = "all"
+OWN: Final = "gong"
+"""The name of gong's own store as a system."""
+UNNAMED: Final = "<unnamed>"
+"""Stands for a test or a model that is not a global variable of a file, so it cannot be loaded."""
+
+COUNTS_MAX: Final = {"replicas": 15, "shards": 20, "clients": 1000, "keys": 1_000_000}
+COORDINATIONS: Final = ("fast", "durable")
+_POSITIVE: Final = ("rate", "time_limit_s", "nemesis_interval_s", "max_unavailable_s")
 
 
 class RunOptions(Struct, frozen=True, kw_only=True):
     """The options of a run. They determine its plan of faults and each client's requests."""
 
-    system: str = "gong"
+    test: str | None = None
+    """The `gong.Test`, as FILE.py:NAME. `system`, `workload` and `nemesis` may name its objects."""
+    system: str = OWN
     """"gong" for gong's own store, or a name that `gong.harness.adapters.catalogue` resolves."""
     protocol: str = "multipaxos"
     replicas: int = 5
@@ -22,6 +37,8 @@ class RunOptions(Struct, frozen=True, kw_only=True):
     clients: int = 20
     keys: int = 10
     workload: str = "kv"
+    workload_file: str | None = None
+    """The FILE.py:NAME of the workload, if `--workload` gave one."""
     consistency: str | None = None
     """The guarantee or isolation level to check, or None for the default of the model."""
     isolation: str | None = None
@@ -60,4 +77,32 @@ class RunOptions(Struct, frozen=True, kw_only=True):
     @property
     def named_faults(self) -> tuple[str, ...]:
         """The faults that were requested by name. A run proves little unless it injects each."""
-        return tuple(name for name in self.nemesis if name != ALL)
+        return tuple(name for name in self.nemesis if name != ALL and not name.startswith("-"))
+
+
+def validate(given: Mapping[str, Any]) -> None:
+    """Raise InputError for a field of `RunOptions` that the command line would refuse."""
+    types = {field.name: field.type for field in msgspec.structs.fields(RunOptions)}
+    for name, value in given.items():
+        if name not in types:
+            raise InputError(f"there is no option {name}; expected one of {', '.join(types)}")
+        try:
+            if not (name in {"nemesis", "hosts", "out"} and isinstance(value, str)):
+                msgspec.convert(value, types[name])
+        except msgspec.ValidationError as why:
+            raise InputError(f"the option {name} is {value!r}: {why}") from why
+        if value is not None and (expected := _expected(name, value)):
+            raise InputError(f"the option {name} is {value!r}; expected {expected}")
+
+
+def _expected(name: str, value: Any) -> str | None:  # noqa: ANN401 - it has the type of its field
+    """Describe the range of an option if the value is outside it."""
+    if name in COUNTS_MAX and not 1 <= value <= COUNTS_MAX[name]:
+        return f"an integer from 1 to {COUNTS_MAX[name]:,}"
+    if name in _POSITIVE and not 0 < value < inf:
+        return "a finite number greater than 0"
+    if name == "seed" and value < 0:
+        return "an integer that is not negative"
+    if name == "coordination" and value not in COORDINATIONS:
+        return " or ".join(COORDINATIONS)
+    return None

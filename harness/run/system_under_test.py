@@ -10,6 +10,7 @@ from gong.harness.client_errors import Tracebacks
 from gong.harness.faults.interface import ClientBarrier, Cluster, FaultStats
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import RunOptions
+from gong.harness.workloads import Workload
 from gong.history import Recorder
 
 
@@ -63,12 +64,18 @@ class Observed:
     retries: int = 0
     load_s: float = 0.0
     """How long the load lasted."""
+    healing_s: float = 0.0
+    """The time from the end of the load to the end of the final reads."""
+    signal: int | None = None
+    """The signal that interrupted the run."""
     problem: str | None = None
     """Why the run ended early. Such a run cannot pass."""
     stuck: str | None = None
     """What did not recover after the cluster was healed."""
     unexpected_ends: list[str] = field(default_factory=list)
     """A message for each server that exited unexpectedly."""
+    workload: Workload | None = None
+    """The user's own workload. Without one, the history's header names the model."""
     asked: tuple[str, ...] = ("get", "put", "cas")
     """The operations of the workload."""
     defects: list[str] = field(default_factory=list)

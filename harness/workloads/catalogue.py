@@ -33,6 +33,7 @@ from gong.harness.workloads.order import FAILURES_MAX, all_ok, concat, until_ok
 from gong.harness.workloads.places import empty_places
 from gong.harness.workloads.results import Offsets, Swaps, Versioned
 from gong.harness.workloads.transactions import TransactionsLoad, read_all
+from gong.harness.workloads.workload import Workload as Workload, WorkloadError as WorkloadError
 from gong.history import Ok
 
 ACCOUNTS: Final = (100, 100, 100, 100, 100)
@@ -44,29 +45,6 @@ REQUESTS_A_KEY: Final = 300
 """The number of requests per key in a store with appends. Its values cannot be derived from single
 writes, so the checker has to search; this bounds each search."""
 _DEQUEUE: Final = Request("dequeue")
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Workload:
-    """The requests that clients send, and the model that checks the resulting history."""
-
-    name: str
-    model: str
-    """The name of a model, for `gong.find_model`."""
-    operations: tuple[str, ...]
-    """The operations that the load uses. A client needs a method for each, and each must succeed at
-    least once."""
-    load: Load
-    """An endless load. Bound it with `time_limit`, `limit`, or the `stop` argument of `play`."""
-    final: Callable[[Iterable[Any]], Load]
-    """Returns the final reads, to run after healing, for the keys that were used
-    (`Played.keys`)."""
-    settles: bool = False
-    """Whether the system needs time to converge before the final reads; see `System.settle_s`."""
-
-
-class WorkloadError(Exception):
-    """There is no such workload, or the client lacks a method that it needs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -128,7 +106,8 @@ def find_workload(
         keys = uniform(keys) if keys > 0 else None
     elif keys is not None:
         is_keyed = True
-    return make(_Wanted(name=name, methods=methods, keys=keys, is_keyed=is_keyed))
+    wanted = _Wanted(name=name, methods=methods, keys=keys, is_keyed=is_keyed)
+    return replace(make(wanted), any_client=True)
 
 
 def _registers(wanted: _Wanted, *, has_cas: bool) -> Workload:
@@ -199,7 +178,7 @@ def _of_objects(
         model=wanted.name,
         operations=tuple(shares),
         load=load,
-        final=partial(_read, "read") if "read" in shares else _nothing,
+        final=partial(_read, "read") if "read" in shares else (),
     )
 
 
@@ -292,11 +271,6 @@ def _transactions(
 
 def _read(f: str, keys: Iterable[Any]) -> Load:
     return all_ok(*(Request(f, key) for key in keys))
-
-
-def _nothing(keys: Iterable[Any]) -> Load:
-    del keys
-    return NOTHING
 
 
 def _drain(keys: Iterable[Any], request: Request = _DEQUEUE) -> Load:

@@ -14,8 +14,11 @@ context's `Random`, so the same seed and the same responses produce the same req
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, replace
+from inspect import isfunction, signature
 from math import inf
+from pathlib import Path
 from random import Random
 from typing import Any, Final, TypeAlias
 
@@ -171,7 +174,10 @@ class Calls(Load):
         """Return the function's next request. It is called only when a client is free."""
         if not context.free:
             return NotYet()
-        filled = filled_in(self.function(context), context)
+        request: object = self.function(context)
+        if not isinstance(request, Request):
+            raise LoadError(f"{_defined_at(self.function)} returned {request!r}, not a Request")
+        filled = filled_in(request, context)
         return NotYet() if filled is None else (filled, self)
 
 
@@ -198,7 +204,26 @@ def load_of(source: Source) -> Load:
     """Convert a source to a load: a request is sent once, and a function is called forever."""
     if isinstance(source, Load):
         return source
-    return Once(source) if isinstance(source, Request) else Calls(source)
+    if isinstance(source, Request):
+        return Once(source)
+    require_one_argument(source, "a load must be a Load, a Request or a function of the context")
+    return Calls(source)
+
+
+def require_one_argument(function: Callable[..., object], rule: str) -> None:
+    """Raise TypeError, which quotes `rule`, unless `function` can be called with one argument."""
+    try:
+        with suppress(ValueError):  # a function that is written in C may have no signature
+            signature(function).bind(None)
+    except TypeError:
+        raise TypeError(f"{rule}, but {_defined_at(function)} is not") from None
+
+
+def _defined_at(function: object) -> str:
+    if not isfunction(function):
+        return repr(function)
+    code = function.__code__
+    return f"{function.__name__} ({Path(code.co_filename).name}, line {code.co_firstlineno})"
 
 
 def filled_in(request: Request, context: Context) -> Request | None:

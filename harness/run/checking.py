@@ -1,0 +1,72 @@
+"""Check the history of a run with the model and the invariants of its workload."""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from gong.checker import Budget, CheckerError, Invalid, Model, Undecided, Verdict, check, find_model
+from gong.checker.user_code import place_in_user_code
+from gong.checker.verdict import NotLinearizable
+from gong.harness.errors import UserCodeError
+from gong.harness.report.fault_context import with_faults
+from gong.harness.run.invariants import GUARANTEE, check_invariants
+from gong.harness.run.options import RunOptions
+from gong.harness.run.system_under_test import Observed
+from gong.harness.user_code import with_place
+from gong.harness.workloads import Workload
+from gong.harness.workloads.custom import model_of
+from gong.history import History, Outcome
+from gong.node.protocols import find_protocol
+
+JUDGE_TIME_LIMIT_S: Final = 300.0
+
+
+def check_run(options: RunOptions, history: History, observed: Observed) -> tuple[Verdict, str]:
+    """Return the verdict on the history, and the guarantee to which it refers."""
+    workload = observed.workload
+    model = find_model(history.header["model"]) if workload is None else model_of(workload)
+    found = None
+    if workload is not None and workload.invariants:
+        found = _check_invariants(workload, history, observed)
+        if model is None or isinstance(found, Invalid):
+            return found, GUARANTEE
+    assert model is not None
+    guarantee = guarantee_of(options, history.header, model)
+    verdict = _check_model(model, history, guarantee)
+    if isinstance(found, Undecided) and not isinstance(verdict, NotLinearizable | Invalid):
+        return found, guarantee
+    return verdict, guarantee
+
+
+def guarantee_of(options: RunOptions, header: Mapping[str, Any], model: Model | None = None) -> str:
+    """Return the guarantee that a run must meet. By default, the model is that of the header."""
+    wanted = options.consistency or header.get("consistency")
+    if wanted is None and options.system == "gong" and header["model"] == "kv":
+        wanted = find_protocol(options.protocol).consistency
+    return (model or find_model(header["model"])).guarantee(wanted)
+
+
+def _check_model(model: Model, history: History, guarantee: str) -> Verdict:
+    budget = Budget(time_limit_s=JUDGE_TIME_LIMIT_S)
+    try:
+        return with_faults(check(history, model, budget=budget, consistency=guarantee), history)
+    except (Exception, SystemExit) as why:
+        cause = (isinstance(why, CheckerError) and why.__cause__) or why
+        if not type(model).__module__.startswith("gong.") and place_in_user_code(cause):
+            return Undecided(f"the model {model.name} raised {with_place(cause)}")
+        if isinstance(why, CheckerError):  # the model cannot interpret the responses
+            return Undecided(str(why))
+        raise
+
+
+def _check_invariants(workload: Workload, history: History, observed: Observed) -> Verdict:
+    # An invariant may rely on the final reads, so it could accuse a run that was cut short.
+    if observed.problem or observed.stuck or observed.defects or observed.streaming.alarm:
+        return Undecided("the invariants were not checked, because the run is incomplete")
+    if not any(operation.outcome is Outcome.OK for operation in history.operations):
+        return Undecided("too quiet: no operation succeeded")
+    try:
+        verdict = check_invariants(history, workload.invariants)
+    except UserCodeError as mistake:
+        return Undecided(str(mistake))
+    has_time = isinstance(verdict, Invalid) and verdict.counterexample.operations
+    return with_faults(verdict, history) if has_time else verdict

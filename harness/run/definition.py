@@ -1,0 +1,94 @@
+"""Define a test: a system, a workload, faults and options, as one value."""
+
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
+from pathlib import Path
+from typing import Any, Literal
+
+from gong.harness.cluster.interface import System
+from gong.harness.faults.fault import Fault
+from gong.harness.run.options import OWN, validate
+from gong.harness.workloads import Workload
+
+
+@dataclass(frozen=True)
+class Test:
+    """A whole test, which `gong.run`, `gong run FILE.py` and `gong suite FILE.py` perform.
+
+    The other fields are the options of `gong run`, which override them. A field that is None takes
+    the adapter's recommendation, or else the option's default.
+
+    Args:
+        system: an adapter class or instance, or a name as for `--system`.
+        workload: a `gong.Workload`, or a name as for `--workload`.
+        faults: instances of `gong.Fault`, and names as for `--nemesis`.
+    """
+
+    __test__ = False  # pytest must not collect this class
+
+    system: type[System] | System | str = OWN
+    workload: Workload | str | None = None
+    faults: Sequence[Fault | type[Fault] | str] | None = None
+    _: KW_ONLY
+    time_limit_s: float | None = None
+    replicas: int | None = None
+    clients: int | None = None
+    keys: int | None = None
+    rate: float | None = None
+    seed: int | None = None
+    consistency: str | None = None
+    isolation: str | None = None
+    settings: Mapping[str, object] | None = None
+    nemesis_interval_s: float | None = None
+    overlap: bool | None = None
+    max_unavailable_s: float | None = None
+    fail_fast: bool | None = None
+    network: Literal["proxies", "namespaces"] | None = None
+    disk_model: Literal["ext4", "posix"] | None = None
+    hosts: Sequence[str] | None = None
+    transport: str | None = None
+    protocol: str | None = None
+    shards: int | None = None
+    coordination: str | None = None
+    tls: bool | None = None
+
+    def __post_init__(self) -> None:
+        _require(self.system, System, "system=")
+        if not isinstance(self.workload, Workload | str | None):
+            raise TypeError("workload= must be a name, or a gong.Workload(load, model=…)")
+        if not isinstance(self.faults, Sequence | None):
+            raise TypeError(f"faults= must be a list, not {self.faults!r}")
+        for fault in self.faults or ():
+            _require(fault, Fault, "each fault")
+        validate(self.options)
+
+    @property
+    def options(self) -> dict[str, Any]:
+        """The fields of `RunOptions` that the test sets. Its objects appear by their names."""
+        options = {name: value for name, value in vars(self).items() if value is not None}
+        options["system"] = system_name(self.system)
+        if isinstance(self.workload, Workload):
+            options["workload"] = self.workload.name
+        if (faults := options.pop("faults", None)) is not None:
+            faults = faults.split(",") if isinstance(faults, str) else faults
+            options["nemesis"] = tuple(getattr(fault, "name", fault) for fault in faults)
+        if isinstance(self.settings, Mapping):
+            options["settings"] = tuple(f"{name}={value}" for name, value in self.settings.items())
+        return options
+
+
+def system_name(system: type[System] | System | str) -> str:
+    """Return a name such as `bank_test.Store`, however the adapter's file was imported."""
+    if isinstance(system, str):
+        return system
+    kind = system if isinstance(system, type) else type(system)
+    module = kind.__module__.rpartition(".")[2]
+    if module == "__main__":
+        module = Path(getattr(sys.modules[module], "__file__", module)).stem
+    return f"{module}.{kind.__name__}"
+
+
+def _require(value: object, kind: type, what: str) -> None:
+    if not issubclass(value if isinstance(value, type) else type(value), (kind, str)):
+        raise TypeError(f"{what} must be a name or a gong.{kind.__name__}, not {value!r}")

@@ -1,0 +1,70 @@
+"""Load the object that `FILE.py:NAME` refers to, and find that reference for an object."""
+
+import sys
+from pathlib import Path
+from traceback import walk_stack
+from typing import TypeVar
+
+from gong.checker import Model, find_model
+from gong.checker.models.by_name import BUILT_IN_NAMES
+from gong.checker.user_code import module_from_file
+from gong.harness.errors import InputError
+from gong.harness.user_code import with_place
+
+_T = TypeVar("_T")
+
+
+def is_reference(text: str) -> bool:
+    """Return whether the text has the form `FILE.py` or `FILE.py:NAME`."""
+    return text.endswith(".py") or ".py:" in text
+
+
+def load_reference(reference: str, kind: type[_T]) -> _T:
+    """Run the file and return its object. NAME defaults to the name of `kind` in lower case.
+
+    Raises InputError.
+    """
+    file, _, name = (reference, "", "") if reference.endswith(".py") else reference.rpartition(":")
+    name = name or kind.__name__.lower()
+    if not file.endswith(".py"):
+        raise InputError(f"{reference}: expected FILE.py or FILE.py:NAME")
+    if not Path(file).is_file():
+        raise InputError(f"{file}: there is no such file")
+    try:
+        members = vars(module_from_file(Path(file)))
+    except (Exception, SystemExit) as error:
+        raise InputError(f"cannot load {file}: {with_place(error)}") from error
+    defined = {each: value for each, value in members.items() if isinstance(value, kind)}
+    if name not in defined:
+        raise InputError(
+            f"{file} has no gong.{kind.__name__} called {name}; it defines "
+            f"{', '.join(defined) or 'none'}"
+        )
+    return defined[name]
+
+
+def is_loading_a_file() -> bool:
+    """Return whether the caller is the top-level code of a file that gong is loading."""
+    return any(frame.f_code is module_from_file.__code__ for frame, _ in walk_stack(None))
+
+
+def reference_to(value: object) -> str | None:
+    """Return `FILE.py:NAME` for a global variable that holds `value`, or None if there is none."""
+    # A module moves to the end when its import completes, so definitions come before imports.
+    modules = sorted(sys.modules.items(), key=lambda item: item[0] == "__main__")
+    for _, module in modules:
+        members = dict(getattr(module, "__dict__", {}))
+        file = str(members.get("__file__"))
+        for name, member in members.items():
+            if member is value and file.endswith(".py"):
+                return f"{file}:{name}"
+    return None
+
+
+def model_name(model: Model | str | None) -> str | None:
+    """Return the name under which `gong check --model` finds the model, if there is one."""
+    if model is None or isinstance(model, str):
+        return model
+    if model.name in BUILT_IN_NAMES and model is find_model(model.name):
+        return model.name
+    return reference_to(model if vars(model) else type(model))

@@ -1,0 +1,111 @@
+"""Define a workload: the requests that clients send, and how their history is checked."""
+
+import re
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any, Final, TypeAlias
+
+from gong.checker import Model
+from gong.harness.workloads.load import Load, Request, Source, load_of, require_one_argument
+from gong.harness.workloads.order import all_ok
+from gong.history import History
+
+Invariant: TypeAlias = Callable[[History], object]
+"""A function that yields `(operation, message)` for each violation in a history, or asserts."""
+Reads: TypeAlias = Load | Request | Iterable[Request]
+"""Final reads. Plain requests are repeated until they succeed."""
+
+_NAME: Final = re.compile(r"\w[\w.-]{0,99}")
+"""The name becomes a part of the name of a run directory."""
+
+
+class WorkloadError(Exception):
+    """There is no such workload, or the client lacks a method that it needs."""
+
+
+@dataclass(frozen=True, init=False)
+class Workload:
+    """The requests that clients send, and the model or invariants that check their history.
+
+    Args:
+        load: a load, or a function that returns each request from a `Context`.
+        model: a `gong.Model`, or the name of one.
+        invariants: functions of the whole history. Each yields `(operation, message)` for a
+            violation, or uses `assert`.
+        final: the reads to perform on each node after healing, or a function that returns them for
+            the keys that were used.
+        name: the name in results and run directories.
+        operations: the operations that must each succeed at least once. By default, these are all
+            that the load has sent.
+        settles: whether the system needs `System.settle_s` to converge before the final reads.
+        any_client: whether the load has no timers, and any client may send any request. A run then
+            gives each client its own random generator, and adds standby clients during faults.
+    """
+
+    load: Load
+    model: Any
+    invariants: tuple[Invariant, ...]
+    final: Callable[[Iterable[Any]], Load]
+    name: str
+    operations: tuple[str, ...]
+    settles: bool
+    any_client: bool
+
+    def __init__(
+        self,
+        load: Source,
+        *,
+        model: Model | type[Model] | str | None = None,
+        invariants: Sequence[Invariant] | Invariant = (),
+        final: Reads | Callable[[Iterable[Any]], Reads] = (),
+        name: str = "custom",
+        operations: Sequence[str] = (),
+        settles: bool = False,
+        any_client: bool = False,
+    ) -> None:
+        invariants = (invariants,) if callable(invariants) else tuple(invariants)
+        for invariant in invariants:
+            require_one_argument(invariant, "an invariant must be a function of the history")
+        if model is None and not invariants:
+            raise TypeError("a workload needs model= or invariants=, or nothing would be checked")
+        if not _NAME.fullmatch(name):
+            raise ValueError(f"the name {name!r} must consist of letters, digits and _ . -")
+        vars(self).update(
+            load=load_of(load),
+            model=_model(model),
+            invariants=invariants,
+            final=_final(final),
+            name=name,
+            operations=tuple(operations),
+            settles=settles,
+            any_client=any_client,
+        )
+
+
+def _model(model: object) -> Model | str | None:
+    if isinstance(model, type) and issubclass(model, Model):
+        model = model()
+    if model is None or isinstance(model, str):
+        return model
+    if not isinstance(model, Model):
+        raise TypeError(f"model= must be a gong.Model or the name of one, not {model!r}")
+    if not hasattr(model, "name"):
+        raise TypeError(f'{type(model).__name__} lacks a name, such as name = "bank"')
+    return model
+
+
+def _final(final: Reads | Callable[[Iterable[Any]], Reads]) -> Callable[[Iterable[Any]], Load]:
+    if callable(final):
+        require_one_argument(final, "final= must be requests, or a function of the keys")
+        return lambda keys: _load_of_reads(final(keys))
+    load = _load_of_reads(final)
+    return lambda _: load
+
+
+def _load_of_reads(reads: object) -> Load:
+    if isinstance(reads, Load):
+        return reads
+    requests = tuple(reads) if isinstance(reads, Iterable) else (reads,)
+    if not all(isinstance(each, Request) for each in requests):
+        raise TypeError(f"the final reads must be requests or a load, not {reads!r}")
+    return all_ok(*requests)
