@@ -15,17 +15,18 @@ from gong.harness.cli.numbers import POSITIVE
 from gong.harness.cli.protocols import ProtocolName
 from gong.harness.cli.workload_names import WorkloadName
 from gong.harness.faults.kinds import KINDS
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import kept_cluster, summary
 from gong.harness.run.launch import FinishedRun, launch, launch_and_keep
-from gong.harness.run.options import RunOptions
-from gong.harness.run.preparation import OWN, prepare, prepare_replay
+from gong.harness.run.options import COORDINATIONS, COUNTS_MAX, OWN, RunOptions
+from gong.harness.run.preparation import prepare, prepare_replay
+from gong.harness.run.replay import replay_notices
 
 _EPILOG = """\b
 Examples:
   gong run --replicas 5 --nemesis kill-leader --time-limit 20
   gong run --system postgres --isolation repeatable-read --consistency serializable
   gong run --system my_adapter.py:System --nemesis all --time-limit 60
+  gong run bank_test.py --time-limit 60
   gong run --replay runs/latest
   gong run --system my_adapter.py:System --conformance
 \b
@@ -36,6 +37,12 @@ recover, 2 undecided (for example, too little happened to prove anything),
 
 
 @click.command("run", epilog=_EPILOG)
+@click.argument("file", required=False, metavar="[FILE.py[:NAME]]")
+@click.option(
+    "--test",
+    metavar="FILE.py[:NAME]",
+    help="The same as the argument. A suite passes its tests in this form.",
+)
 @click.option(
     "--system",
     default=OWN,
@@ -53,7 +60,7 @@ recover, 2 undecided (for example, too little happened to prove anything),
 )
 @click.option(
     "--replicas",
-    type=click.IntRange(1, 15),
+    type=click.IntRange(1, COUNTS_MAX["replicas"]),
     default=5,
     show_default="5, or the adapter's recommendation",
     help="The number of nodes, or of replicas per shard. Server process n runs the nth replica of "
@@ -61,27 +68,27 @@ recover, 2 undecided (for example, too little happened to prove anything),
 )
 @click.option(
     "--shards",
-    type=click.IntRange(1, 20),
+    type=click.IntRange(1, COUNTS_MAX["shards"]),
     default=1,
     show_default=True,
     help="The number of replica groups among which the keys are divided.",
 )
 @click.option(
     "--coordination",
-    type=click.Choice(["fast", "durable"]),
+    type=click.Choice(COORDINATIONS),
     help="Whether shards wait for each other's logs (durable) or not (fast). Only for mdl.  "
     "[default: fast]",
 )
 @click.option(
     "--clients",
-    type=click.IntRange(1, 1000),
+    type=click.IntRange(1, COUNTS_MAX["clients"]),
     default=20,
     show_default=True,
     help="The number of concurrent clients. Each has one operation in flight at a time.",
 )
 @click.option(
     "--keys",
-    type=click.IntRange(1, 1_000_000),
+    type=click.IntRange(1, COUNTS_MAX["keys"]),
     default=10,
     show_default=True,
     help="The number of keys that the clients use.",
@@ -91,8 +98,7 @@ recover, 2 undecided (for example, too little happened to prove anything),
     type=WorkloadName(),
     default="kv",
     show_default=True,
-    help="The operations that clients send. gong's own store supports only kv: gets, puts of "
-    "unique values, and cas.",
+    help="The operations that clients send: a built-in workload, or your own as FILE.py:NAME.",
 )
 @click.option(
     "--consistency",
@@ -134,7 +140,8 @@ recover, 2 undecided (for example, too little happened to prove anything),
     default="",
     metavar="A,B,…",
     help=f"The faults to inject, in rotation: {', '.join(KINDS)}. `all` stands for every fault "
-    "that the system and the machine support.  [default: none, or the adapter's recommendation]",
+    "that the system and the machine support, -NAME leaves one out, and FILE.py:NAME is your own.  "
+    "[default: none, or the adapter's recommendation]",
 )
 @click.option(
     "--nemesis-interval",
@@ -218,6 +225,7 @@ recover, 2 undecided (for example, too little happened to prove anything),
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON object.")
 def command(
     *,
+    file: str | None,
     conformance: bool,
     keep: bool,
     replay: Path | None,
@@ -229,18 +237,21 @@ def command(
     gong then heals the cluster, performs final reads and checks the history. The history, the
     verdict, the logs and an HTML report are saved in a run directory; `runs/latest` links to the
     newest one.
+
+    FILE.py defines a `gong.Test` in the variable NAME, by default `test`. Options override its
+    fields.
     """
     context = click.get_current_context()
     if conformance:
         return check_conformance(context, options, as_json=as_json)
     given = given_in(context)
+    if file is not None:
+        if "test" in given:
+            raise click.UsageError("name the test either as an argument or with --test")
+        given["test"] = file
+    for notice in replay_notices(replay, given) if replay else ():
+        click.echo(notice, err=True)
     run = prepare(given) if replay is None else prepare_replay(replay, given)
-    if replay is not None and run.plan and RunDirectory(replay).read_plan() is None:
-        click.echo(
-            f"{replay} has no stored plan, so the faults have the same kinds and interval, but "
-            "may hit other nodes",
-            err=True,
-        )
     if keep:
         return launch_and_keep(run, partial(_announce, as_json=as_json)).code
     finished = launch(run, shows_progress=True)

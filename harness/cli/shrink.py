@@ -18,6 +18,7 @@ from gong.harness.cli.numbers import POSITIVE
 from gong.harness.plurals import count_of
 from gong.harness.report.text import visible
 from gong.harness.run.preparation import prepare_replay
+from gong.harness.run.replay import replay_notices
 from gong.harness.shrink.attempts import perform, read_failure
 from gong.harness.shrink.candidates import Candidate
 from gong.harness.shrink.search import Attempt, Search
@@ -78,7 +79,10 @@ def command(
     command that replays it. RUN is never changed. Ctrl-C prints the best result so far.
     """
     run = run.resolve()  # another run may move the link `latest`
-    failure, prepared = read_failure(run), prepare_replay(run, {})
+    failure = read_failure(run)
+    for notice in replay_notices(run, {}):
+        click.echo(notice, err=True)
+    prepared = prepare_replay(run, {})
     options, directory = prepared.options, _create_directory(out, run)
     given = Candidate(
         faults=prepared.plan, clients=options.clients, time_limit_s=options.time_limit_s

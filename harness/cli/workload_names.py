@@ -5,6 +5,7 @@ from typing import Any
 import click
 
 from gong.harness.adapters.maelstrom import NOT_JUDGED
+from gong.harness.run.references import is_reference
 from gong.harness.workloads.catalogue import WORKLOADS
 
 
@@ -21,6 +22,8 @@ class WorkloadName(click.Choice):  # type: ignore[type-arg]  # generic since cli
         ctx: click.Context | None,
     ) -> str:
         """Return gong's name for the workload."""
+        if is_reference(str(value)):
+            return str(value)
         if value == "lin-kv":
             return "kv"
         if value in NOT_JUDGED and value not in WORKLOADS:

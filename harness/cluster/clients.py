@@ -25,6 +25,7 @@ from gong.harness.client_errors import Tracebacks
 from gong.harness.cluster.interface import Node, System
 from gong.harness.cluster.run_keys import keys_of
 from gong.harness.cluster.session import Session
+from gong.harness.user_code import with_place
 from gong.harness.workloads import Request
 from gong.history import MISMATCH, Info, Invocation, Ok, Recorder, Response
 
@@ -127,7 +128,7 @@ class Client:
     def note(self, error: BaseException) -> None:
         """Remember the error if it indicates a bug in the adapter."""
         if isinstance(error, DEFECTS) and not self.system.is_definite(error):
-            said = f"{type(error).__name__}: {error}"
+            said = with_place(error)
             if said not in self.defects:
                 self.defects.append(said)
 

@@ -17,10 +17,12 @@ from gong.harness.cluster.load_runner import play_with
 from gong.harness.cluster.network.interface import Network
 from gong.harness.cluster.network.opening import open_network
 from gong.harness.cluster.nodes import SystemCluster, open_system
-from gong.harness.run.options import RunOptions
+from gong.harness.run.options import UNNAMED, RunOptions
+from gong.harness.run.references import model_name
 from gong.harness.run.system_under_test import NodePlace, RunContext, SystemUnderTest
-from gong.harness.workloads import Gate, Load, Played
-from gong.harness.workloads.catalogue import WorkloadError, find_workload
+from gong.harness.user_code import with_place
+from gong.harness.workloads import Gate, Load, Played, Workload, WorkloadError, find_workload
+from gong.harness.workloads.custom import fitted
 from gong.harness.workloads.pace import stagger
 from gong.harness.workloads.per_client import READS, STANDBYS_PER_NODE, seeded, with_standbys
 from gong.history import Info, Ok, Response
@@ -32,30 +34,36 @@ _READ_S: Final = 0.1
 _LOOK_AGAIN_S: Final = 0.1
 
 
+def checked_as(workload: Workload | str) -> str:
+    """Return the name of the model that checks a workload, for the header of its history."""
+    if isinstance(workload, Workload):
+        return model_name(workload.model) or UNNAMED
+    model: str = find_workload(workload).model
+    # The guarantee is the same whether the client's method is called read or get.
+    return "kv" if model in {"register", "cas-register"} else model
+
+
 class Adapted:
     """Implements `gong.harness.run.system_under_test.SystemFactory` for one adapter."""
 
-    def __init__(self, system: System, *, wants_cuts: bool = False) -> None:
+    def __init__(
+        self, system: System, workload: Workload | None = None, *, wants_cuts: bool = False
+    ) -> None:
         """`wants_cuts` says whether remote hosts must be prepared for partitions."""
         self._system = system
+        self._workload = workload
         self._wants_cuts = wants_cuts
 
     def header(self, options: RunOptions) -> Mapping[str, Any]:
         """Return the model and the numbers of nodes and clients, for the history's header."""
-        model, concurrency = self.model(options.workload), _concurrency(options)
+        model, concurrency = checked_as(self._workload or options.workload), _concurrency(options)
         return {"model": model, "nodes": options.replicas, "concurrency": concurrency}
-
-    @staticmethod
-    def model(workload: str) -> str:
-        """Return the name of the model that checks this workload."""
-        model = find_workload(workload).model
-        # The guarantee is the same whether the client's method is called read or get.
-        return "kv" if model in {"register", "cas-register"} else model
 
     @asynccontextmanager
     async def open(self, context: RunContext) -> AsyncIterator[SystemUnderTest]:
         """Create the cluster in the run directory."""
         options = context.options
+        context.observed.workload = self._workload
         nodes, random = options.replicas, Random(options.seed)
         async with (
             self._on_hosts(context)
@@ -123,7 +131,7 @@ class _Adapted:
 
     def __init__(self, system: System, cluster: SystemCluster, context: RunContext) -> None:
         self._system = system
-        self._workload = find_workload(context.options.workload)
+        self._workload = context.observed.workload or find_workload(context.options.workload)
         self._keys: tuple[Any, ...] = ()
         """The keys that the load used, for the final reads."""
         self._context = context
@@ -172,26 +180,29 @@ class _Adapted:
         try:
             with trio.fail_after(self._system.start_timeout_s):
                 methods = await probe.methods()
-            self._workload = find_workload(options.workload, methods=methods, keys=options.keys)
+            workload = self._context.observed.workload or options.workload
+            self._workload = fitted(workload, methods, keys=options.keys)
             self._context.observed.asked = self._workload.operations
         except WorkloadError as error:
             return str(error)
         except trio.TooSlowError:
             return f"the adapter's client() took more than {self._system.start_timeout_s:.0f} s"
         except Exception as error:
-            return f"the adapter's client() raised {type(error).__name__}: {error}"
+            return f"the adapter's client() raised {with_place(error)}"
         finally:
             await probe.close()
         return None
 
     async def load(self) -> None:
         """Run the workload's load at the rate given in the options."""
-        options = self._context.options
+        options, workload = self._context.options, self._workload
         # Without reads, standby clients would mostly add operations with unknown outcomes.
-        has_standbys = options.nemesis and not READS.isdisjoint(self._workload.operations)
+        has_standbys = options.nemesis and workload.any_client and READS & set(workload.operations)
         count = options.clients + (STANDBYS_PER_NODE * options.replicas if has_standbys else 0)
         clients = [self._client(number) for number in range(count)]
-        load = seeded(self._workload.load, seed=options.seed, clients=count)
+        load = workload.load
+        if workload.any_client:
+            load = seeded(load, seed=options.seed, clients=count)
         if has_standbys:
             nodes = [client.node.number for client in clients]
             load = with_standbys(load, nodes=nodes, timeout_s=self._system.operation_timeout_s)
@@ -199,6 +210,7 @@ class _Adapted:
             load = stagger(load, rate=options.rate)
         played = await self._play(load, clients, stop=self._stop, gate=self.barrier)
         self._keys = tuple(played.keys)
+        self._context.observed.note_load(workload, played)
 
     def stop_loading(self) -> None:
         """Stop sending new requests."""

@@ -5,13 +5,12 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from gong.checker import CheckerError, Model, find_model
+from gong.checker import CheckerError, Model
 from gong.harness.adapters.database import Database
 from gong.harness.adapters.settings import Configurable
 from gong.harness.cluster.interface import System
 from gong.harness.errors import InputError
 from gong.harness.run.options import RunOptions
-from gong.harness.workloads import find_workload
 
 _FOR_TRANSACTIONS: Final = {"postgres": "postgres:transactions"}
 """The servers whose default adapter has no transactions, each with the adapter that has."""
@@ -29,7 +28,7 @@ def with_adapter_for_transactions(given: Mapping[str, Any]) -> Mapping[str, Any]
     return {**given, "system": _FOR_TRANSACTIONS[given["system"]]} if is_wanted else given
 
 
-def configure(options: RunOptions, adapter: System | None) -> RunOptions:
+def configure(options: RunOptions, adapter: System | None, model: Model | None) -> RunOptions:
     """Pass the isolation level and the settings to the adapter, or raise InputError.
 
     The returned options name the isolation level and the level to check, so that a stored run says
@@ -39,6 +38,8 @@ def configure(options: RunOptions, adapter: System | None) -> RunOptions:
         _use_settings(options, adapter)
     if isinstance(adapter, Database):
         options = _use_isolation(options, adapter)
+        if options.consistency is None and model is not None and model.name.startswith("txn-"):
+            options = replace(options, consistency=adapter.guarantee)
     elif options.isolation is not None:
         raise InputError(
             f"--isolation is for transactions on a SQL database, which {options.system} does not "
@@ -46,8 +47,9 @@ def configure(options: RunOptions, adapter: System | None) -> RunOptions:
         )
     if options.consistency is None:
         return options
+    if model is None:
+        raise InputError("--consistency: the workload has no model, only invariants")
     try:
-        model = find_model(find_workload(options.workload).model)
         return replace(options, consistency=model.guarantee(options.consistency))
     except CheckerError as why:
         raise InputError(f"--consistency: {why}") from why
@@ -75,7 +77,4 @@ def _use_isolation(options: RunOptions, database: Database) -> RunOptions:
         database.use_isolation(options.isolation or database.isolation)
     except ValueError as why:
         raise InputError(f"--isolation: {why}") from why
-    options = replace(options, isolation=database.isolation)
-    if options.consistency is None and options.workload.startswith("txn-"):
-        return replace(options, consistency=database.guarantee)
-    return options
+    return replace(options, isolation=database.isolation)

@@ -2,13 +2,17 @@
 
 import sys
 from collections.abc import Mapping, Sequence
+from copy import copy
 from dataclasses import KW_ONLY, dataclass
 from pathlib import Path
 from typing import Any, Literal
 
+from gong.harness.adapters.catalogue import find_system
+from gong.harness.adapters.settings import Configurable
 from gong.harness.cluster.interface import System
 from gong.harness.faults.fault import Fault
 from gong.harness.run.options import OWN, validate
+from gong.harness.user_code import user_code
 from gong.harness.workloads import Workload
 
 
@@ -64,6 +68,12 @@ class Test:
         validate(self.options)
 
     @property
+    def objects(self) -> list[Any]:
+        """The system, the workload and the faults, as far as they are objects and not names."""
+        parts = (self.system, self.workload, *(self.faults or ()))
+        return [part for part in parts if not isinstance(part, str | None)]
+
+    @property
     def options(self) -> dict[str, Any]:
         """The fields of `RunOptions` that the test sets. Its objects appear by their names."""
         options = {name: value for name, value in vars(self).items() if value is not None}
@@ -76,6 +86,16 @@ class Test:
         if isinstance(self.settings, Mapping):
             options["settings"] = tuple(f"{name}={value}" for name, value in self.settings.items())
         return options
+
+
+def adapter_of(system: type[System] | System | str) -> System:
+    """Return an adapter for one run. Raises UnknownSystem or UserCodeError."""
+    if isinstance(system, str):
+        return find_system(system)
+    if isinstance(system, System):  # the options of one run must not carry over to the next
+        return copy(system) if isinstance(system, Configurable) else system
+    with user_code(f"{system.__name__}()"):
+        return system()
 
 
 def system_name(system: type[System] | System | str) -> str:

@@ -16,9 +16,9 @@ import msgspec
 import trio
 
 from gong.harness.run import watcher
-from gong.harness.run.options import RunOptions
+from gong.harness.run.checking import guarantee_of
+from gong.harness.run.options import UNNAMED, RunOptions
 from gong.harness.run.system_under_test import Streaming
-from gong.harness.run.verdicts import guarantee_of
 from gong.node.runtime.nursery import bare_errors
 
 BEHIND_S: Final = 5.0
@@ -137,7 +137,12 @@ async def open_watch(
 ) -> AsyncIterator[Watch]:
     """Follow the history during the block, if the options ask for it and the model allows it."""
     watch = Watch(history, state)
-    if options.fail_fast and (guarantee := guarantee_of(options, header)) != "linearizable":
+    if options.fail_fast and header["model"] == UNNAMED:
+        state.notes.append(
+            "the streaming checker needs a model that is built in or is a global variable of a "
+            f"file, so it cannot stop this run early; {_DECIDES}"
+        )
+    elif options.fail_fast and (guarantee := guarantee_of(options, header)) != "linearizable":
         state.notes.append(
             f"the streaming checker checks only linearizability, and this run must be {guarantee}, "
             f"so it cannot stop early; {_DECIDES}"

@@ -1,7 +1,7 @@
 """Check a history with a user's invariant functions, and present their findings as anomalies."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Final
+from typing import Any, Final
 
 from gong.checker import Counterexample, Invalid, Undecided, Valid
 from gong.checker.explain.explanation import Explanation
@@ -59,7 +59,7 @@ def _findings(invariant: Invariant, history: History) -> Iterator[object]:
         yield f"{str(error) or 'an assertion failed'} ({place_in_user_code(error)})"
 
 
-def _parsed(finding: object, name: str) -> tuple[Sequence[Operation], str]:
+def _parsed(finding: object, name: str) -> tuple[Sequence[Any], str]:
     match finding:
         case str(message) if message:
             return (), message.removesuffix(".")

@@ -1,6 +1,4 @@
-"""Perform a prepared run from start to finish, as `gong run` does.
-
-    finished = launch(prepare({"system": "etcd", "nemesis": "all"}))
+"""Perform a run from start to finish, for `gong.run` and `gong run`.
 
 `launch` is `perform`, `judge` and `save` in a row. A caller that changes the result calls these.
 """
@@ -10,6 +8,9 @@ from collections.abc import Awaitable, Callable, Sequence
 from copy import copy
 from dataclasses import asdict, dataclass, replace
 from functools import partial
+from os import PathLike
+from pathlib import Path
+from signal import raise_signal
 from typing import Any
 
 import click
@@ -18,9 +19,12 @@ import trio
 from gong.harness.errors import InputError
 from gong.harness.exit_codes import ExitCode
 from gong.harness.report import write_run_report
+from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
-from gong.harness.run.display import show_progress
-from gong.harness.run.preparation import PreparedRun
+from gong.harness.run.display import show_progress, summary
+from gong.harness.run.options import UNNAMED
+from gong.harness.run.preparation import PreparedRun, prepare, prepare_replay
+from gong.harness.run.references import is_loading_a_file, reference_to
 from gong.harness.run.runner import run_cluster
 from gong.harness.run.system_under_test import NodePlace, Observed, Progress
 from gong.harness.run.verdicts import judge
@@ -35,6 +39,71 @@ class FinishedRun:
     result: dict[str, Any]
     """The object that `gong run --json` prints."""
     code: ExitCode
+
+    @property
+    def outcome(self) -> str:
+        """One of "passed", "failed" and "undecided"."""
+        return str(self.result["outcome"])
+
+    @property
+    def path(self) -> Path:
+        """The run directory, which holds `history.jsonl`, `report.html` and the logs."""
+        return self.directory.path
+
+    def assert_passed(self) -> None:
+        """Raise AssertionError with the summary of the run if it failed or is undecided."""
+        __tracebackhide__ = True
+        if self.code is not ExitCode.VALID:
+            raise AssertionError(str(self))
+
+    def __str__(self) -> str:
+        replay = f"\n  replay       {self.result['replay']}" * (self.code is not ExitCode.VALID)
+        return summary(self.result) + replay
+
+
+def run(
+    test: Test,
+    *,
+    out: str | PathLike[str] | None = None,
+    replay: str | PathLike[str] | None = None,
+    **changes: Any,  # noqa: ANN401 - as in `Test`
+) -> FinishedRun:
+    """Perform a test as `gong run` does, and return its result. A violation raises no exception.
+
+    The result has `outcome`, `path`, `assert_passed()` and `result`, the object of `--json`.
+
+    Args:
+        test: the test.
+        out: the directory in which the run directory is created, by default `runs`.
+        replay: a run directory of this test, whose options and faults are repeated.
+        changes: fields of the test to replace, such as `seed=7`.
+
+    Raises:
+        InputError: the test cannot start, for example because its server is not installed.
+    """
+    if is_loading_a_file():
+        raise InputError('call gong.run in a function, or under `if __name__ == "__main__":`')
+    if trio.lowlevel.in_trio_run():
+        raise InputError("gong.run blocks; call it with trio.to_thread.run_sync")
+    changed = replace(test, **changes)
+    names = {"nemesis" if name == "faults" else name for name in changes}
+    given = {name: value for name, value in changed.options.items() if name in names}
+    is_stored = all(any(part is each for each in test.objects) for part in changed.objects)
+    given["test"] = ((is_stored and reference_to(test)) or UNNAMED) if changed.objects else None
+    if out is not None:
+        given["out"] = Path(out)
+    if replay is None:
+        prepared = prepare(given, test=changed)
+    else:
+        prepared = prepare_replay(Path(replay), given, test=changed)
+    directory, observed = perform(prepared)
+    result, code = judge(prepared.options, directory, observed)
+    if given["test"] == UNNAMED:
+        result["replay"] = f"gong.run(test, replay={str(directory.path)!r})"
+    finished = save(directory, result, code)
+    if observed.signal is not None:
+        raise_signal(observed.signal)  # Ctrl-C must also stop the caller, such as pytest
+    return finished
 
 
 def launch(run: PreparedRun, *, shows_progress: bool = False) -> FinishedRun:
@@ -83,7 +152,7 @@ def perform(
     shows_progress: bool = False,
     keep: Callable[[RunDirectory, Observed, Sequence[NodePlace]], Awaitable[None]] | None = None,
 ) -> tuple[RunDirectory, Observed]:
-    """Create the run directory and run the cluster. Call this in the main thread, outside Trio.
+    """Create the run directory and run the cluster. Call this outside Trio.
 
     `keep` is awaited after the last phase, while the cluster is still up.
     """

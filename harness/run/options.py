@@ -13,6 +13,8 @@ from gong.harness.errors import InputError
 ALL: Final = "all"
 OWN: Final = "gong"
 """The name of gong's own store as a system."""
+OWN_OPTIONS: Final = ("protocol", "shards", "coordination", "tls")
+"""The options that only gong's own store has."""
 UNNAMED: Final = "<unnamed>"
 """Stands for a test or a model that is not a global variable of a file, so it cannot be loaded."""
 

@@ -9,10 +9,11 @@ from pathlib import Path
 from random import SystemRandom
 from typing import Any, Final
 
-from msgspec.structs import asdict, replace
+from msgspec.structs import replace
 
+from gong.checker import CheckerError, Model
 from gong.harness.adapters import maelstrom
-from gong.harness.adapters.catalogue import UnknownSystem, find_system
+from gong.harness.adapters.catalogue import UnknownSystem
 from gong.harness.cluster.clocks import why_not as why_no_clocks
 from gong.harness.cluster.disk.mount import why_not as why_no_disks
 from gong.harness.cluster.hooks import NO_NETWORK, missing_hooks
@@ -21,26 +22,25 @@ from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.namespaces import why_not
 from gong.harness.cluster.network.opening import Kind
-from gong.harness.errors import InputError
+from gong.harness.errors import InputError, UserCodeError
 from gong.harness.faults.kinds import KINDS, Lacks, Need, all_kinds
 from gong.harness.faults.plan import Plan
 from gong.harness.own_store import certificates
 from gong.harness.own_store.layout import check_layout
-from gong.harness.run.adapter_run import Adapted
+from gong.harness.run.adapter_run import Adapted, checked_as
 from gong.harness.run.database_options import configure, with_adapter_for_transactions
-from gong.harness.run.directory import RunDirectory
+from gong.harness.run.definition import Test, adapter_of, system_name
 from gong.harness.run.host_requirements import count_nodes, lacks_of_hosts
-from gong.harness.run.options import ALL, RunOptions
+from gong.harness.run.options import ALL, OWN, OWN_OPTIONS, UNNAMED, RunOptions, validate
 from gong.harness.run.own_store import OPERATION_TIMEOUT_S
+from gong.harness.run.references import is_reference, load_reference
+from gong.harness.run.replay import replayed_options, replayed_plan
 from gong.harness.run.runner import plan_for
 from gong.harness.run.system_under_test import SystemFactory
-from gong.node.protocols import find_protocol
+from gong.harness.workloads import Workload, WorkloadError, find_workload
+from gong.harness.workloads.custom import model_of
+from gong.node.protocols import UnknownProtocol, find_protocol
 
-OWN: Final = "gong"
-_OWN_OPTIONS: Final = ("protocol", "shards", "coordination", "tls")
-"""The options that only gong's own store has."""
-_PLAN_OPTIONS: Final = frozenset({"seed", "replicas", "nemesis", "nemesis_interval_s", "overlap"})
-"""A replay that changes one of these options gets a new plan."""
 _OF_PACKETS: Final = (Ability.LOSE, Ability.DUPLICATE, Ability.REORDER)
 """Proxies handle TCP streams, so they cannot inject faults that affect single packets."""
 
@@ -59,15 +59,22 @@ class PreparedRun:
     them meanwhile."""
 
 
-def prepare(given: Mapping[str, Any], *, plan: Plan | None = None) -> PreparedRun:
+def prepare(
+    given: Mapping[str, Any], *, plan: Plan | None = None, test: Test | None = None
+) -> PreparedRun:
     """Complete and validate the options, and generate a plan unless one is given.
 
-    `given` has some of the fields of `RunOptions`. Raises InputError.
+    `given` has some of the fields of `RunOptions`, which override those of the test. By default,
+    the test is the one that `given` names, if any. Raises InputError.
     """
-    given = with_adapter_for_transactions({"seed": SystemRandom().randrange(1_000_000), **given})
-    adapter = _adapter(given)
-    given = _with_hosts(given, adapter)
-    options = configure(_with_recommendations(given, adapter), adapter)
+    test = test or _named_test(given.get("test"))
+    given = {"seed": SystemRandom().randrange(1_000_000), **test.options, **given}
+    given, workload = _with_workload(given, test)
+    given = with_adapter_for_transactions(given)
+    adapter = _adapter(given, test)
+    _validate(given, adapter)
+    options = _with_recommendations(_with_hosts(given, adapter), adapter)
+    options = configure(options, adapter, _model(options, workload))
     if adapter is None:
         _check_own(options)
     wanted: Kind | None = given.get("network")
@@ -92,50 +99,77 @@ def prepare(given: Mapping[str, Any], *, plan: Plan | None = None) -> PreparedRu
         options = replace(options, network=_network(kinds, wanted, adapter))
     if adapter is None:
         return PreparedRun(options=options, plan=plan)
-    model = Adapted.model(options.workload)
     return PreparedRun(
         options=options,
         plan=plan,
-        system=Adapted(adapter, wants_cuts=_may_need(Ability.CUT, kinds)),
-        model=model,
+        system=Adapted(adapter, workload, wants_cuts=_may_need(Ability.CUT, kinds)),
+        model=checked_as(workload or options.workload),
         shares_servers=bool(options.hosts) or not adapter.implements("command"),
     )
 
 
-def prepare_replay(run: Path, given: Mapping[str, Any], *, plan: Plan | None = None) -> PreparedRun:
-    """Prepare to repeat a stored run, next to it. `given` and `plan` replace what it stored.
+def prepare_replay(
+    run: Path, given: Mapping[str, Any], *, plan: Plan | None = None, test: Test | None = None
+) -> PreparedRun:
+    """Prepare to repeat a stored run, next to it. The other arguments replace what it stored.
 
     A run that has no stored plan gets a new one from its options. Raises InputError.
     """
-    directory = RunDirectory(run)
-    stored = asdict(directory.read_options())
-    stored["out"] = run.resolve().parent
-    if stored["network"] == "direct":  # this is a result of the other options, and not a choice
-        del stored["network"]
-    if given.get("system", stored["system"]) != OWN:
-        stored = {name: value for name, value in stored.items() if name not in _OWN_OPTIONS}
-    options = stored | dict(given)
-    if plan is None and all(options[name] == stored[name] for name in _PLAN_OPTIONS):
-        plan = directory.read_plan()
-    if plan is not None:
-        is_shorter = options["time_limit_s"] < stored["time_limit_s"]
-        plan = tuple(
-            replace(fault, awaits_failover=False)
-            for fault in plan
-            if not is_shorter or fault.start_s <= options["time_limit_s"]
+    options = replayed_options(run, given)
+    plan = replayed_plan(run, options, plan)
+    try:
+        return prepare(options, plan=plan, test=test)
+    except InputError as why:
+        raise InputError(f"cannot replay {run}: {why}") from why
+
+
+def _named_test(reference: str | None) -> Test:
+    if reference == UNNAMED:
+        raise InputError(
+            "the test was not a global variable of a file, so gong cannot load it; name it with "
+            "--test FILE.py:NAME, or call gong.run(test, replay=RUN)"
         )
-    return prepare(options, plan=plan)
+    return Test() if reference is None else load_reference(reference, Test)
 
 
-def _adapter(given: Mapping[str, Any]) -> System | None:
+def _with_workload(
+    given: Mapping[str, Any], test: Test
+) -> tuple[Mapping[str, Any], Workload | None]:
+    """Return the options, and the user's own workload if they name one."""
+    name = str(given.get("workload"))
+    if file := (name if is_reference(name) else given.get("workload_file")):
+        workload = load_reference(file, Workload)
+        return {**given, "workload": workload.name, "workload_file": file}, workload
+    if isinstance(test.workload, Workload) and test.workload.name == name:
+        return given, test.workload
+    return given, None
+
+
+def _model(options: RunOptions, workload: Workload | None) -> Model | None:
+    try:
+        return model_of(workload or find_workload(options.workload))
+    except (WorkloadError, CheckerError) as why:
+        raise InputError(f"--workload: {why}") from why
+
+
+def _validate(given: Mapping[str, Any], adapter: System | None) -> None:
+    """Check the ranges, except of the values that a stored run took from its adapter or hosts."""
+    exempt = {} if adapter is None else {"replicas": adapter.nodes, **adapter.recommended}
+    if given.get("hosts"):
+        exempt["replicas"] = given.get("replicas")
+    validate({name: value for name, value in given.items() if (name, value) not in exempt.items()})
+
+
+def _adapter(given: Mapping[str, Any], test: Test) -> System | None:
     """Load the adapter, or return None for gong's own store."""
-    if given.get("system", OWN) == OWN:
+    system = test.system if given["system"] == system_name(test.system) else given["system"]
+    if system == OWN:
         return None
     try:
-        adapter = find_system(given["system"])
-    except UnknownSystem as why:
+        adapter = adapter_of(system)
+    except (UnknownSystem, UserCodeError) as why:
         raise InputError(f"--system: {why}") from why
-    for name in _OWN_OPTIONS:
+    for name in OWN_OPTIONS:
         if name in given:
             raise InputError(f"--{name} is for gong's own replicas, not for {given['system']}")
     if isinstance(adapter, maelstrom.System) and given.get("workload") in maelstrom.NOT_JUDGED:
@@ -210,6 +244,10 @@ def _check_own(options: RunOptions) -> None:
             f"--workload: {options.workload} is for other systems; gong's own store supports "
             "only kv"
         )
+    try:
+        find_protocol(options.protocol)
+    except UnknownProtocol as why:
+        raise InputError(f"--protocol: {why}") from why
     check_layout(options.protocol, options.replicas, options.shards, options.coordination)
     if options.tls and (problem := certificates.why_not()):
         raise InputError(f"--tls: {problem}")

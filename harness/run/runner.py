@@ -11,8 +11,10 @@ The history is written as the run proceeds. This module only reports what it did
 
 import signal
 import time
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager
 from random import Random
+from threading import current_thread, main_thread  # noqa: TID251 - no thread is started
 from typing import Final, TypeAlias
 
 import trio
@@ -20,7 +22,7 @@ import trio
 from gong.harness.cluster.clocks import Clock, why_clock_faults_are_unavailable
 from gong.harness.cluster.disk.mount import Disk, DiskError
 from gong.harness.cluster.hosts.shell import HostError
-from gong.harness.errors import StartError
+from gong.harness.errors import StartError, UserCodeError
 from gong.harness.faults import Target
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.planning import Settings, make_plan
@@ -40,12 +42,15 @@ from gong.harness.run.system_under_test import (
     SystemFactory,
     SystemUnderTest,
 )
+from gong.harness.workloads import LoadError
 from gong.history import Recorder
 from gong.node.runtime.nursery import bare_errors
 
 Keep: TypeAlias = Callable[[Observed, Sequence[NodePlace]], Awaitable[None]]
 """Is awaited after the last phase. The cluster stays up until it returns or a signal arrives."""
 
+_PROBLEMS: Final = (DiskError, HostError, LoadError, UserCodeError)
+"""The errors that end a run as undecided."""
 _KEPT: Final = "kept"
 _LOOK_AGAIN_S: Final = 0.01
 
@@ -96,38 +101,47 @@ async def run_cluster(
         **system.header(options),
         **({"consistency": options.consistency} if options.consistency else {}),
     }
+    async with _until_signal(observed, progress):
+        with (
+            timing_logs(directory.path / "logs", time.monotonic_ns),
+            Recorder(directory.history, time.monotonic_ns, header=header) as recorder,
+        ):
+            context = RunContext(
+                options=options,
+                directory=directory,
+                recorder=recorder,
+                random=Random(options.seed),
+                observed=observed,
+                progress=progress,
+            )
+            async with open_watch(options, directory.history, header, observed.streaming) as watch:
+                await _open_and_run(system, context, plan, watch, keep)
+    return observed
+
+
+@asynccontextmanager
+async def _until_signal(observed: Observed, progress: Progress) -> AsyncIterator[None]:
+    """Cancel the block at SIGINT or SIGTERM. Only the main thread receives signals."""
+    if current_thread() is not main_thread():
+        yield
+        return
+    running = trio.CancelScope()
+
+    async def watch_signals() -> None:
+        # Keep receiving signals until the end, so that a second Ctrl-C cannot interrupt the
+        # shutdown of the cluster.
+        async for number in signals:
+            if progress.phase != _KEPT:
+                observed.problem = f"interrupted by {signal.Signals(number).name}"
+                observed.signal = number
+            running.cancel()
+
     with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
         async with trio.open_nursery() as watchers:
-            running = trio.CancelScope()
-
-            async def watch_signals() -> None:
-                # Keep receiving signals until the end, so that a second Ctrl-C cannot interrupt the
-                # shutdown of the cluster.
-                async for number in signals:
-                    if progress.phase != _KEPT:
-                        observed.problem = f"interrupted by {signal.Signals(number).name}"
-                    running.cancel()
-
             watchers.start_soon(watch_signals)
-            with (
-                running,
-                timing_logs(directory.path / "logs", time.monotonic_ns),
-                Recorder(directory.history, time.monotonic_ns, header=header) as recorder,
-            ):
-                context = RunContext(
-                    options=options,
-                    directory=directory,
-                    recorder=recorder,
-                    random=Random(options.seed),
-                    observed=observed,
-                    progress=progress,
-                )
-                async with open_watch(
-                    options, directory.history, header, observed.streaming
-                ) as watch:
-                    await _open_and_run(system, context, plan, watch, keep)
+            with running:
+                yield
             watchers.cancel_scope.cancel()
-    return observed
 
 
 async def _open_and_run(
@@ -135,7 +149,7 @@ async def _open_and_run(
 ) -> None:
     try:
         with (
-            bare_errors(DiskError, HostError),
+            bare_errors(*_PROBLEMS),
             clocks_for(plan, context.options, context.directory) as clocks,
         ):
             async with (
@@ -155,7 +169,7 @@ async def _open_and_run(
                         await keep(context.observed, places)
                 finally:
                     run.halt_after_alarm()
-    except (DiskError, HostError) as error:
+    except _PROBLEMS as error:
         context.observed.problem = str(error)
 
 
@@ -173,6 +187,7 @@ class _Run:
         watch: Watch,
         keeps: bool,
     ) -> None:
+        self._plan = plan
         self._watch = watch
         self._keeps = keeps
         self._tested = tested
@@ -227,6 +242,8 @@ class _Run:
                 with self._watch.until_alarm():
                     self._observed.stuck = await self._heal_and_read()
                     await self._watch.catch_up()
+                ended = self._progress.started_at + self._observed.load_s
+                self._observed.healing_s = trio.current_time() - ended
 
     def halt_after_alarm(self) -> None:
         """Kill the servers if there was an alarm. No fault may be running any more."""
@@ -237,7 +254,7 @@ class _Run:
         for disk in self._disks.values():
             await disk.sync()  # as if the system had been installed long ago
         self._progress.phase = "loading"
-        began = self._progress.started_at = trio.current_time()
+        self._progress.started_at = trio.current_time()
         try:
             async with trio.open_nursery() as loading:
                 loading.start_soon(self._load, loading.cancel_scope)
@@ -247,20 +264,24 @@ class _Run:
                     await trio.sleep_until(end)
                 # Let operations in flight finish. If they were cancelled, their outcomes would be
                 # unknown.
+                self._progress.phase = "healing"
                 self._tested.stop_loading()
                 if self._watch.alarm is not None:
                     loading.cancel_scope.cancel()
                     if not self._keeps:
                         self.halt_after_alarm()  # closing the clients can take a second
         finally:
-            # This can be later than `end`: a fault in progress finishes under load, and the
-            # operations that complete meanwhile count.
-            self._observed.load_s = trio.current_time() - began
+            self._observed.load_s = trio.current_time() - self._progress.started_at
 
     async def _load(self, loading: trio.CancelScope) -> None:
         await self._tested.load()
-        if self._observed.problem is not None:  # the system has given up the run
+        if self._observed.problem is not None or not self._plan:  # nothing is left to wait for
             loading.cancel()
+        elif self._progress.phase == "loading":
+            seconds = trio.current_time() - self._progress.started_at
+            self._observed.warnings.append(
+                f"the load ended after {seconds:.1f} s, so later faults hit an idle system"
+            )
 
     async def _time_to_end(self) -> float:
         """Wait for the first successful response, and return the time at which the load ends.

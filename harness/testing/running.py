@@ -29,15 +29,14 @@ from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.network.partitions import apart
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.session import Session
-from gong.harness.run.adapter_run import HEAL_TIMEOUT_S, Adapted
+from gong.harness.run.adapter_run import HEAL_TIMEOUT_S, checked_as
 from gong.harness.testing.by_hand import CheckedClient, SessionClient
 from gong.harness.testing.clocks import SkewedClocks
 from gong.harness.testing.disks import DiskFailure, FailingDisks
 from gong.harness.testing.errors import Misuse, NoAnswer, NotJudged, ServerEnded
 from gong.harness.testing.loop import LoopThread
 from gong.harness.testing.recording import SharedRecording
-from gong.harness.workloads import Load, Played
-from gong.harness.workloads.catalogue import Workload, WorkloadError, find_workload
+from gong.harness.workloads import Load, Played, Workload, WorkloadError, find_workload
 from gong.harness.workloads.load import TXN
 from gong.harness.workloads.objects import ObjectsLoad
 from gong.harness.workloads.pace import stagger
@@ -337,7 +336,7 @@ class RunningSystem:
         is_first = self.recording.model is None
         if is_first and isinstance(system, Database) and TXN in found.operations:
             consistency = consistency or system.guarantee
-        self.recording.judge_by(Adapted.model(workload), consistency)
+        self.recording.judge_by(checked_as(workload), consistency)
         played, stop = Played(), trio.Event()
         # Each earlier request used at most one number and recorded at least one event, so the
         # numbers from here on are unused.

@@ -33,8 +33,6 @@ combinators are in `order`, `pace`, `choice`, `clients` and `change`.
 
 from gong.harness.workloads.catalogue import (
     WORKLOADS as WORKLOADS,
-    Workload as Workload,
-    WorkloadError as WorkloadError,
     find_workload as find_workload,
 )
 from gong.harness.workloads.change import (
@@ -106,3 +104,4 @@ from gong.harness.workloads.simulating import (
     SimulatedService as SimulatedService,
     simulate as simulate,
 )
+from gong.harness.workloads.workload import Workload as Workload, WorkloadError as WorkloadError

@@ -33,7 +33,7 @@ from gong.harness.workloads.order import FAILURES_MAX, all_ok, concat, until_ok
 from gong.harness.workloads.places import empty_places
 from gong.harness.workloads.results import Offsets, Swaps, Versioned
 from gong.harness.workloads.transactions import TransactionsLoad, read_all
-from gong.harness.workloads.workload import Workload as Workload, WorkloadError as WorkloadError
+from gong.harness.workloads.workload import Workload, WorkloadError
 from gong.history import Ok
 
 ACCOUNTS: Final = (100, 100, 100, 100, 100)

@@ -10,6 +10,7 @@ from gong.checker import Model, find_model
 from gong.checker.models.by_name import RESULT_MODELS
 from gong.harness.errors import UserCodeError
 from gong.harness.user_code import user_code
+from gong.harness.workloads.catalogue import find_workload
 from gong.harness.workloads.load import LOG, Answered, Around, Context, Load, NotYet, Request, Step
 from gong.harness.workloads.workload import Workload
 
@@ -25,8 +26,13 @@ def model_of(workload: Workload) -> Model | None:
     return find_model(workload.model) if isinstance(workload.model, str) else workload.model
 
 
-def fitted(workload: Workload, methods: Collection[str]) -> Workload:
-    """Return the workload as clients with these methods run it. Its loads raise UserCodeError."""
+def fitted(workload: Workload | str, methods: Collection[str], *, keys: int | None) -> Workload:
+    """Return the workload as clients with these methods run it. `keys` is for a built-in one.
+
+    This raises WorkloadError. The loads of a user's workload raise UserCodeError when they run.
+    """
+    if isinstance(workload, str):
+        return find_workload(workload, methods=methods, keys=keys)
     model, updates = model_of(workload), {"cas"}
     if model and type(model).__module__.startswith("gong.") and model.name not in RESULT_MODELS:
         updates.update(_UPDATES)
@@ -64,7 +70,10 @@ class CustomLoad(Around):
                 if request.method is None and request.f not in self.updates:
                     request = replace(request, method=request.f)
                 return request, replace(self, load=after, number=self.number + 1)
-        raise UserCodeError(f"the load returned {step!r}; expected (request, load), NotYet or None")
+            case _:
+                raise UserCodeError(
+                    f"the load returned {step!r}; expected (request, load), NotYet or None"
+                )
 
     def update(self, answered: Answered, context: Context) -> Load:
         """Forward a response to the user's load."""

@@ -6,6 +6,7 @@ load's decisions depend on them.
 """
 
 from array import array
+from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from math import isinf
@@ -48,6 +49,8 @@ class Played:
     """The time from each request's intended start to its response, in order of response."""
     keeps_latencies: bool = True
     """Without the latencies, the memory use does not grow with the number of requests."""
+    sent: Counter[str] = field(default_factory=Counter)
+    """The number of requests for each operation."""
 
     def count(self, answered: Answered, time: float) -> None:
         """Count a response that arrived at `time`."""
@@ -175,6 +178,7 @@ class _Player:
                             self._log(str(request.value))
                         continue
                     self.played.given_up += request.given_up
+                    self.played.sent[request.f] += 1
                     self.played.keys |= request.keys
                     assert request.client in self._free, request
                     self._free = tuple(c for c in self._free if c != request.client)

@@ -11,7 +11,6 @@ from math import inf
 from random import Random
 from typing import Any
 
-from gong.harness.workloads.catalogue import Workload
 from gong.harness.workloads.load import (
     LOG,
     Answered,
@@ -26,6 +25,7 @@ from gong.harness.workloads.memory import Memory
 from gong.harness.workloads.order import limit
 from gong.harness.workloads.pace import time_limit
 from gong.harness.workloads.playing import Played
+from gong.harness.workloads.workload import Workload
 from gong.history import MISMATCH, History, Invocation, Recorder, Response
 from gong.history.history import history_of
 

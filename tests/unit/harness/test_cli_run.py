@@ -77,6 +77,7 @@ def test_the_options_of_the_contract_reach_the_run(
     )
     run(monkeypatch, fake, *arguments.split())
     assert fake.options == RunOptions(
+        disk_model="ext4",
         replicas=3,
         clients=12,
         keys=4,

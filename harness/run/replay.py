@@ -1,0 +1,86 @@
+"""Read the options and the plan with which a stored run is repeated."""
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, Final
+
+from msgspec.structs import asdict, replace
+
+from gong.harness.adapters.catalogue import MAELSTROM, SYSTEMS
+from gong.harness.errors import InputError
+from gong.harness.faults.plan import Plan
+from gong.harness.report.text import visible
+from gong.harness.run.directory import RunDirectory
+from gong.harness.run.options import OWN, OWN_OPTIONS
+
+_PLAN_OPTIONS: Final = ("seed", "replicas", "nemesis", "nemesis_interval_s", "overlap")
+"""A replay that changes one of these options gets a new plan."""
+_LENGTH_MAX_S: Final = 600.0
+"""A stored fault may last this long even in a shorter run, because a slow failover lengthens it."""
+
+
+def replayed_options(run: Path, given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the stored options, with those in `given` replaced. Raises InputError."""
+    stored = asdict(RunDirectory(run).read_options())
+    stored["out"] = run.resolve().parent
+    if stored["network"] == "direct":  # this is a result of the other options, and not a choice
+        del stored["network"]
+    if "workload" in given:
+        del stored["workload_file"]
+    if given.get("system", stored["system"]) != OWN:
+        stored = {name: value for name, value in stored.items() if name not in OWN_OPTIONS}
+    return stored | dict(given)
+
+
+def replayed_plan(run: Path, options: Mapping[str, Any], plan: Plan | None) -> Plan | None:
+    """Return `plan` or else the stored one, or None if a new one is needed. Raises InputError."""
+    directory = RunDirectory(run)
+    stored = directory.read_options()
+    if plan is None and all(options[name] == getattr(stored, name) for name in _PLAN_OPTIONS):
+        plan = directory.read_plan()
+    if plan is None:
+        return None
+    limit_s = options["time_limit_s"]
+    longest_s = max(_LENGTH_MAX_S, limit_s, stored.time_limit_s, stored.nemesis_interval_s or 0)
+    for number, fault in enumerate(plan, start=1):
+        if not fault.length_s <= longest_s:
+            raise InputError(
+                f"{run / 'plan.json'}: fault {number} lasts {fault.length_s:g} s; expected at most "
+                f"{longest_s:g} s"
+            )
+    return tuple(
+        replace(fault, awaits_failover=False)
+        for fault in plan
+        if limit_s >= stored.time_limit_s or fault.start_s <= limit_s
+    )
+
+
+def replay_notices(run: Path, given: Mapping[str, Any]) -> list[str]:
+    """Say which files and commands a replay will run, without loading any. Raises InputError."""
+    options = replayed_options(run, given)
+    stored = {name: value for name, value in options.items() if value and name not in given}
+    names = [stored.get(name, "") for name in ("test", "system", "workload_file", "protocol")]
+    actions = [_code_of(name) for name in (*names, *stored.get("nemesis", ()))]
+    if "hosts" in stored:
+        actions.append(f"run commands on {', '.join(stored['hosts'])}")
+    if "transport" in stored:
+        actions.append(f"run the command {stored['transport']}")
+    if "settings" in stored:  # some settings of a database are commands
+        actions.append(f"start servers with the settings {', '.join(stored['settings'])}")
+    notices = [f"Replaying {run} will {action}" for action in dict.fromkeys(actions) if action]
+    if stored.get("nemesis") and RunDirectory(run).read_plan() is None:
+        notices.append(
+            f"{run} has no stored plan, so the faults have the same kinds and interval, but may "
+            "hit other nodes"
+        )
+    return [visible(notice) for notice in notices]
+
+
+def _code_of(name: str) -> str | None:
+    """Say what code is run to resolve a name, or return None if gong has the name built in."""
+    if name.startswith(f"{MAELSTROM}:"):
+        return f"run the program {name.partition(':')[2]}"
+    place = name if name.endswith(".py") else name.rpartition(":")[0]
+    if place.endswith(".py"):
+        return f"run the Python file {Path(place).absolute()}"
+    return f"import the Python module {place}" if place and place not in SYSTEMS else None
