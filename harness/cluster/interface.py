@@ -134,6 +134,8 @@ class System(ABC):
     async_library: ClassVar[Literal["asyncio", "trio"] | None] = None
     """The library on which the `async def` methods of the adapter and its clients run. By default,
     it is the one that the adapter's module imports, directly or through a client library."""
+    log_patterns: ClassVar[Sequence[str]] = ()
+    """Regular expressions that fail the run if they match within a line of a node's log."""
 
     abilities: ClassVar[frozenset[Ability]] = frozenset()
     """The link faults that the system's own `network` supports, if it has one."""
