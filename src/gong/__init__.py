@@ -47,7 +47,11 @@ if TYPE_CHECKING:
     )
     from gong.harness.adapters import Node as Node, System as System
     from gong.harness.adapters.database import Database as Database
+    from gong.harness.errors import InputError as InputError
+    from gong.harness.run.definition import Test as Test
+    from gong.harness.run.launch import FinishedRun as FinishedRun, run as run
     from gong.harness.simulation.programs import Simulation as Simulation, simulate as simulate
+    from gong.harness.workloads import Request as Request, Workload as Workload
     from gong.history import (
         Call as Call,
         History as History,
@@ -71,6 +75,10 @@ else:
             "harness.simulation.programs": "Simulation simulate",
             "harness.adapters": "Node System",
             "harness.adapters.database": "Database",
+            "harness.run.definition": "Test",
+            "harness.run.launch": "run FinishedRun",
+            "harness.workloads": "Workload Request",
+            "harness.errors": "InputError",
             "node.embedded": "LogEntry open_log",
             "history": "Call History HistoryError Operation Outcome Recorder Recording load record",
         },
