@@ -1,11 +1,15 @@
 """Options and Hypothesis settings of all tests."""
 
 import signal
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
 import pytest
 from hypothesis import HealthCheck, settings
+
+from gong.checker.errors import UnsupportedError
+from tests.support.needed import is_missing
 
 _EXAMPLES_MAX: Final = 50
 
@@ -33,6 +37,17 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         action="store_true",
         help="write into the golden files what is printed now; then read the diff",
     )
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call():
+    """Skip a test that asks for the native engine if gong was installed without a compiler."""
+    try:
+        return (yield)
+    except UnsupportedError as error:
+        if "has no native engine" in str(error) and find_spec("gong.checker._native") is None:
+            is_missing("no native engine in this build")
+        raise
 
 
 @pytest.fixture

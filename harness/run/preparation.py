@@ -175,7 +175,8 @@ def _adapter(given: Mapping[str, Any], test: Test) -> System | None:
     if isinstance(adapter, maelstrom.System) and given.get("workload") in maelstrom.NOT_JUDGED:
         advice = maelstrom.NOT_JUDGED[given["workload"]]
         raise InputError(f"--workload: gong run sends Maelstrom nodes only lin-kv; {advice}")
-    if not given.get("hosts") and (missing := adapter.missing()):  # it looks at this machine
+    is_local = given.get("hosts") in (None, ())
+    if is_local and (missing := adapter.missing()):
         raise InputError(missing)
     return adapter
 

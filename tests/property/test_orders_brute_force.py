@@ -29,6 +29,7 @@ from gong.checker.explain.findings import (
 from gong.checker.explain.wording import tell
 from gong.checker.orders import Order, validate_order
 from gong.checker.orders.judge import judge
+from gong.checker.search.lowering import native_search
 from gong.history import Operation, Outcome
 from tests.support.brute_force import is_legal, subsets
 from tests.support.brute_force_orders import (
@@ -273,6 +274,7 @@ def test_why_there_is_no_order_is_true() -> None:
     assert set(kinds) == {WentOn, NoSource, Furthest, NotInOrder, Circle, LaterNeeds}
 
 
+@pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
 def test_an_operation_is_not_said_to_return_before_itself() -> None:
     """The first of its session was called only after the second had returned."""
     second = in_session(operation(0, "write", 2, call=0, return_=1, key="x"), 0, 2)

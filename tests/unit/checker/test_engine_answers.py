@@ -271,6 +271,7 @@ def test_a_read_of_a_set_may_stand_on_either_side_of_an_element() -> None:
     assert accepts(part, SET)
 
 
+@pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
 def test_texts_are_taken_apart_where_no_piece_begins_another() -> None:
     part = timeline(
         ("append", "a;", None, 0, 1), ("append", "b;", None, 2, 3), ("get", None, "a;b;", 4, 5)

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from gong.checker import NotLinearizable, VerdictKind, check, find_model
+from gong.checker.search.lowering import native_search
 from gong.history import load
 from tests.support.brute_force_orders import has_order
 
@@ -49,6 +50,7 @@ def test_every_file_has_a_line_in_the_readme() -> None:
         ("t4-failed-then-ok", "took effect although an earlier one failed"),
     ],
 )
+@pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
 def test_a_verdict_names_the_operation_that_every_order_got_stuck_on(
     name: str, expected: str
 ) -> None:
