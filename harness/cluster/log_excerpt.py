@@ -1,11 +1,14 @@
 """Choose the lines of a server's log that explain why it failed.
 
-The last line is often only "Aborting", so the excerpt also has the lines that mention an error.
+The last line is often only "Aborting", so the excerpt also has the lines that mention an error,
+and the start of the first crash report.
 """
 
 import re
 from pathlib import Path
 from typing import Final
+
+from gong.harness.cluster.crash_signs import SIGNS, report_at
 
 _ERROR: Final = re.compile(r"error|fatal|panic|exception|\bcrit", re.IGNORECASE)
 _TROUBLE: Final = re.compile(
@@ -13,13 +16,14 @@ _TROUBLE: Final = re.compile(
     re.IGNORECASE,
 )
 """Weaker signs, which count only if no line has the level of an error."""
+_PYTHON_FRAME: Final = re.compile(r'^\s+File ".*", line \d+')
 _CONTROL: Final = re.compile(r"\x1b\[[\d;]*m|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 _TAIL_BYTES: Final = 1 << 20
 _FIRST_TROUBLES: Final = 3
 """The first errors are often the cause of the later ones."""
 _LAST_TROUBLES: Final = 5
 _LAST_LINES: Final = 3
-_WIDTH_MAX: Final = 400
+WIDTH_MAX: Final = 400
 
 
 def excerpt(log: Path, since: int = 0) -> str:
@@ -31,7 +35,10 @@ def excerpt(log: Path, since: int = 0) -> str:
     if len(lines) <= 1:
         return lines[0] if lines else "the log is empty"
     troubles = _matching(_ERROR, lines) or _matching(_TROUBLE, lines)
+    crash = next((n for n, line in enumerate(lines) if any(s.is_in(line) for s in SIGNS)), None)
     chosen = {
+        *(() if crash is None else report_at(lines, crash)),
+        *_matching(_PYTHON_FRAME, lines)[-1:],
         *troubles[:_FIRST_TROUBLES],
         *troubles[-_LAST_TROUBLES:],
         *range(len(lines))[-_LAST_LINES:],
@@ -44,6 +51,11 @@ def excerpt(log: Path, since: int = 0) -> str:
     return "\n    ".join(shown)
 
 
+def plain_text(logged: bytes) -> str:
+    """Decode a part of a log, without colour codes and control characters."""
+    return _CONTROL.sub("", logged.decode(errors="replace"))
+
+
 def _matching(pattern: re.Pattern[str], lines: list[str]) -> list[int]:
     return [number for number, line in enumerate(lines) if pattern.search(line)]
 
@@ -53,5 +65,5 @@ def _lines(log: Path, since: int) -> list[str]:
         return []
     with log.open("rb") as file:
         file.seek(max(since, log.stat().st_size - _TAIL_BYTES))
-        text = _CONTROL.sub("", file.read().decode(errors="replace"))
-    return [line.rstrip()[:_WIDTH_MAX] for line in text.splitlines() if line.strip()]
+        text = plain_text(file.read())
+    return [line.rstrip()[:WIDTH_MAX] for line in text.splitlines() if line.strip()]

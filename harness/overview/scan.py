@@ -11,6 +11,7 @@ from msgspec import Struct
 
 from gong.harness.errors import InputError
 from gong.harness.run.failures import anomaly_of
+from gong.harness.stored_json import read_json
 from gong.harness.suite.results import Outcome, SuiteResult
 from gong.harness.suite.store import STATE_FILE, SuiteDirectory
 
@@ -144,7 +145,7 @@ def _read_run(path: Path, relative: str, files: set[str]) -> Run:
             return run
         result = _decode(path, "result.json", files, _Result)
     except InputError as error:
-        run.details = str(error)
+        run.details = str(error).removeprefix(f"{path}/")
         return run
     except OSError as error:
         run.details = f"{Path(error.filename or '').name}: {error.strerror}"
@@ -159,10 +160,7 @@ def _read_run(path: Path, relative: str, files: set[str]) -> Run:
 def _decode(directory: Path, name: str, files: set[str], kind: type[_T]) -> _T:
     if name not in files:
         raise InputError(f"{name} is missing")
-    try:
-        return msgspec.json.decode((directory / name).read_bytes(), type=kind)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise InputError(f"{name}: {error}") from error
+    return read_json(directory / name, kind, expected="a file that gong wrote")
 
 
 def _outcome_in_old_run(result: _Result) -> Outcome:

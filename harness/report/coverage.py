@@ -6,7 +6,7 @@ Everything comes from the annotations, so no kind of fault is treated specially.
 import re
 from bisect import bisect_left, bisect_right
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import compress, count, filterfalse, pairwise
 from math import inf
@@ -24,6 +24,9 @@ from gong.history.columns import FALSE, TEXT, Columns, OperationsView
 READS: Final = frozenset({"contains", "final-read", "get", "peek", "read"})
 """The operations that count as reads. So do read-only transactions, and operations that returned
 false, such as a cas mismatch."""
+_LOG_READS: Final = frozenset({"poll", "final-poll", "list-committed-offsets"})
+_CLIENT_CONTROL: Final = frozenset({"assign", "subscribe", "crash", "debug-topic-partitions"})
+"""The operations of a Kafka client that neither read nor write the log."""
 FAILOVER_S: Final = 10.0
 """A new leader is attributed to a fault until this long after its end, or until the next fault that
 does not start during the election."""
@@ -233,21 +236,35 @@ class _Successes:
         return sum(time <= end for time in self._returns[first:last])
 
 
+def reads_among(names: Collection[str]) -> frozenset[str]:
+    """Return the reads among a history's operations, which are given by their lower-case names.
+
+    A poll reads a log, to which clients send, but it removes an element from a priority queue.
+    """
+    return (READS | _LOG_READS if "send" in names else READS).intersection(names)
+
+
 def _successes(history: History, timings: Timings) -> tuple[_Successes, _Successes]:
     """Return the successful reads and the successful writes."""
     operations = history.operations
-    if isinstance(operations, OperationsView) and _TXN not in operations.columns.native.names:
+    if isinstance(operations, OperationsView):
         native = operations.columns.native
-        reads = [name.lower() in READS for name in native.names]
-        is_read = [reads[f] or out == FALSE for f, out in zip(native.f, native.output, strict=True)]
-    elif isinstance(operations, OperationsView) and operations.columns.native.names == [_TXN]:
+        lowered = [name.lower() for name in native.names]
+        names = [lowered[f] for f in native.f]
+    else:
+        names = [operation.f.lower() for operation in operations]
+    distinct = set(names)
+    reads, ignored = reads_among(distinct), _CLIENT_CONTROL if "send" in distinct else ()
+    if isinstance(operations, OperationsView) and _TXN not in distinct:
+        is_read = [f in reads or out == FALSE for f, out in zip(names, native.output, strict=True)]
+    elif isinstance(operations, OperationsView) and distinct == {_TXN}:
         is_read = _are_read_only(operations.columns)
     else:
-        is_read = list(map(_is_read, operations))
-    is_read = [is_read[position] for position in timings.positions]
+        is_read = [_is_read(operation, reads) for operation in operations]
+    order = timings.positions
     return (
-        _Successes(timings, bytes(is_read)),
-        _Successes(timings, bytes(not each for each in is_read)),
+        _Successes(timings, bytes(is_read[n] for n in order)),
+        _Successes(timings, bytes(not (is_read[n] or names[n] in ignored) for n in order)),
     )
 
 
@@ -260,10 +277,10 @@ def _are_read_only(columns: Columns) -> list[bool]:
     ]
 
 
-def _is_read(operation: Operation) -> bool:
+def _is_read(operation: Operation, reads: Collection[str]) -> bool:
     if operation.f == _TXN and isinstance(operation.value, list):
         return all(isinstance(step, list) and step[:1] in _READ for step in operation.value)
-    return operation.f.lower() in READS or operation.output is False
+    return operation.f.lower() in reads or operation.output is False
 
 
 def _timed(history: History) -> Sequence[Event]:

@@ -5,7 +5,7 @@ from dataclasses import asdict, dataclass, replace
 from typing import Any, Final
 
 from gong.harness.report.faults import Faults
-from gong.harness.report.text import detail_text, visible
+from gong.harness.report.text import detail_text, visible, visible_lines
 from gong.history.analysis import NS_PER_S, Counts, Timings, Unavailability, counts, latency
 from gong.history.history import History
 
@@ -68,7 +68,7 @@ def read_verdict(judged: Mapping[str, Any], model: str) -> Verdict:
 
 def _read_verdict(judged: Mapping[str, Any], model: str, word: str, moment: str) -> Verdict:
     name = str(judged.get("verdict") or "undecided")
-    reason = visible(str(judged["reason"])) if judged.get("reason") else ""
+    reason = visible_lines(str(judged["reason"])) if judged.get("reason") else ""
     thing = OBJECTS.get(model, f"one {visible(model)}")
     if name == "linearizable" and not reason:
         return Verdict(

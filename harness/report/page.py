@@ -14,6 +14,7 @@ from gong.harness.report.drawing import picture, table
 from gong.harness.report.faults import Faults, read_faults
 from gong.harness.report.figures import read_figures, read_verdict
 from gong.harness.report.logs import LINES_MAX
+from gong.harness.report.remarks import remarks_of
 from gong.harness.report.selection import ANCHORS_MAX, Selection, evenly, select, totals
 from gong.harness.report.tables import LogRow, coverage_rows, event_rows, log_rows
 from gong.harness.report.text import name_text, visible
@@ -121,7 +122,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         origin=shown.origin,
     )
     covered = coverage(history, timings) if history.has_times else []
-    warnings = dict.fromkeys(map(str, (*history.warnings, *judged.get("warnings", ()))))
+    warnings = (*history.warnings, *judged.get("warnings", ()))
     return template("report.html").render(
         title=visible(subject.title),
         subtitle=visible(subject.subtitle),
@@ -131,7 +132,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         files=subject.files,
         verdict=read_verdict(judged, subject.model),
         figures=read_figures(history, timings, faults, judged, shown.outages),
-        warnings=[visible(warning) for warning in warnings],
+        remarks=remarks_of({**judged, "warnings": warnings}),
         anomalies=drawings(judged),
         picture=picture(suspects),
         lines=table(suspects, shown.origin, faults_of(history), has_times=history.has_times),

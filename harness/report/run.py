@@ -3,17 +3,49 @@
 import os
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import msgspec
 
 from gong.harness.client_errors import TRACEBACKS_FILE
+from gong.harness.errors import InputError
 from gong.harness.report.assembly import ReportError, write_page
 from gong.harness.report.page import Subject, render, table_block
 from gong.harness.report.stored import check_command
+from gong.harness.stored_json import read_json
 from gong.history.errors import HistoryError
 from gong.history.formats import load
 from gong.history.history import History
+
+_SHOWN_ELSEWHERE: Final = frozenset(
+    {"counterexample", "check", "coverage", "errors"}
+    | {"failures", "faults_skipped", "warnings", "notes"}
+)
+
+
+class _ErrorGroup(msgspec.Struct):
+    message: str
+    count: int
+    fail: int
+    info: int
+
+
+class _Result(msgspec.Struct):
+    """The fields of `result.json` whose types the page relies on."""
+
+    reason: str | None = None
+    failures: list[str] = []
+    faults_skipped: dict[str, str] = {}
+    warnings: list[str] = []
+    notes: list[str] = []
+    errors: list[_ErrorGroup] = []
+    throughput: float | None = None
+    seconds: float | None = None
+    healing_s: float = 0.0
+    checking_s: float = 0.0
+    unavailable_s: float | None = None
+    longest_unavailable_s: float | None = None
+    latency_ms: dict[str, float | None] | None = None
 
 
 def write_run_report(run_dir: Path) -> Path:
@@ -38,8 +70,11 @@ def write_run_report(run_dir: Path) -> Path:
     )
     check = result.get("check")
     judged = {**check, **result} if isinstance(check, Mapping) else result
-    shown_elsewhere = {"counterexample", "check", "coverage", "errors", "warnings"}
-    said = {name: value for name, value in judged.items() if name not in shown_elsewhere}
+    try:
+        msgspec.convert(judged, _Result)
+    except msgspec.ValidationError as error:
+        raise ReportError(f"{run_dir / 'result.json'}: {error}") from error
+    said = {name: value for name, value in judged.items() if name not in _SHOWN_ELSEWHERE}
     subject = Subject(
         title=place.name,
         subtitle=_subtitle(history, options),
@@ -65,16 +100,9 @@ def _history_name(run_dir: Path) -> str:
 
 def _read_object(path: Path, what: str) -> dict[str, Any]:
     try:
-        value = msgspec.json.decode(path.read_bytes())
-    except FileNotFoundError as error:
-        raise ReportError(f"{path} is missing: expected {what}") from error
-    except OSError as error:
-        raise ReportError(f"{path}: {error.strerror}") from error
-    except msgspec.DecodeError as error:
-        raise ReportError(f"{path}: not JSON ({error}): expected {what}") from error
-    if not isinstance(value, dict):
-        raise ReportError(f"{path}: expected one JSON object with {what}")
-    return value
+        return read_json(path, dict[str, Any], expected=what)
+    except InputError as error:
+        raise ReportError(str(error)) from error
 
 
 def _read_history(path: Path) -> History:

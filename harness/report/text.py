@@ -60,6 +60,11 @@ def visible(words: str) -> str:
     return "".join(c if c.isprintable() else _escaped(c) for c in words)
 
 
+def visible_lines(words: str) -> str:
+    """Escape all characters that are not printable, but keep the lines and their indentation."""
+    return "\n".join(map(visible, words.expandtabs(4).split("\n")))
+
+
 def _shown(words: str) -> str:
     """Escape and truncate, without spending time on the part that is cut off."""
     start = visible(words[:LENGTH_MAX])

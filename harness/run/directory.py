@@ -23,9 +23,9 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from gong.harness.errors import InputError
 from gong.harness.faults.plan import Plan
 from gong.harness.run.options import RunOptions
+from gong.harness.stored_json import read_json
 
 _Stored = TypeVar("_Stored")
 
@@ -100,13 +100,7 @@ class RunDirectory:
         (self.path / name).write_bytes(text + b"\n")
 
     def _read(self, name: str, kind: type[_Stored]) -> _Stored:
-        path = self.path / name
-        try:
-            return msgspec.json.decode(path.read_bytes(), type=kind, dec_hook=lambda to, x: to(x))
-        except OSError as error:
-            raise InputError(f"{path}: {error.strerror}; expected a run directory") from error
-        except (msgspec.DecodeError, UnicodeDecodeError) as error:
-            raise InputError(f"{path}: {error}") from error
+        return read_json(self.path / name, kind, expected="a run directory as gong writes it")
 
     @staticmethod
     def _description(options: RunOptions, model: str, started: datetime) -> dict[str, Any]:

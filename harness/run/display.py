@@ -1,6 +1,7 @@
 """Show the progress of a run on stderr, and format its final summary."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from textwrap import indent
 from typing import Any, Final
 
@@ -13,6 +14,7 @@ from rich.text import Text
 from gong.harness.faults.kinds import KINDS
 from gong.harness.plurals import count_of, times
 from gong.harness.report.coverage import COVERAGE_COLUMNS, coverage_row
+from gong.harness.report.remarks import remarks_of
 from gong.harness.report.text import visible
 from gong.harness.run.system_under_test import Progress
 
@@ -42,7 +44,22 @@ async def show_progress(progress: Progress) -> None:
             click.echo(f"warning: {visible(note)}", err=True)
         shown = len(notes)
         click.echo(progress_line(progress, trio.current_time()), err=True)
-        await trio.sleep(LINE_EVERY_S)
+        phase = progress.phase
+        with trio.move_on_after(LINE_EVERY_S):
+            while progress.phase == phase:  # noqa: ASYNC110 - the runner only sets an attribute
+                await trio.sleep(REFRESH_S)
+
+
+@contextmanager
+def showing_phase(phase: str) -> Iterator[None]:
+    """Show the name of a phase that runs outside the event loop, such as the check."""
+    console = Console(stderr=True)
+    if console.is_terminal:
+        with Live(Text(f"{phase} …"), console=console, auto_refresh=False, transient=True):
+            yield
+    else:
+        click.echo(f"{phase} …", err=True)
+        yield
 
 
 def progress_line(progress: Progress, now: float) -> str:
@@ -67,6 +84,7 @@ def summary(result: Mapping[str, Any], figures: Sequence[str] = ()) -> str:
     retries = count_of(result["retries"], "retry", "retries")
     lines = [
         headline(result),
+        *_remarks(result),
         *([f"  program      {result['program']}"] if result.get("program") else []),
         (
             f"  operations   {result['operations']:,} ({result['ok']:,} ok, {result['fail']:,} "
@@ -97,6 +115,7 @@ def summary(result: Mapping[str, Any], figures: Sequence[str] = ()) -> str:
         f"  unavailable  {result['unavailable_s']:.1f} s in total, "
         f"longest outage {result['longest_unavailable_s']:.1f} s"
     )
+    lines += _phases(result)
     if (result.get("fail_fast") or {}).get("alarm"):
         data = result["fail_fast"]["data"]
         where = f"the data is in {data}" if data else "data on hosts is kept only during --keep"
@@ -105,8 +124,6 @@ def summary(result: Mapping[str, Any], figures: Sequence[str] = ()) -> str:
     lines += figures
     lines += _coverage(result.get("coverage", ()))
     lines += _errors(result.get("errors", ()), result.get("tracebacks"))
-    if warnings := result.get("warnings"):
-        lines += ["", *(f"  warning: {warning}" for warning in warnings)]
     if result["counterexample"]:
         lines += ["", indent(result["counterexample"]["explanation"], "  ")]
     if result.get("summary"):
@@ -125,6 +142,18 @@ def kept_cluster(result: Mapping[str, Any]) -> str:
             lines += [f"    processes  {processes or 'none on this machine'}"]
             lines += [f"    data       {node['data']}", f"    log        {node['log']}"]
     return "\n".join([*lines, "", *_in_place(result)])
+
+
+def _remarks(result: Mapping[str, Any]) -> list[str]:
+    lines = [f"  {remark}" for remark in remarks_of(result)]
+    return [*lines, ""] if lines else []
+
+
+def _phases(result: Mapping[str, Any]) -> list[str]:
+    if "checking_s" not in result:
+        return []
+    phases = {"load": "seconds", "healing and final reads": "healing_s", "checking": "checking_s"}
+    return ["  phases       " + ", ".join(f"{n} {result[key]:.1f} s" for n, key in phases.items())]
 
 
 def _in_place(result: Mapping[str, Any]) -> list[str]:

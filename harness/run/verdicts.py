@@ -8,16 +8,19 @@ The first row that applies determines the result:
     the adapter has a bug                            undecided                 exit 2
     the cluster did not recover after healing        reason "stuck: …"         exit 1
     a server exited unexpectedly                     reason                    exit 1
+    a log matches a pattern of the adapter           reason "log pattern: …"   exit 1
     an outage exceeded --max-unavailable             reason "unavailable: …"   exit 1
     the checker could not decide                     undecided                 exit 2
     too little happened to prove anything            undecided                 exit 2
 
 In the cases with a reason and exit 1, the verdict is still that of the history. The result's
-`outcome` always corresponds to the exit code.
+`outcome` always corresponds to the exit code, and its `failures` list all of those cases that apply,
+so that one finding never hides another.
 """
 
+import time
 from bisect import bisect_left
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from math import inf
 from typing import Any, Final
@@ -33,6 +36,8 @@ from gong.checker import (
     find_model,
 )
 from gong.harness.client_errors import error_groups, write_tracebacks
+from gong.harness.cluster.clocks import UNHANDLED_CALLS
+from gong.harness.cluster.log_findings import LogFinding
 from gong.harness.exit_codes import ExitCode
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.process import CROWD_MIN
@@ -44,6 +49,7 @@ from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fault_coverage import run_warnings
 from gong.harness.run.leftovers import leftover_hint
 from gong.harness.run.options import RunOptions
+from gong.harness.run.server_logs import log_findings
 from gong.harness.run.system_under_test import Observed
 from gong.harness.verdict_json import explanation_json, findings_json
 from gong.harness.workloads.transactions import too_little_contention
@@ -76,24 +82,16 @@ def judge(
     options: RunOptions, directory: RunDirectory, observed: Observed
 ) -> tuple[dict[str, Any], ExitCode]:
     """Check the stored history. Return the object that `gong run --json` prints, and the exit code."""
+    began = time.monotonic()
     history = load(directory.history)
     is_own = options.system == "gong"
-    model = find_model(history.header["model"])
     consistency = guarantee_of(options, history.header)
-    verdict: Verdict
-    try:
-        verdict = check(
-            history,
-            model,
-            budget=Budget(time_limit_s=JUDGE_TIME_LIMIT_S),
-            consistency=consistency,
-        )
-    except CheckerError as why:  # the model cannot interpret the responses
-        verdict = Undecided(str(why))
-    verdict = with_faults(verdict, history)
+    verdict = with_faults(_check(history, consistency), history)
     timings = Timings(history.operations)
     outages = _outages(options, history, timings)
-    kind, reason, code = _conclude(options, history, observed, verdict, outages)
+    logged = log_findings(directory.path / "logs", history, observed.log_patterns)
+    failures = _failures(observed, logged, outages, options.max_unavailable_s)
+    kind, reason, code = _conclude(options, history, observed, verdict, failures)
     covered = coverage(history, timings)
     errors = error_groups(history.operations)
     warnings = [*run_warnings(covered, history), *_weak_kills(options, observed)]
@@ -115,7 +113,17 @@ def judge(
         "coverage": [asdict(fault) for fault in covered],
         "faults_in_place": _faults_in_place(history),
         "fail_fast": _fail_fast(options, directory, observed, verdict),
-        "warnings": [*observed.streaming.notes, *warnings],
+        "healing_s": round(observed.healing_s, 3),
+        "checking_s": round(time.monotonic() - began, 3),
+        "failures": failures,
+        "faults_skipped": observed.faults_skipped,
+        "warnings": [
+            *_log_warnings(logged, [reason or "", *failures]),
+            *observed.warnings,
+            *observed.streaming.notes,
+            *warnings,
+        ],
+        "notes": _notes(observed, logged, verdict),
         "errors": [asdict(group) for group in errors],
         "tracebacks": None if tracebacks is None else str(tracebacks),
         "reason": reason,
@@ -130,6 +138,33 @@ def guarantee_of(options: RunOptions, header: Mapping[str, Any]) -> str:
     if wanted is None and options.system == "gong":
         wanted = find_protocol(options.protocol).consistency
     return find_model(header["model"]).guarantee(wanted)
+
+
+def _check(history: History, consistency: str) -> Verdict:
+    model, budget = find_model(history.header["model"]), Budget(time_limit_s=JUDGE_TIME_LIMIT_S)
+    try:
+        return check(history, model, budget=budget, consistency=consistency)
+    except CheckerError as why:  # the model cannot interpret the responses
+        return Undecided(str(why))
+
+
+def _log_warnings(logged: Sequence[LogFinding], shown: Sequence[str]) -> list[str]:
+    """Describe the signs of crashes, except those that a message in `shown` already quotes."""
+    return [
+        str(found)
+        for found in logged
+        if not (found.fails or found.during)
+        and not any(all(part in text for part in (found.log, *found.quote[:3])) for text in shown)
+    ]
+
+
+def _notes(observed: Observed, logged: Sequence[LogFinding], verdict: Verdict) -> list[str]:
+    notes = [*observed.notes, *(str(found) for found in logged if found.during)]
+    if isinstance(verdict, NotLinearizable | Invalid) and any(
+        kind.startswith("clock-") and count for kind, count in observed.fault_stats.faults.items()
+    ):
+        notes.append(UNHANDLED_CALLS)
+    return notes
 
 
 def _faults_in_place(history: History) -> list[str]:
@@ -158,7 +193,7 @@ def _conclude(
     history: History,
     observed: Observed,
     verdict: Verdict,
-    outages: Unavailability,
+    failures: Sequence[str],
 ) -> tuple[str, str | None, ExitCode]:
     """Return the verdict, the reason and the exit code, as the module's docstring describes."""
     if isinstance(verdict, NotLinearizable | Invalid):
@@ -175,8 +210,9 @@ def _conclude(
             f"the adapter has a bug: {'; '.join(observed.defects)}",
             ExitCode.UNDECIDED,
         )
-    if failure := _failure(observed, outages, options.max_unavailable_s):
-        return verdict.kind.value, failure, ExitCode.NOT_VALID
+    if failures:
+        exits = "" if observed.stuck else "; ".join(dict.fromkeys(observed.unexpected_ends))
+        return verdict.kind.value, exits or failures[0], ExitCode.NOT_VALID
     if isinstance(verdict, Undecided):
         return verdict.kind.value, verdict.reason, ExitCode.UNDECIDED
     too_quiet = _too_quiet(options, history, observed)
@@ -185,19 +221,20 @@ def _conclude(
     return verdict.kind.value, None, ExitCode.VALID
 
 
-def _failure(observed: Observed, outages: Unavailability, limit_s: float | None) -> str | None:
-    """Return why the run failed whatever its history shows, or None if it did not."""
-    if observed.stuck is not None:
-        return f"stuck: {observed.stuck}"
-    if observed.unexpected_ends:
-        return "; ".join(observed.unexpected_ends)
+def _failures(
+    observed: Observed, logged: Sequence[LogFinding], outages: Unavailability, limit_s: float | None
+) -> list[str]:
+    """Return the reasons why the run failed whatever its history shows."""
+    found = [] if observed.stuck is None else [f"stuck: {observed.stuck}"]
+    found += dict.fromkeys(observed.unexpected_ends)
+    found += (f"log pattern: {each}" for each in logged if each.fails)
     if limit_s is not None and outages.longest_s > limit_s:
         longest = max(outages.windows, key=lambda outage: outage.seconds)
-        return (
+        found.append(
             f"unavailable: no operation succeeded for {longest.seconds:.2f} s, starting at "
             f"{longest.begin_s:.1f} s; --max-unavailable allows {limit_s:g} s"
         )
-    return None
+    return found
 
 
 def _too_quiet(options: RunOptions, history: History, observed: Observed) -> str | None:

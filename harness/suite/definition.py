@@ -1,6 +1,7 @@
 """What a suite runs: its cells, their seeds, and when it ends."""
 
 import tomllib
+from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Mapping, Sequence
 from itertools import product
 from math import prod
@@ -9,6 +10,7 @@ from typing import Annotated, Final, TypeAlias
 
 import msgspec
 from msgspec import Meta, Struct
+from msgspec.structs import replace
 
 from gong.harness.errors import InputError
 
@@ -17,6 +19,7 @@ Table: TypeAlias = Mapping[str, Scalar | list[Scalar | list[Scalar]]]
 """Options of `gong run` by their long names. A list has one value for each cell."""
 
 CELLS_MAX: Final = 10_000
+_BYTES_MAX: Final = 1 << 20
 _NAMED_BY_VALUE: Final = ("system", "workload", "nemesis")
 
 
@@ -64,18 +67,35 @@ class SuiteFile(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, r
 def read_suite_file(path: Path) -> SuiteFile:
     """Read a TOML file. Raises InputError."""
     try:
-        content = tomllib.loads(path.read_text())
+        content = tomllib.loads(_text_of(path))
         if isinstance(content.get("matrix"), dict):
             content["matrix"] = [content["matrix"]]
-        return msgspec.convert(content, SuiteFile)
+        file = msgspec.convert(content, SuiteFile)
     except OSError as error:
         raise InputError(f"{path}: {error.strerror}") from error
-    except (tomllib.TOMLDecodeError, UnicodeDecodeError) as error:
-        raise InputError(f"{path}: {error}") from error
+    except UnicodeDecodeError as error:
+        raise InputError(f"{path}: {error}; save the file as UTF-8") from error
+    except RecursionError as error:
+        raise InputError(f"{path}: the values are nested too deeply") from error
     except msgspec.ValidationError as error:
         keys = ", ".join(SuiteFile.__struct_encode_fields__)
         hint = f"; expected one of {keys}" * ("unknown field" in str(error))
         raise InputError(f"{path}: {error}{hint}") from error
+    except ValueError as error:  # invalid TOML, or an integer with thousands of digits
+        raise InputError(f"{path}: {error}") from error
+    if not any(file.matrix) and replace(file, matrix=[]) == SuiteFile():
+        raise InputError(f"{path} defines nothing; expected entries under [options] or [[matrix]]")
+    return file
+
+
+def _text_of(path: Path) -> str:
+    """Read UTF-8, or the UTF-16 that Windows PowerShell writes, with any kind of line ending."""
+    with path.open("rb") as file:
+        data = file.read(_BYTES_MAX + 1)
+    if len(data) > _BYTES_MAX:
+        raise InputError(f"{path} is larger than the limit of {_BYTES_MAX >> 20} MB")
+    text = data.decode("utf-16" if data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) else "utf-8-sig")
+    return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
 def define(file: SuiteFile, given: Table) -> Definition:

@@ -82,4 +82,8 @@ def _record(
         run=f"{suite.runs_of(cell).name}/{Path(result['run']).name}" if "run" in result else None,
         replay=result.get("replay"),
         seconds=round(seconds, 1),
+        failures=result.get("failures", []),
+        faults_skipped=result.get("faults_skipped", {}),
+        warnings=result.get("warnings", []),
+        notes=result.get("notes", []),
     )

@@ -7,10 +7,13 @@ from itertools import groupby
 from typing import Final
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
-from gong.harness.suite.results import OUTCOMES, FailureGroup, SuiteResult
+from gong.harness.plurals import count_of
+from gong.harness.suite.results import OUTCOMES, CellResult, FailureGroup, SuiteResult
 
 _UNPRINTABLE: Final = re.compile("[\x00-\x09\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 """Characters that XML forbids or that a terminal would obey. Reasons may quote a server's log."""
+_REMARKS_MAX: Final = 12
+"""The number of remarks that a summary shows for each cell. JSON and JUnit have all of them."""
 _MARKUP: Final = re.compile(r"[\\`*_\[\]<>|&~$#@!]")
 
 
@@ -25,8 +28,8 @@ def headline(result: SuiteResult) -> str:
     cells = ", ".join(f"{counts[outcome]} {outcome}" for outcome in OUTCOMES if counts[outcome])
     interrupted = "" if result.is_complete else "; interrupted before the end"
     return (
-        f"{result.outcome.upper()}: {_some(len(result.cells), 'cell')} ({cells}), "
-        f"{_some(len(result.runs), 'run')} in {result.seconds:.0f} s{interrupted}"
+        f"{result.outcome.upper()}: {count_of(len(result.cells), 'cell')} ({cells}), "
+        f"{count_of(len(result.runs), 'run')} in {result.seconds:.0f} s{interrupted}"
     )
 
 
@@ -35,12 +38,14 @@ def as_text(result: SuiteResult) -> str:
     width = max(len(cell.name) for cell in result.cells)
     lines = [headline(result), ""]
     for cell in result.cells:
-        details = cell.reason or _some(cell.runs, "run")
+        details = cell.reason or count_of(cell.runs, "run")
         lines.append(f"  {cell.outcome:<9}  {cell.name:<{width}}  {details}")
+        lines += ["    " + each.replace("\n", "\n    ") for each in _remarks(cell, _REMARKS_MAX)]
     for title, groups in _by_anomaly(result):
         lines += ["", f"{title}:"]
         for group in groups:
-            lines += [f"  {group.cell}: {_rate(group)}", f"    {group.replay}"]
+            lines.append(f"  {group.cell}: {_rate(group)}")
+            lines += [f"    {line}" for line in (*(group.reason or "").splitlines(), group.replay)]
     return printable("\n".join([*lines, "", f"The results are in {result.suite}"]))
 
 
@@ -55,6 +60,10 @@ def as_markdown(result: SuiteResult) -> str:
             f"| {_escaped(cell.name)} | {outcome} | {cell.passed} | {cell.failed} | "
             f"{cell.undecided} | {_escaped(cell.reason or '')} |"
         )
+    for cell in result.cells:
+        if remarks := _remarks(cell, _REMARKS_MAX):
+            lines += ["", f"**{_escaped(cell.name)}**", ""]
+            lines += [f"- {_escaped(remark)}" for remark in remarks]
     for title, groups in _by_anomaly(result):
         lines += ["", f"### {_escaped(title)}"]
         for group in groups:
@@ -84,12 +93,15 @@ def as_junit(result: SuiteResult) -> bytes:
             for group in result.failures
             if group.cell == cell.name
         )
+        output = "".join(f"{remark}\n" for remark in _remarks(cell))
         if cell.outcome != "passed":
             tag = "failure" if cell.outcome == "failed" else "error"
             message = printable(cell.reason or "")
             SubElement(case, tag, type=cell.outcome, message=message).text = printable(details)
         elif details:
-            SubElement(case, "system-out").text = printable(f"{cell.reason}\n{details}")
+            output = f"{cell.reason}\n{details}{output}"
+        if output:
+            SubElement(case, "system-out").text = printable(output)
     if not result.is_complete:
         case = SubElement(suite, "testcase", classname="gong", name="the suite ran to its end")
         SubElement(case, "error", type="undecided", message="the suite was interrupted")
@@ -103,11 +115,17 @@ def _by_anomaly(result: SuiteResult) -> Iterator[tuple[str, Iterator[FailureGrou
 
 
 def _rate(group: FailureGroup) -> str:
-    return f"{group.count} of {_some(group.runs, 'run')} ({group.rate:.0%})"
+    return f"{group.count} of {count_of(group.runs, 'run')} ({group.rate:.0%})"
 
 
-def _some(count: int, noun: str) -> str:
-    return f"{count:,} {noun}{'s' * (count != 1)}"
+def _remarks(cell: CellResult, limit: int | None = None) -> list[str]:
+    lines = []
+    for remark in cell.remarks[:limit]:
+        where = f" ({remark.runs} of {cell.runs} runs, first with seed {remark.seed})"
+        lines.append(f"{remark.label}{where if remark.runs < cell.runs else ''}: {remark.text}")
+    if left_out := len(cell.remarks) - len(lines):
+        lines.append(f"The suite's result.json has {count_of(left_out, 'more remark')}.")
+    return lines
 
 
 def _escaped(text: str | None) -> str:

@@ -6,17 +6,21 @@ else one was undecided, or none ran    undecided    undecided
 all passed                             passed       failed
 """
 
+import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal, TypeAlias, get_args
 
 from msgspec import Struct
+from msgspec.structs import asdict
 
+from gong.harness.report.remarks import Label, Remark, remarks_of
 from gong.harness.suite.definition import Cell, Scalar
 
 Outcome: TypeAlias = Literal["failed", "undecided", "passed"]
 OUTCOMES: Final[tuple[Outcome, ...]] = ("failed", "undecided", "passed")
 """From the worst to the best."""
+_NUMBER: Final = re.compile(r"0x[0-9a-f]+|\d[\d,.]*( times)?|\bonce\b")
 
 
 class RunRecord(Struct, frozen=True, kw_only=True):
@@ -34,6 +38,22 @@ class RunRecord(Struct, frozen=True, kw_only=True):
     """Its directory, relative to the suite's. None if it never started, or has been pruned."""
     replay: str | None = None
     seconds: float = 0.0
+    failures: list[str] = []
+    faults_skipped: dict[str, str] = {}
+    warnings: list[str] = []
+    notes: list[str] = []
+    """These four are the fields of the run's own result."""
+
+
+class CellRemark(Struct, frozen=True, kw_only=True):
+    """A remark on the verdicts of a cell's runs. Remarks that differ only in numbers count as one."""
+
+    label: Label
+    text: str
+    runs: int
+    """The number of runs that have it."""
+    seed: int
+    """The seed of the first of them, from which the text comes."""
 
 
 class CellResult(Struct, frozen=True, kw_only=True):
@@ -50,6 +70,7 @@ class CellResult(Struct, frozen=True, kw_only=True):
     failed: int
     undecided: int
     seconds: float
+    remarks: list[CellRemark] = []
 
 
 class FailureGroup(Struct, frozen=True, kw_only=True):
@@ -136,7 +157,20 @@ def _cell_result(cell: Cell, runs: Sequence[RunRecord]) -> CellResult:
         failed=counts["failed"],
         undecided=counts["undecided"],
         seconds=round(sum(run.seconds for run in runs), 1),
+        remarks=_remarks(runs),
     )
+
+
+def _remarks(runs: Sequence[RunRecord]) -> list[CellRemark]:
+    similar: dict[str, dict[int, Remark]] = {}
+    for run in runs:
+        for remark in remarks_of(asdict(run)):
+            similar.setdefault(_NUMBER.sub("", str(remark)), {}).setdefault(run.seed, remark)
+    found = []
+    for by_seed in similar.values():
+        seed, (label, text) = next(iter(by_seed.items()))
+        found.append(CellRemark(label=label, text=text, runs=len(by_seed), seed=seed))
+    return sorted(found, key=lambda remark: get_args(Label).index(remark.label))
 
 
 def _failures(cell: Cell, runs: Sequence[RunRecord]) -> list[FailureGroup]:

@@ -24,6 +24,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from gong.harness.errors import InputError
+from gong.harness.stored_json import read_json
 from gong.harness.suite.definition import Definition
 from gong.harness.suite.formats import as_junit, as_markdown
 from gong.harness.suite.results import RunRecord, SuiteResult, summarize
@@ -57,12 +58,7 @@ class SuiteDirectory:
     def read(cls, path: Path) -> "SuiteDirectory":
         """Read a stored suite. Raises InputError."""
         file = path / STATE_FILE
-        try:
-            state = msgspec.json.decode(file.read_bytes(), type=SuiteState)
-        except OSError as error:
-            raise InputError(f"{file}: {error.strerror}") from error
-        except (msgspec.DecodeError, UnicodeDecodeError) as error:
-            raise InputError(f"{file}: {error}") from error
+        state = read_json(file, SuiteState, expected="the state of a suite")
         cells = range(len(state.definition.cells))
         if not cells or not state.seeds or any(run.cell not in cells for run in state.runs):
             raise InputError(f"{file}: the runs do not belong to the cells and seeds of the suite")

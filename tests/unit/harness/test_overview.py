@@ -42,7 +42,10 @@ def test_a_damaged_run_is_a_row_with_its_error(root):
     (root / "suite-damaged" / "suite.json").write_text("[]")
     rows = {run.path: (run.outcome, run.details) for run in scan(root).runs}
     assert len(rows) == 17
-    assert rows["torn"] == ("damaged", "result.json: Input data was truncated")
+    assert rows["torn"] == (
+        "damaged",
+        "result.json: Input data was truncated; expected a file that gong wrote",
+    )
     assert rows["kv-20260101T000000Z-5"] == ("damaged", "run.json is missing")
     assert rows["suite-damaged"] == ("damaged", "suite.json: Expected `object`, got `array`")
     assert rows["unfinished"][0] == "unfinished"

@@ -1,0 +1,67 @@
+"""Signs of crashes and forbidden patterns in the logs of servers."""
+
+import pytest
+
+from gong.harness.cluster import log_findings
+from gong.harness.cluster.log_excerpt import excerpt
+from gong.harness.cluster.log_findings import scan_logs
+
+CRASHES = {
+    "go": "panic: CAUSE\n\ngoroutine 1 [running]:\nmain.main()",
+    "go runtime": "fatal error: CAUSE",
+    "go race": "WARNING: DATA RACE\nWrite at CAUSE",
+    "rust": "thread 'main' panicked at src/main.rs:2:5:\nCAUSE",
+    "rust with thread ID": "thread 'main' (71) panicked at src/main.rs:2:5:\nCAUSE",
+    "glibc": "a.out: a.c:3: main: Assertion `CAUSE' failed.",
+    "asan": "\x1b[1m\x1b[31m==7==ERROR: AddressSanitizer: CAUSE",
+    "ubsan": "a.c:3:7: runtime error: CAUSE",
+    "c++": "terminate called after throwing an instance of 'x'\n  what():  CAUSE",
+    "java": 'Exception in thread "main" java.lang.IllegalStateException: CAUSE',
+    "node": "TypeError: CAUSE\n" + "    at f (a.js:1:1)\n" * 9 + "\nNode.js v20.1.0",
+    "python": "Traceback (most recent call last):\n" + '  File "a.py"\n' * 30 + "Stop: CAUSE",
+    "python group": "  + Exception Group Traceback (most recent call last):\n"
+    "  | ExceptionGroup: x\n    | Traceback (most recent call last):\n"
+    + '    |   File "a.py"\n' * 9
+    + "    | Stop: CAUSE",
+    "postgres": "LOG:  server process (PID 7) was terminated by signal 11: CAUSE",
+}
+HEALTHY = """\
+{"level":"warn","msg":"lost TCP streaming connection","error":"unexpected EOF"}
+WARN Unexpected exception causing shutdown while sock still open
+java.io.EOFException: null
+\tat java.base/java.io.DataInputStream.readInt(DataInputStream.java:398)
+FATAL:  the database system is starting up
+LOG:  server process (PID 7) was terminated by signal 9: Killed
+config: abort-on-panic: false, assertions enabled
+"""
+
+
+def scan(folder, text, *patterns):
+    (folder / "n1.log").write_bytes(text.encode() + b"\xff")
+    return scan_logs(folder, patterns)
+
+
+@pytest.mark.parametrize("runtime", CRASHES)
+def test_a_crash_report_is_quoted_with_its_cause(tmp_path, runtime):
+    (found,) = scan(tmp_path, f"{HEALTHY * 5}{CRASHES[runtime]}\n{HEALTHY * 5}")
+    assert not found.fails
+    assert "CAUSE" in str(found)
+    assert "CAUSE" in excerpt(tmp_path / "n1.log")
+
+
+def test_the_errors_of_healthy_servers_are_not_findings(tmp_path):
+    assert scan(tmp_path, HEALTHY) == []
+
+
+def test_matches_are_counted_and_numbered_across_blocks(tmp_path, monkeypatch):
+    monkeypatch.setattr(log_findings, "_BLOCK_BYTES", 16)
+    panic, gap = scan(tmp_path, "fine\n" * 50 + "panic: x\r\ngap 7\r\n" * 3, r"^gap \d$")
+    assert (panic.line, panic.count, panic.quote[0]) == (51, 3, "panic: x")
+    assert gap.fails
+    assert str(gap) == 'n1.log has "^gap \\d$" 3 times, first at line 52:\n    gap 7'
+
+
+def test_the_quote_of_a_long_line_contains_the_match(tmp_path):
+    (found,) = scan(tmp_path, f"{'x' * 5000}gap{'x' * 5000}", "gap")
+    assert "gap" in found.quote[0]
+    assert len(str(found)) < 500

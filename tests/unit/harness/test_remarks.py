@@ -1,0 +1,150 @@
+"""Crashes, skipped faults, warnings and notes appear wherever the verdict does."""
+
+import json
+from xml.etree.ElementTree import fromstring
+
+import pytest
+import trio
+from msgspec.structs import replace
+
+from gong.harness.cluster.clocks import UNHANDLED_CALLS
+from gong.harness.faults.interface import FaultStats
+from gong.harness.report import write_run_report
+from gong.harness.report.coverage import coverage
+from gong.harness.run.directory import RunDirectory
+from gong.harness.run.display import show_progress, showing_phase, summary
+from gong.harness.run.failures import anomaly_of
+from gong.harness.run.server_logs import log_findings
+from gong.harness.run.system_under_test import Progress
+from gong.harness.run.verdicts import judge
+from gong.harness.suite.definition import SuiteFile, define
+from gong.harness.suite.execution import execute
+from gong.harness.suite.formats import as_text
+from gong.harness.suite.store import open_suite
+from gong.history import Recorder, load
+from tests.unit.harness.test_verdicts import CAS, GET, OPTIONS, PUT, STALE, observed, write
+
+CRASH = "n1 exited unexpectedly with status 2: n1.log says:\n    panic: bad page"
+
+
+def judged(out, *, log="", last_read="v2", **seen):
+    run = RunDirectory.create(replace(OPTIONS, out=out))
+    (run.path / "logs").mkdir()
+    (run.path / "logs/n1.log").write_text(log)
+    write(run, PUT, GET, CAS, read_finally=last_read)
+    result, _ = judge(OPTIONS, run, observed(**seen))
+    run.write_result(result)
+    return result
+
+
+async def suite_of(out, *results):
+    remaining = iter(results)
+
+    async def perform(arguments, folder):
+        return next(remaining)
+
+    definition = define(SuiteFile(repeat=len(results), seeds=(1,)), {})
+    with open_suite(out, definition, resumes=False) as suite:
+        await execute(suite, perform, jobs=1, on_run=lambda run: None)
+    return suite
+
+
+async def displays(out, result):
+    suite = await suite_of(out, result)
+    return {
+        "terminal": summary(result),
+        "report": write_run_report(out / "latest").read_text().partition('class="figures"')[0],
+        "suite": as_text(suite.result),
+        "junit": "".join(fromstring((suite.path / "junit.xml").read_text()).itertext()),
+        **{name: (suite.path / name).read_text() for name in ("summary.md", "result.json")},
+    }
+
+
+@pytest.mark.parametrize("last_read", ["v2", STALE])
+async def test_skipped_faults_warnings_and_notes_are_shown_with_any_verdict(tmp_path, last_read):
+    skipped = {"power-cut": "install FUSE", "disk-full": "install FUSE"}
+    seen = {"faults_skipped": skipped, "warnings": ["beware <i>\x1b"], "notes": ["7 lost writes"]}
+    result = judged(tmp_path, last_read=last_read, **seen)
+    assert result["faults_skipped"] == skipped
+    shown = await displays(tmp_path, result)
+    for place, text in shown.items():
+        for part in ("power-cut, disk-full: install FUSE", "beware", "7 lost writes"):
+            assert part in text, place
+        assert "\x1b" not in text
+    assert "<i>" not in shown["report"]
+
+
+@pytest.mark.parametrize("other", [{}, {"last_read": STALE}, {"stuck": "down"}, {"problem": "x"}])
+async def test_no_other_finding_hides_a_crash(tmp_path, other):
+    result = judged(tmp_path, log="panic: bad page\n", unexpected_ends=[CRASH], **other)
+    assert CRASH in result["failures"]
+    assert summary(result).count("panic: bad page") == 1
+    for place, text in (await displays(tmp_path, result)).items():
+        assert "panic: bad page" in text, place
+
+
+async def test_a_suite_counts_the_runs_with_similar_warnings(tmp_path):
+    warnings = [[], ["kill missed once"], ["kill missed 3 times"]]
+    suite = await suite_of(tmp_path, *({"outcome": "passed", "warnings": w} for w in warnings))
+    assert "warning (2 of 3 runs, first with seed 2): kill missed once\n\n" in as_text(suite.result)
+
+
+def test_a_panic_is_a_warning_unless_the_adapter_forbids_it(tmp_path):
+    result = judged(tmp_path, log="panic: bad page\n")
+    assert result["outcome"] == "passed"
+    assert result["warnings"] == ["n1.log has a panic at line 1:\n    panic: bad page"]
+    result = judged(tmp_path, log="panic: bad page\n", log_patterns=["bad p"])
+    assert (result["outcome"], result["warnings"]) == ("failed", [])
+    assert anomaly_of(result) == "log pattern"
+
+
+def test_a_failing_disk_excuses_only_its_own_node_and_only_while_it_fails(tmp_path):
+    with Recorder(tmp_path / "h.jsonl", iter(range(10, 99, 10)).__next__) as recorder:
+        recorder.annotate("nemesis", "disk-full", {"starts": 1, "node": "n1"})
+        recorder.annotate("nemesis", "restart", {"ends": 1})
+        recorder.ok(recorder.invoke(0, "get"), None)
+    (tmp_path / "logs").mkdir()
+    with (tmp_path / "log-times.jsonl").open("w") as times:
+        for log in ("n1.log", "n2.log"):
+            (tmp_path / "logs" / log).write_text("panic: 1\npanic: 2\n")
+            for time, size in ((15, 9), (25, 18)):
+                print(json.dumps({"log": log, "time": time, "size": size}), file=times)
+    found = log_findings(tmp_path / "logs", load(tmp_path / "h.jsonl"), ())
+    assert [(each.log, each.line, each.during) for each in found] == [
+        ("n1.log", 1, "disk-full"),
+        ("n1.log", 2, None),
+        ("n2.log", 1, None),
+    ]
+
+
+def test_only_a_violation_under_clock_faults_names_the_calls_that_they_miss(tmp_path):
+    clock = FaultStats(faults={"clock-jump": 1})
+    assert judged(tmp_path, last_read=STALE, fault_stats=clock)["notes"] == [UNHANDLED_CALLS]
+    assert judged(tmp_path, fault_stats=clock)["notes"] == []
+    assert judged(tmp_path, last_read=STALE)["notes"] == []
+
+
+async def test_healing_and_checking_are_separate_phases(tmp_path, autojump_clock, capsys):
+    progress = Progress()
+    with trio.move_on_after(2):
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(show_progress, progress)
+            await trio.sleep(1)
+            progress.phase = "healing"
+    with showing_phase("checking"):
+        result = judged(tmp_path, healing_s=12.0)
+    assert capsys.readouterr().err == "starting …\nhealing …\nchecking …\n"
+    assert "load 2.0 s, healing and final reads 12.0 s, checking " in summary(result)
+
+
+@pytest.mark.parametrize(
+    ("names", "expected"),
+    [("send poll poll list-committed-offsets assign", (3, 1)), ("insert poll peek", (1, 2))],
+)
+def test_a_poll_reads_a_log_but_changes_a_priority_queue(tmp_path, names, expected):
+    with Recorder(tmp_path / "h.jsonl", iter(range(99)).__next__) as recorder:
+        recorder.annotate("nemesis", "slow", {"starts": 1})
+        for name in names.split():
+            recorder.ok(recorder.invoke(0, name, 1), 1)
+    (fault,) = coverage(load(tmp_path / "h.jsonl"))
+    assert (fault.reads, fault.writes) == expected
