@@ -1,5 +1,6 @@
 """`gong suite`: run a matrix of systems, workloads, faults and seeds."""
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
@@ -21,7 +22,7 @@ from gong.harness.suite.child import run_in_child
 from gong.harness.suite.definition import Definition, SuiteFile, define, read_suite_file
 from gong.harness.suite.execution import Performer, execute
 from gong.harness.suite.formats import as_junit, as_markdown, as_text, printable
-from gong.harness.suite.on_workers import portable_arguments, run_on
+from gong.harness.suite.on_workers import names_in, portable_arguments, run_on
 from gong.harness.suite.results import RunRecord
 from gong.harness.suite.store import SuiteDirectory, open_suite, prune_suites
 from gong.node.runtime.nursery import bare_errors
@@ -38,6 +39,7 @@ _EPILOG = """\b
 Examples:
   gong suite --system etcd --system etcd:serializable --nemesis kill --nemesis partition
   gong suite --system adapter.py:System --nemesis all --budget 3600 --clients 5
+  gong suite bank.py locks.py:with_pauses --repeat 10
   gong suite nightly.toml --junit junit.xml
 \b
 Exit status: the worst of the cells, in the order 1 failed, 2 undecided,
@@ -59,7 +61,7 @@ class _SuiteCommand(click.Command):
 
 
 @click.command("suite", cls=_SuiteCommand, epilog=_EPILOG)
-@click.argument("file", required=False, type=click.Path(dir_okay=False, path_type=Path))
+@click.argument("file", nargs=-1)
 @click.option("--system", multiple=True, metavar="S", help="A system. It may be repeated.")
 @click.option("--workload", multiple=True, metavar="W", help="A workload. It may be repeated.")
 @click.option(
@@ -124,7 +126,7 @@ class _SuiteCommand(click.Command):
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON object.")
 def command(
     *,
-    file: Path | None,
+    file: tuple[str, ...],
     jobs: int | None,
     junit: Path | None,
     markdown: Path | None,
@@ -138,8 +140,9 @@ def command(
 ) -> ExitCode:
     """Run a matrix of systems, workloads, faults and seeds.
 
-    FILE describes the matrix in TOML, and options replace its entries. Any other option of
-    `gong run` is accepted too. Each value of a repeated option gets cells of its own.
+    A FILE is either a test, as FILE.py[:NAME], or the one TOML file that describes the matrix.
+    Options replace its entries. Any other option of `gong run` is accepted too. Each test, and each
+    value of a repeated option, gets cells of its own.
     """
     definition = _definition(file, given)
     for option, path in (("--junit", junit), ("--markdown", markdown)):
@@ -181,7 +184,13 @@ def _run_options() -> dict[str, click.Option]:
     }
 
 
-def _definition(path: Path | None, given: dict[str, Any]) -> Definition:
+def _definition(files: Sequence[str], given: dict[str, Any]) -> Definition:
+    tests = [name for name in files if re.search(r"\.py(:\w*)?$", name)]
+    matrices = [name for name in files if name not in tests]
+    if len(matrices) > 1:
+        raise InputError(f"{', '.join(matrices)}: expected one TOML file, or tests as FILE.py")
+    given = given | {"test": (*tests, *given["test"])}
+    path = Path(matrices[0]) if matrices else None
     file = SuiteFile() if path is None else read_suite_file(path)
     own = {name: given.pop(name) for name in ("repeat", "budget", "seeds", "expect_failure")}
     if own["repeat"] or own["budget"]:
@@ -211,8 +220,8 @@ def _performer(
         if scheduler is None:
             shares_servers, room = _check(cells), max(1, processors() // 2)
         else:
-            systems = [str(cell.options.get("system", "")) for cell in definition.cells]
-            workers = stack.enter_context(connect(scheduler, dict.fromkeys(systems), send))
+            names = [name for cell in cells.values() for each in cell for name in names_in(each)]
+            workers = stack.enter_context(connect(scheduler, dict.fromkeys(names), send))
             cells = {name: portable_arguments(arguments) for name, arguments in cells.items()}
             shares_servers, room = result_of(workers.submit(_check, cells)), workers.threads
             perform = partial(run_on, workers)

@@ -256,7 +256,8 @@ def _successes(history: History, timings: Timings) -> tuple[_Successes, _Success
     distinct = set(names)
     reads, ignored = reads_among(distinct), _CLIENT_CONTROL if "send" in distinct else ()
     if isinstance(operations, OperationsView) and _TXN not in distinct:
-        is_read = [f in reads or out == FALSE for f, out in zip(names, native.output, strict=True)]
+        outputs = operations.columns.native.output
+        is_read = [f in reads or out == FALSE for f, out in zip(names, outputs, strict=True)]
     elif isinstance(operations, OperationsView) and distinct == {_TXN}:
         is_read = _are_read_only(operations.columns)
     else:

@@ -17,6 +17,8 @@ from gong.history.errors import HistoryError
 from gong.history.formats import load
 from gong.history.history import History
 
+_UNNAMED: Final = "<unnamed>"
+"""The header's name for a model that a command line cannot refer to."""
 _SHOWN_ELSEWHERE: Final = frozenset(
     {"counterexample", "check", "coverage", "errors"}
     | {"failures", "faults_skipped", "warnings", "notes"}
@@ -79,7 +81,9 @@ def write_run_report(run_dir: Path) -> Path:
         title=place.name,
         subtitle=_subtitle(history, options),
         model=model,
-        command=check_command(_from_here(place / name), model, judged.get("consistency")),
+        command=""
+        if model == _UNNAMED
+        else check_command(_from_here(place / name), model, judged.get("consistency")),
         blocks=[
             table_block("Options, versions and machine (run.json)", options),
             table_block("Result (result.json)", said),

@@ -20,21 +20,12 @@ so that one finding never hides another.
 
 import time
 from bisect import bisect_left
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import asdict
 from math import inf
 from typing import Any, Final
 
-from gong.checker import (
-    Budget,
-    CheckerError,
-    Invalid,
-    NotLinearizable,
-    Undecided,
-    Verdict,
-    check,
-    find_model,
-)
+from gong.checker import Invalid, NotLinearizable, Undecided, Verdict
 from gong.harness.client_errors import error_groups, write_tracebacks
 from gong.harness.cluster.clocks import UNHANDLED_CALLS
 from gong.harness.cluster.log_findings import LogFinding
@@ -43,8 +34,8 @@ from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.process import CROWD_MIN
 from gong.harness.plurals import count_of
 from gong.harness.report.coverage import coverage
-from gong.harness.report.fault_context import with_faults
 from gong.harness.report.faults import read_faults
+from gong.harness.run.checking import check_run
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fault_coverage import run_warnings
 from gong.harness.run.leftovers import leftover_hint
@@ -64,9 +55,7 @@ from gong.history.analysis import (
     latency,
     unavailability,
 )
-from gong.node.protocols import find_protocol
 
-JUDGE_TIME_LIMIT_S: Final = 300.0
 _NO_FAULT: Final = (
     "no fault was injected, so this run does not show that the system tolerates faults; pass "
     "--nemesis all to inject every fault that it supports"
@@ -79,14 +68,19 @@ _OUTCOMES: Final = {
 
 
 def judge(
-    options: RunOptions, directory: RunDirectory, observed: Observed
+    options: RunOptions,
+    directory: RunDirectory,
+    observed: Observed,
+    checked: tuple[Verdict, str] | None = None,
 ) -> tuple[dict[str, Any], ExitCode]:
-    """Check the stored history. Return the object that `gong run --json` prints, and the exit code."""
+    """Check the stored history. Return the object that `gong run --json` prints, and the exit code.
+
+    `checked` is the verdict with its guarantee, if the caller has already checked the history.
+    """
     began = time.monotonic()
     history = load(directory.history)
     is_own = options.system == "gong"
-    consistency = guarantee_of(options, history.header)
-    verdict = with_faults(_check(history, consistency), history)
+    verdict, consistency = checked or check_run(options, history, observed)
     timings = Timings(history.operations)
     outages = _outages(options, history, timings)
     logged = log_findings(directory.path / "logs", history, observed.log_patterns)
@@ -130,22 +124,6 @@ def judge(
         "counterexample": _counterexample(verdict),
         **findings_json(verdict),
     }, code
-
-
-def guarantee_of(options: RunOptions, header: Mapping[str, Any]) -> str:
-    """Return the guarantee that a run must meet, given the header of its history."""
-    wanted = options.consistency or header.get("consistency")
-    if wanted is None and options.system == "gong":
-        wanted = find_protocol(options.protocol).consistency
-    return find_model(header["model"]).guarantee(wanted)
-
-
-def _check(history: History, consistency: str) -> Verdict:
-    model, budget = find_model(history.header["model"]), Budget(time_limit_s=JUDGE_TIME_LIMIT_S)
-    try:
-        return check(history, model, budget=budget, consistency=consistency)
-    except CheckerError as why:  # the model cannot interpret the responses
-        return Undecided(str(why))
 
 
 def _log_warnings(logged: Sequence[LogFinding], shown: Sequence[str]) -> list[str]:

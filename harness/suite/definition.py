@@ -20,14 +20,14 @@ Table: TypeAlias = Mapping[str, Scalar | list[Scalar | list[Scalar]]]
 
 CELLS_MAX: Final = 10_000
 _BYTES_MAX: Final = 1 << 20
-_NAMED_BY_VALUE: Final = ("system", "workload", "nemesis")
+_NAMED_BY_VALUE: Final = ("test", "system", "workload", "nemesis")
 
 
 class Cell(Struct, frozen=True, kw_only=True):
     """One combination of options."""
 
     name: str
-    """The system, the workload and the faults, and the options in which the cells differ."""
+    """The test, system, workload and faults, and the options in which the cells differ."""
     options: dict[str, Scalar | list[Scalar]]
     """Options of `gong run` by their long names. A list repeats its option."""
     expects_failure: bool = False
@@ -140,7 +140,8 @@ def seed_of(round_: int, seeds: Sequence[int]) -> int:
 
 
 def _name(options: Mapping[str, Scalar | list[Scalar]], varying: set[str]) -> str:
-    words = [str({"system": "gong", **options}.get(name, "")) for name in _NAMED_BY_VALUE]
+    named = options if "test" in options else {"system": "gong", **options}
+    words = [str(named.get(name, "")) for name in _NAMED_BY_VALUE]
     words += [
         f"{name}={','.join(map(str, value)) if isinstance(value, list) else value}"
         for name, value in sorted(options.items())

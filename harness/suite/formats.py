@@ -84,7 +84,7 @@ def as_junit(result: SuiteResult) -> bytes:
     root = Element("testsuites", totals)
     suite = SubElement(root, "testsuite", totals, name="gong", skipped="0")
     for cell in result.cells:
-        system = printable(str(cell.options.get("system", "gong")))
+        system = printable(str(cell.options.get("test") or cell.options.get("system", "gong")))
         case = SubElement(
             suite, "testcase", classname=system, name=printable(cell.name), time=str(cell.seconds)
         )

@@ -12,7 +12,7 @@ import trio
 from gong.harness.remote.files import pack, portable, unpack
 from gong.harness.suite.child import run_in_child
 
-_SYSTEM: Final = "--system="
+_MAY_NAME_FILES: Final = ("--test", "--system", "--workload", "--nemesis")
 _LOOK_AGAIN_S: Final = 0.1
 
 
@@ -29,10 +29,20 @@ async def run_on(workers: Executor, arguments: Sequence[str], out: Path) -> dict
     return result
 
 
+def names_in(argument: str) -> list[str]:
+    """Return the names in an argument of `gong run` that may refer to the user's files."""
+    option, _, value = argument.partition("=")
+    if option not in _MAY_NAME_FILES:
+        return []
+    return value.split(",") if option == "--nemesis" else [value]
+
+
 def portable_arguments(arguments: Sequence[str]) -> list[str]:
-    """Return the arguments with a system whose paths are valid on a worker."""
+    """Return the arguments with paths that are valid on a worker."""
     return [
-        _SYSTEM + portable(each.removeprefix(_SYSTEM))[0] if each.startswith(_SYSTEM) else each
+        f"{each.partition('=')[0]}={','.join(portable(name)[0] for name in names)}"
+        if (names := names_in(each))
+        else each
         for each in arguments
     ]
 

@@ -47,7 +47,10 @@ def test_a_damaged_run_is_a_row_with_its_error(root):
         "result.json: Input data was truncated; expected a file that gong wrote",
     )
     assert rows["kv-20260101T000000Z-5"] == ("damaged", "run.json is missing")
-    assert rows["suite-damaged"] == ("damaged", "suite.json: Expected `object`, got `array`")
+    assert rows["suite-damaged"] == (
+        "damaged",
+        "suite.json: Expected `object`, got `array`; expected the state of a suite",
+    )
     assert rows["unfinished"][0] == "unfinished"
 
 

@@ -133,7 +133,7 @@ def test_a_file_has_several_matrices_and_options_replace_its_entries(runs, gong)
         ("repeat = ", "s.toml: Invalid value"),
         ("repeat = 0", "Expected `int` >= 1 - at `$.repeat`"),
         ("system = 'etcd'", "unknown field `system`; expected one of repeat, budget"),
-        ("[matrix]\nsistem = 'etcd'", "'sistem' is not one of the options system,"),
+        ("[matrix]\nsistem = 'etcd'", "'sistem' is not one of the options test, system,"),
         ("[matrix]\nsystem = []", "system is an empty list"),
         ("[matrix]\nsystem = ['gong', 'etdc']", "did you mean etcd?"),
         ("[matrix]\nclients = [1, 0]", "gong clients=0: Invalid value for '--clients'"),
