@@ -12,7 +12,8 @@ in the calling thread. After an unknown outcome the client is closed, and a new 
 under a new process number. `gong.harness.cluster.session` decides where the methods run.
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from contextlib import asynccontextmanager
 from functools import partial
 from inspect import isawaitable, iscoroutine, iscoroutinefunction
 from threading import Lock  # noqa: TID251 - a call may return in its thread after a timeout
@@ -131,6 +132,18 @@ class Client:
             said = with_place(error)
             if said not in self.defects:
                 self.defects.append(said)
+
+
+@asynccontextmanager
+async def closing_all(clients: Iterable[Client]) -> AsyncIterator[None]:
+    """Close the clients after the block, even if it is cancelled."""
+    try:
+        yield
+    finally:
+        with trio.CancelScope(shield=True):  # each close takes at most a second
+            async with trio.open_nursery() as closing:
+                for client in clients:
+                    closing.start_soon(client.close)
 
 
 class _Call:

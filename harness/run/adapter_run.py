@@ -7,25 +7,31 @@ from typing import Any, Final
 
 import trio
 
-from gong.harness.cluster.clients import Client
+from gong.harness.cluster.clients import Client, closing_all
 from gong.harness.cluster.final_reads import read_each_node
 from gong.harness.cluster.hosts.network import open_hosts
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.cluster.hosts.transport import find_transport, parse_hosts
 from gong.harness.cluster.interface import MAIN, Node, System
-from gong.harness.cluster.load_runner import play_with
 from gong.harness.cluster.network.interface import Network
 from gong.harness.cluster.network.opening import open_network
 from gong.harness.cluster.nodes import SystemCluster, open_system
+from gong.harness.run.loading import Loading
 from gong.harness.run.options import UNNAMED, RunOptions
 from gong.harness.run.references import model_name
-from gong.harness.run.system_under_test import NodePlace, RunContext, SystemUnderTest
+from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.user_code import with_place
-from gong.harness.workloads import Gate, Load, Played, Workload, WorkloadError, find_workload
+from gong.harness.workloads import (
+    Played,
+    Request,
+    Worker,
+    Workload,
+    WorkloadError,
+    find_workload,
+)
 from gong.harness.workloads.custom import fitted
-from gong.harness.workloads.pace import stagger
 from gong.harness.workloads.per_client import READS, STANDBYS_PER_NODE, seeded, with_standbys
-from gong.history import Info, Ok, Response
+from gong.history import Ok, Response
 
 HEAL_TIMEOUT_S: Final = 30.0
 """Every node must serve requests within this time after healing, or the system is stuck."""
@@ -56,11 +62,11 @@ class Adapted:
 
     def header(self, options: RunOptions) -> Mapping[str, Any]:
         """Return the model and the numbers of nodes and clients, for the history's header."""
-        model, concurrency = checked_as(self._workload or options.workload), _concurrency(options)
+        model, concurrency = checked_as(self._workload or options.workload), concurrency_of(options)
         return {"model": model, "nodes": options.replicas, "concurrency": concurrency}
 
     @asynccontextmanager
-    async def open(self, context: RunContext) -> AsyncIterator[SystemUnderTest]:
+    async def open(self, context: RunContext) -> AsyncIterator["AdapterRun"]:
         """Create the cluster in the run directory."""
         options = context.options
         context.observed.workload = self._workload
@@ -81,7 +87,7 @@ class Adapted:
             ) as cluster,
         ):
             try:
-                yield _Adapted(self._system, cluster, context)
+                yield AdapterRun(cluster, context)
             finally:
                 with trio.CancelScope(shield=True):
                     await cluster.stop()
@@ -121,26 +127,32 @@ def _add_problems(context: RunContext, problems: Sequence[str]) -> None:
     context.observed.problem = "; ".join(filter(None, (known, *new))) or None
 
 
-def _concurrency(options: RunOptions) -> int:
+def concurrency_of(options: RunOptions) -> int:
     """Return the number of clients: the regular ones, and each node's standbys and final reader."""
     return options.clients + options.replicas * (STANDBYS_PER_NODE + 1)
 
 
-class _Adapted:
-    """The nodes of one run, and the clients that send requests to them."""
+class AdapterRun(Loading):
+    """The nodes of one run, and the clients of one load."""
 
-    def __init__(self, system: System, cluster: SystemCluster, context: RunContext) -> None:
-        self._system = system
-        self._workload = context.observed.workload or find_workload(context.options.workload)
-        self._keys: tuple[Any, ...] = ()
-        """The keys that the load used, for the final reads."""
-        self._context = context
-        self._stop = trio.Event()
-        self._clients: list[Client] = []
-        self._served: set[int] = set()
-        """The nodes whose clients had a request served before the first fault."""
+    def __init__(
+        self,
+        cluster: SystemCluster,
+        context: RunContext,
+        *,
+        served: set[int] | None = None,
+        processes: range | None = None,
+    ) -> None:
+        """Several loads on one cluster share `served`, and start their `processes` apart."""
+        super().__init__(context)
         self.cluster = cluster
-        self.barrier = Gate()
+        self.workload = context.observed.workload or find_workload(context.options.workload)
+        self._system = cluster.system
+        self._processes = processes or range(concurrency_of(context.options))
+        self._clients: list[Client] = []
+        self._served = set() if served is None else served
+        """The nodes whose clients had a request served before the first fault."""
+        context.observed.log_patterns = self._system.log_patterns
 
     async def start(self) -> None:
         """Start all nodes; raises StartError."""
@@ -173,16 +185,16 @@ class _Adapted:
                 context.recorder.annotate("nemesis", "leader", dict(named))
             await trio.sleep(_LOOK_AGAIN_S)
 
-    async def wait_ready(self) -> str | None:
-        """Fit the workload to the methods of a first client. Return the reason if that fails."""
+    async def wait_ready(self, node: int = 1) -> str | None:
+        """Fit the workload to the methods of a node's client. Return the reason if that fails."""
         options = self._context.options
-        probe = self._client(0)
+        probe = self._client(0, self.cluster.client_places[node - 1])
         try:
             with trio.fail_after(self._system.start_timeout_s):
                 methods = await probe.methods()
             workload = self._context.observed.workload or options.workload
-            self._workload = fitted(workload, methods, keys=options.keys)
-            self._context.observed.asked = self._workload.operations
+            self.workload = fitted(workload, methods, keys=options.keys)
+            self._context.observed.asked = self.workload.operations
         except WorkloadError as error:
             return str(error)
         except trio.TooSlowError:
@@ -195,7 +207,7 @@ class _Adapted:
 
     async def load(self) -> None:
         """Run the workload's load at the rate given in the options."""
-        options, workload = self._context.options, self._workload
+        options, workload = self._context.options, self.workload
         # Without reads, standby clients would mostly add operations with unknown outcomes.
         has_standbys = options.nemesis and workload.any_client and READS & set(workload.operations)
         count = options.clients + (STANDBYS_PER_NODE * options.replicas if has_standbys else 0)
@@ -206,21 +218,18 @@ class _Adapted:
         if has_standbys:
             nodes = [client.node.number for client in clients]
             load = with_standbys(load, nodes=nodes, timeout_s=self._system.operation_timeout_s)
-        if options.rate:
-            load = stagger(load, rate=options.rate)
-        played = await self._play(load, clients, stop=self._stop, gate=self.barrier)
-        self._keys = tuple(played.keys)
-        self._context.observed.note_load(workload, played)
-
-    def stop_loading(self) -> None:
-        """Stop sending new requests."""
-        self._stop.set()
+        async with closing_all(clients):
+            await self._play_load(workload, load, [self._worker(client) for client in clients])
 
     async def wait_serving(self) -> str | None:
         """Wait until every node is healthy."""
         await self.cluster.settle()
         with trio.move_on_after(HEAL_TIMEOUT_S):
-            while len(healthy := await self.cluster.healthy()) < len(self.cluster.nodes):  # noqa: ASYNC110
+            while len(healthy := await self.cluster.healthy()) < len(self.cluster.nodes):
+                self.cluster.check_alive()
+                for place in self.cluster.places:
+                    if place.number in self.cluster.nodes and not self.cluster.is_up(place.number):
+                        return f"{place.name} is not running"
                 await trio.sleep(_LOOK_AGAIN_S)
             return None
         names = [place.name for place in self.cluster.places if place.number in healthy]
@@ -230,17 +239,31 @@ class _Adapted:
         )
         return "; ".join((said, *self._system.complaints()))
 
-    async def read_finally(self) -> str | None:
-        """Read every key from each node, once the system has had the time that it needs to settle."""
-        if self._workload.settles:
+    async def read_finally(self, *, has_faults: bool = False) -> str | None:
+        """Read every key from each node, once the system has had the time that it needs to settle.
+
+        With `has_faults`, only healthy nodes are read, and they may be right not to respond.
+        """
+
+        async def read_all(client: Client) -> Played:
+            async with closing_all([client]):
+                return await self._play_final(self.workload.final(self._keys), self._worker(client))
+
+        if self.workload.settles:
             await trio.sleep(self._system.settle_s)
-        places = self.cluster.client_places
-        first = _concurrency(self._context.options) - len(places)
+        places, limit_s = self.cluster.client_places, HEAL_TIMEOUT_S + len(self._keys) * _READ_S
+        first = concurrency_of(self._context.options) - len(places)
+        clients = [self._client(first + number, place) for number, place in enumerate(places)]
+        if has_faults:
+            healthy = await self.cluster.healthy()
+            clients = [client for client in clients if client.node.number in healthy]
+            for client in (*clients, *clients[: len(clients) > 1]):
+                with trio.move_on_after(limit_s):
+                    await read_all(client)
+            return None
+        has_secondaries = len(self._served) < len(places)
         problem = await read_each_node(
-            [self._client(first + number, place) for number, place in enumerate(places)],
-            lambda client: self._play(self._workload.final(self._keys), [client]),
-            limit_s=HEAL_TIMEOUT_S + len(self._keys) * _READ_S,
-            has_secondaries=len(self._served) < len(places),
+            clients, read_all, limit_s=limit_s, has_secondaries=has_secondaries
         )
         return problem and f"{problem} after the cluster was healed"
 
@@ -289,35 +312,17 @@ class _Adapted:
             self._system,
             place or places[number % len(places)],
             self._context.recorder,
-            number=number,
-            concurrency=_concurrency(self._context.options),
+            number=self._processes[number],
+            concurrency=self._processes.stop,
         )
         self._clients.append(client)
         return client
 
-    async def _play(
-        self,
-        load: Load,
-        clients: Sequence[Client],
-        *,
-        stop: trio.Event | None = None,
-        gate: Gate | None = None,
-    ) -> Played:
-        return await play_with(
-            clients,
-            load,
-            random=self._context.random,
-            stop=stop,
-            gate=gate,
-            played=Played(keeps_latencies=False),  # the history has them
-            heard=self._hear,
-            served=self._note_served,
-        )
+    def _worker(self, client: Client) -> Worker:
+        async def perform(request: Request) -> Response:
+            response = await client.perform(request)
+            if isinstance(response, Ok) and not self._context.observed.fault_stats.faults:
+                self._served.add(client.node.number)
+            return response
 
-    def _hear(self, response: Response) -> None:
-        is_ok = isinstance(response, Ok)
-        self._context.progress.count(is_ok, isinstance(response, Info), is_read=response.f in READS)
-
-    def _note_served(self, client: Client) -> None:
-        if not self._context.observed.fault_stats.faults:
-            self._served.add(client.node.number)
+        return perform

@@ -1,7 +1,8 @@
 """gong's own replicas as a system under test: `gong run --system gong`."""
 
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from contextlib import asynccontextmanager, nullcontext
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
+from functools import partial
 from random import Random, SystemRandom
 from typing import Any, Final
 
@@ -10,6 +11,7 @@ import trio
 from gong.clients import Client, KvClient, RecordingClient, open_client
 from gong.harness.cluster.network.interface import Network
 from gong.harness.cluster.network.opening import open_network
+from gong.harness.faults.interface import ClientBarrier
 from gong.harness.own_store.bursts import MEAN, Bursts
 from gong.harness.own_store.cluster import LocalCluster, open_cluster
 from gong.harness.own_store.fault_targets import Replicas
@@ -17,13 +19,19 @@ from gong.harness.own_store.kv_workload import KvWorkload
 from gong.harness.own_store.leader_observer import Observer
 from gong.harness.own_store.pacer import Pacer
 from gong.harness.own_store.placement import spread_leaders
+from gong.harness.own_store.requests import METHODS, perform
 from gong.harness.own_store.session_client import SessionClient
 from gong.harness.own_store.timing import timing_of
+from gong.harness.run.adapter_run import checked_as
+from gong.harness.run.loading import Loading
 from gong.harness.run.options import RunOptions
 from gong.harness.run.system_under_test import NodePlace, RunContext, SystemUnderTest
+from gong.harness.workloads import Request, Worker, Workload
+from gong.harness.workloads.custom import fitted
+from gong.harness.workloads.per_client import seeded
+from gong.history import Ok, Response
 from gong.node.core.ballot import Ballot
 from gong.node.types import Address, ReplicaId
-from gong.node.wire.kv import Done, Get
 
 FIRST_LEADER_TIMEOUT_S: Final = 20.0
 HEAL_TIMEOUT_S: Final = 30.0
@@ -42,10 +50,13 @@ FINAL_READ_TIMEOUT_S: Final = 10.0
 class OwnReplicas:
     """Implements `gong.harness.run.system_under_test.SystemFactory`."""
 
+    def __init__(self, workload: Workload | None = None) -> None:
+        self._workload = workload
+
     def header(self, options: RunOptions) -> Mapping[str, Any]:
         """Return the fields that describe the cluster in the header of the history."""
         said: dict[str, Any] = {
-            "model": "kv",
+            "model": checked_as(self._workload or "kv"),
             "protocol": options.protocol,
             "replicas": options.replicas,
         }
@@ -59,6 +70,7 @@ class OwnReplicas:
     async def open(self, context: RunContext) -> AsyncIterator[SystemUnderTest]:
         """Configure a master and the replicas in the run directory."""
         options, open_links = context.options, nullcontext[Network | None](None)
+        context.observed.workload = self._workload
         if options.network != "direct":
             open_links = open_network(  # type: ignore[assignment]
                 options.network, nodes=options.replicas, random=Random(options.seed)
@@ -85,19 +97,20 @@ class OwnReplicas:
             yield _Own(cluster, context, network)
 
 
-class _Own:
+class _Own(Loading):
     """gong's own replicas, and the clients that run the workload against them."""
 
     def __init__(self, cluster: LocalCluster, context: RunContext, network: Network | None) -> None:
+        super().__init__(context)
         self._local = cluster
-        self._context = context
-        self._options = context.options
-        self._workload = KvWorkload(keys=context.options.keys, random=context.random)
-        self._has_sessions = cluster.config.rules.orders_sessions
-        rate = context.options.rate
-        if rate and self._has_sessions:
-            rate /= MEAN
-        self.barrier = Pacer(rate=rate, random=context.random)
+        self._options = options = context.options
+        custom = context.observed.workload
+        methods = METHODS if custom else ("get", "put", "cas")
+        self._workload = fitted(custom or "kv", methods, keys=options.keys)
+        self._pacer = None
+        """Paces sessions. They issue several operations at once, which a load cannot express."""
+        if cluster.config.rules.orders_sessions and custom is None:
+            self._pacer = Pacer(rate=options.rate and options.rate / MEAN, random=context.random)
         self._observer = Observer(cluster.config, self._on_leader)
         self.cluster = Replicas(cluster, self._observer, network)
         self._node_names: dict[Address | None, str] = {
@@ -132,66 +145,83 @@ class _Own:
             return "the leaders could not be spread over the processes"
         return None
 
+    @property
+    def barrier(self) -> ClientBarrier:
+        """The barrier of the sessions, or else that of the load."""
+        return self._pacer or self._gate
+
     async def load(self) -> None:
-        """Run all clients until the pacer is closed."""
+        """Run all clients until `stop_loading` is called."""
+        options, load = self._options, self._workload.load
+        if self._pacer is not None:
+            shared = KvWorkload(keys=options.keys, random=self._context.random)
+            self.played.keys = dict.fromkeys(shared.keys)
+            async with trio.open_nursery() as sessions:
+                for number in range(options.clients):
+                    sessions.start_soon(self._run_sessions, number, shared, self._pacer)
+            return
+        if self._workload.any_client:
+            load = seeded(load, seed=options.seed, clients=options.clients)
         async with trio.open_nursery() as clients:
-            for number in range(self._options.clients):
-                clients.start_soon(self._client, number)
+            workers = [await clients.start(self._keep_open, n) for n in range(options.clients)]
+            await self._play_load(self._workload, load, workers)
+            clients.cancel_scope.cancel()
 
     def stop_loading(self) -> None:
-        """Close the pacer, so that clients send no new requests."""
-        self.barrier.close()
+        """Stop sending new requests."""
+        super().stop_loading()
+        if self._pacer is not None:
+            self._pacer.close()
 
-    async def _client(self, number: int) -> None:
-        context, concurrency = self._context, self._options.clients + 1
+    async def _keep_open(self, number: int, task_status: trio.TaskStatus[Worker]) -> None:
+        async with self._client(number, OPERATION_TIMEOUT_S) as client:
+            task_status.started(self._worker(client, number))
+            try:
+                await trio.sleep_forever()
+            finally:
+                self._context.observed.retries += client.retries
+
+    async def _run_sessions(self, number: int, shared: KvWorkload, pacer: Pacer) -> None:
         # Retries draw from another generator, so that they do not change the requests.
-        random = Random(f"client {self._options.seed} {number}")
-        workload = self._workload.of_client(number, clients=self._options.clients, random=random)
-        async with open_client(
-            cluster=self._local.config.cluster,
-            shards=self._local.shards,
-            master=self._local.config.master,
-            protocol=self._options.protocol,
-            timeout_s=SESSION_OPERATION_TIMEOUT_S if self._has_sessions else OPERATION_TIMEOUT_S,
-            random=Random(self._options.seed * 1000 + number),
-        ) as client:
-            if self._has_sessions:
-                sessions = SessionClient(
-                    KvClient(client),
-                    context.recorder,
-                    bursts=Bursts(workload, random),
-                    workload=workload,
-                    pacer=self.barrier,
-                    process=number,
-                    concurrency=concurrency,
-                    random=random,
-                    count=context.progress.count,
-                    node_names=self._node_names,
-                )
-                await sessions.run()
-                context.observed.retries += sessions.retries
-                return
-            recording = RecordingClient(
+        context, random = self._context, Random(f"client {self._options.seed} {number}")
+        workload = shared.of_client(number, clients=self._options.clients, random=random)
+        async with self._client(number, SESSION_OPERATION_TIMEOUT_S) as client:
+            sessions = SessionClient(
                 KvClient(client),
                 context.recorder,
+                bursts=Bursts(workload, random),
+                workload=workload,
+                pacer=pacer,
                 process=number,
-                concurrency=concurrency,
-                served_by=self._served_by(client),
+                concurrency=self._options.clients + 1,
+                random=random,
+                count=context.progress.count,
+                node_names=self._node_names,
             )
-            retries = 0
-            while await self.barrier.turn():
-                operation = workload.next()
-                process = recording.process
-                result = await recording.perform(operation)
-                context.progress.count(result is not None, recording.process != process)
-                context.observed.retries += client.retries - retries
-                retries = client.retries
-                if isinstance(result, Done):
-                    workload.done(operation, result)
+            await sessions.run()
+            context.observed.retries += sessions.retries
 
-    def _served_by(self, client: Client) -> Callable[[str], str | None]:
-        """Return a function that names the replica that last responded to `client` for a key."""
-        return lambda key: self._node_names.get(client.responder(key))
+    def _client(
+        self, number: int, timeout_s: float, only: Sequence[Sequence[Address]] = ()
+    ) -> AbstractAsyncContextManager[Client]:
+        return open_client(
+            cluster=self._local.config.cluster,
+            shards=only or self._local.shards,
+            master=None if only else self._local.config.master,
+            protocol=self._options.protocol,
+            timeout_s=timeout_s,
+            random=Random(self._options.seed * 1000 + number),
+        )
+
+    def _worker(self, client: Client, number: int) -> Worker:
+        recording = RecordingClient(
+            KvClient(client),
+            self._context.recorder,
+            process=number,
+            concurrency=self._options.clients + 1,
+            served_by=lambda key: self._node_names.get(client.responder(key)),
+        )
+        return partial(perform, recording)
 
     async def wait_serving(self) -> str | None:
         """Wait until each replica has executed all that was chosen."""
@@ -217,26 +247,20 @@ class _Own:
         return None
 
     async def _read_keys(self, shards: Sequence[Sequence[Address]]) -> str | None:
-        concurrency = self._options.clients + 1
-        process = self._options.clients
-        async with open_client(
-            cluster=self._local.config.cluster,
-            shards=shards,
-            protocol=self._options.protocol,
-            timeout_s=FINAL_READ_TIMEOUT_S,
-            random=Random(self._options.seed * 1000 + process),
-        ) as client:
-            recording = RecordingClient(
-                KvClient(client),
-                self._context.recorder,
-                process=process,
-                concurrency=concurrency,
-                served_by=self._served_by(client),
-            )
-            for key in self._workload.keys:
-                if await recording.perform(Get(key)) is None:
-                    return f"the key {key!r} could not be read after the cluster was healed"
-        return None
+        number, unread = self._options.clients, None
+        async with self._client(number, FINAL_READ_TIMEOUT_S, shards) as client:
+            worker = self._worker(client, number)
+
+            async def read(request: Request) -> Response:
+                nonlocal unread
+                if not isinstance(response := await worker(request), Ok):  # the client has retried
+                    unread = f"the key {request.key!r} could not be read"
+                    reading.cancel()
+                return response
+
+            with trio.CancelScope() as reading:
+                await self._play_final(self._workload.final(sorted(self._keys)), read)
+        return unread and f"{unread} after the cluster was healed"
 
     def end(self) -> None:
         """Record the servers that exited unexpectedly."""

@@ -32,7 +32,7 @@ from gong.harness.run.database_options import configure, with_adapter_for_transa
 from gong.harness.run.definition import Test, adapter_of, system_name
 from gong.harness.run.host_requirements import count_nodes, lacks_of_hosts
 from gong.harness.run.options import ALL, OWN, OWN_OPTIONS, UNNAMED, RunOptions, validate
-from gong.harness.run.own_store import OPERATION_TIMEOUT_S
+from gong.harness.run.own_store import OPERATION_TIMEOUT_S, OwnReplicas
 from gong.harness.run.references import is_reference, load_reference
 from gong.harness.run.replay import replayed_options, replayed_plan
 from gong.harness.run.runner import plan_for
@@ -76,7 +76,7 @@ def prepare(
     options = _with_recommendations(_with_hosts(given, adapter), adapter)
     options = configure(options, adapter, _model(options, workload))
     if adapter is None:
-        _check_own(options)
+        _check_own(options, workload)
     wanted: Kind | None = given.get("network")
     lacks = _lacks(options, adapter, wanted)
     asked = options.nemesis if plan is None else [fault.kind for fault in plan]
@@ -97,13 +97,14 @@ def prepare(
         options = replace(options, nemesis=(*kept, *added))
     if not options.hosts:
         options = replace(options, network=_network(kinds, wanted, adapter))
+    model = checked_as(workload or options.workload)
     if adapter is None:
-        return PreparedRun(options=options, plan=plan)
+        return PreparedRun(options=options, plan=plan, system=OwnReplicas(workload), model=model)
     return PreparedRun(
         options=options,
         plan=plan,
         system=Adapted(adapter, workload, wants_cuts=_may_need(Ability.CUT, kinds)),
-        model=checked_as(workload or options.workload),
+        model=model,
         shares_servers=bool(options.hosts) or not adapter.implements("command"),
     )
 
@@ -238,9 +239,9 @@ def _names(nemesis: str | Sequence[str]) -> tuple[str, ...]:
     return names
 
 
-def _check_own(options: RunOptions) -> None:
+def _check_own(options: RunOptions, workload: Workload | None) -> None:
     """Reject options that gong's own store does not support."""
-    if options.workload != "kv":
+    if workload is None and options.workload != "kv":
         raise InputError(
             f"--workload: {options.workload} is for other systems; gong's own store supports "
             "only kv"

@@ -10,7 +10,7 @@ from gong.harness.client_errors import Tracebacks
 from gong.harness.faults.interface import ClientBarrier, Cluster, FaultStats
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import RunOptions
-from gong.harness.workloads import Played, Workload
+from gong.harness.workloads import Workload
 from gong.history import Recorder
 
 
@@ -91,15 +91,6 @@ class Observed:
     warnings: list[str] = field(default_factory=list)
     log_patterns: Sequence[str] = ()
     """The adapter's regular expressions for log lines that fail the run."""
-
-    def note_load(self, workload: Workload, played: Played) -> None:
-        """Record which operations must have succeeded, and what a user's own load has sent."""
-        self.asked = workload.operations or tuple(played.sent)
-        if not played.sent:
-            self.problem = self.problem or "the load sent no request"
-        elif self.workload is not None:
-            sent = ", ".join(f"{f} {count:,}" for f, count in played.sent.items())
-            self.notes.append(f"The load sent these requests: {sent}.")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -13,6 +13,7 @@ from gong.harness.faults.interface import FaultStats, Kill
 from gong.harness.faults.plan import Plan
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import RunOptions
+from gong.harness.run.own_store import OwnReplicas
 from gong.harness.run.system_under_test import Observed, Progress, SystemFactory
 from gong.history import Recorder
 
@@ -40,7 +41,7 @@ class FakeRun:
         keep: None,
     ) -> Observed:
         assert keep is None
-        assert (system is None) == (options.system == "gong")
+        assert isinstance(system, OwnReplicas) == (options.system == "gong")
         self.options = options
         directory.write_plan(plan)
         (directory.path / "data").mkdir()

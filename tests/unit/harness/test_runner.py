@@ -229,7 +229,7 @@ async def test_a_run_loads_kills_heals_and_reads_every_key_last(
         ("get", "k0", Outcome.OK),
         ("get", "k1", Outcome.OK),
     ]
-    assert progress.ok + progress.failed + progress.unknown == len(history.operations) - 2
+    assert progress.ok + progress.failed + progress.unknown == len(history.operations)
     assert history.header["concurrency"] == 5
     text = directory.history.read_text()
     for mark in ('"f":"leader"', '"f":"kill"', '"f":"restart"', '"f":"heal"'):

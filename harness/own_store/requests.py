@@ -1,0 +1,37 @@
+"""Perform the requests of a workload with a client of gong's own store."""
+
+from typing import Final
+
+from gong.clients import RecordingClient
+from gong.harness.errors import UserCodeError
+from gong.harness.workloads import Request
+from gong.history import MISMATCH, Fail, Info, Ok, Response
+from gong.node.wire.kv import Append, Cas, Delete, Done, Get, Operation, Put
+
+METHODS: Final = ("get", "put", "cas", "delete", "append")
+
+
+async def perform(client: RecordingClient, request: Request) -> Response:
+    """Perform and record a request, and return its outcome for the load to learn from."""
+    process, f = client.process, request.f
+    result = await client.perform(_operation(request))
+    if isinstance(result, Done):
+        return Ok(process=process, f=f, value=result.value if f == "get" else request.value)
+    if client.process != process:
+        return Info(process=process, f=f)
+    return Fail(process=process, f=f, error="rejected" if result is None else MISMATCH)
+
+
+def _operation(request: Request) -> Operation:
+    match request.f, request.arguments:
+        case "get" | "delete", [str(key)]:
+            return Get(key) if request.f == "get" else Delete(key)
+        case "put" | "append", [str(key), str(value)]:
+            return Put(key, value) if request.f == "put" else Append(key, value)
+        case "cas", [str(key), str() | None as old, str(new)]:
+            return Cas(key, old, new)
+        case _:
+            raise UserCodeError(
+                f"the load requested {request.f}{request.arguments!r}, but gong's own store needs "
+                "a key, and takes only strings"
+            )

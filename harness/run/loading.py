@@ -1,0 +1,71 @@
+"""Run a workload's load and final reads with the clients of any kind of system."""
+
+from collections.abc import Sequence
+from typing import Any
+
+import trio
+
+from gong.harness.faults.interface import ClientBarrier
+from gong.harness.run.system_under_test import RunContext
+from gong.harness.workloads import Gate, Load, Played, Request, Worker, Workload, play, stagger
+from gong.harness.workloads.per_client import READS
+from gong.history import MISMATCH, Fail, Info, Ok, Response
+
+
+class Loading:
+    """The part of a `SystemUnderTest` that paces, stops and counts its requests."""
+
+    def __init__(self, context: RunContext) -> None:
+        self._context = context
+        self._stop = trio.Event()
+        self._gate = Gate()
+        self.played = Played(keeps_latencies=False)  # the history has them
+
+    @property
+    def barrier(self) -> ClientBarrier:
+        """The barrier with which a fault makes clients send their requests at the same time."""
+        return self._gate
+
+    def stop_loading(self) -> None:
+        """Stop sending new requests."""
+        self._stop.set()
+
+    @property
+    def _keys(self) -> tuple[Any, ...]:
+        """The keys that the load has used."""
+        return tuple(self.played.keys)
+
+    async def _play_load(self, workload: Workload, load: Load, workers: Sequence[Worker]) -> None:
+        """Run `load`, a form of the workload's load, until it ends or is stopped."""
+        context, observed = self._context, self._context.observed
+        await play(
+            stagger(load, rate=context.options.rate) if context.options.rate else load,
+            [self._counted(worker) for worker in workers],
+            random=context.random,
+            stop=self._stop,
+            gate=self._gate,
+            played=self.played,
+        )
+        observed.asked = workload.operations or tuple(self.played.sent)
+        if not observed.asked:
+            observed.problem = observed.problem or "the load sent no request"
+        elif observed.workload is not None:
+            sent = ", ".join(f"{f} {count:,}" for f, count in self.played.sent.items())
+            observed.notes.append(f"The load sent these requests: {sent}.")
+
+    async def _play_final(self, reads: Load, worker: Worker) -> Played:
+        """Perform final reads with one client."""
+        return await play(reads, [self._counted(worker)], random=self._context.random)
+
+    def _counted(self, worker: Worker) -> Worker:
+        async def perform(request: Request) -> Response:
+            response = await worker(request)
+            is_mismatch = isinstance(response, Fail) and response.error == MISMATCH
+            self._context.progress.count(
+                isinstance(response, Ok) or is_mismatch,
+                isinstance(response, Info),
+                is_read=request.f in READS or is_mismatch,
+            )
+            return response
+
+        return perform
