@@ -3,13 +3,13 @@
 When the fault ends, the clock is set to the true time, which is another jump.
 """
 
+# mypy: disable-error-code=mutable-override
 from random import Random
 from typing import Final
 
-import trio
-
-from gong.harness.cluster.clocks import Clock, Skew
-from gong.harness.faults.fault import Fault
+from gong.harness.cluster.clocks import Skew
+from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.fault import Fault, Need, Role
 
 _OFFSETS_S: Final = (2.0, 3600.0)
 """From the length of a short lease to that of a long one."""
@@ -18,43 +18,32 @@ _OFFSETS_S: Final = (2.0, 3600.0)
 class _OfClocks(Fault):
     """The base class of clock faults."""
 
+    role = Role.NODE
+    needs = (Need.CLOCK,)
+    marks_start = True
+    # Many correct systems assume bounded clock error, and gong cannot move every clock.
+    in_all = False
+
     def _draw(self, random: Random) -> Skew:
         raise NotImplementedError
 
-    async def strike(self) -> None:
-        """Move the target's clock for the planned length."""
-        nodes = await self._choose()
-        if not nodes:
-            return
-        skew = self._draw(self._target.random)
-        self._begin(nodes)
-        async with trio.open_nursery() as moving:
-            for clock in self._clocks():
-                await moving.start(clock.follow, skew)
-            self._annotate_start(self.name, nodes, skew.details)
-            await self._hold()
-            moving.cancel_scope.cancel()
-        await self.heal()
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Move the targets' clocks."""
+        skew = self._draw(random)
+        for node in cluster.targets:
+            await cluster.background.start(cluster.clock(node).follow, skew)
+        cluster.begin(*cluster.targets, details=skew.details)
 
-    async def heal(self) -> None:
+    async def heal(self, cluster: ClusterControl) -> None:
         """Set the clocks to the true time."""
-        await trio.lowlevel.checkpoint()
-        if self._fault is not None:
-            self._effects = {"clock_was_read": any(clock.was_read() for clock in self._clocks())}
-            for clock in self._clocks():
-                clock.set(0)
-            self._annotate_end(f"heal-{self.name}", self._fault.nodes)
-            self._end()
-
-    def _clocks(self) -> list[Clock]:
-        assert self._fault is not None
-        return [self._target.clocks[self._target.host_of(node)] for node in self._fault.nodes]
+        clocks = [cluster.clock(node) for node in cluster.targets]
+        cluster.results["clock_was_read"] = any(clock.was_read() for clock in clocks)
+        for clock in clocks:
+            clock.set(0)
 
 
 class ClockJump(_OfClocks):
     """Sets a clock forward or back."""
-
-    name = "clock-jump"
 
     def _draw(self, random: Random) -> Skew:
         return Skew(offset_s=_offset_s(random))
@@ -63,16 +52,12 @@ class ClockJump(_OfClocks):
 class ClockStrobe(_OfClocks):
     """Flips a clock between a wrong time and the true time, many times a second."""
 
-    name = "clock-strobe"
-
     def _draw(self, random: Random) -> Skew:
         return Skew(offset_s=_offset_s(random), strobe_s=random.choice((0.02, 0.05, 0.2)))
 
 
 class ClockDrift(_OfClocks):
     """Makes a clock run too fast or too slowly."""
-
-    name = "clock-drift"
 
     def _draw(self, random: Random) -> Skew:
         return Skew(rate=random.choice((0.25, 0.5, 0.9, 1.1, 2.0, 4.0)))

@@ -1,113 +1,94 @@
-"""What all nemeses share: choosing a target, lasting as planned, and annotating the history."""
+"""The interface that built-in faults and users' own faults implement."""
 
-from collections.abc import Mapping, Sequence
-from typing import ClassVar, Final
+import re
+from collections.abc import Awaitable, Mapping
+from enum import Enum, auto
+from random import Random
+from typing import TypeAlias
 
-import trio
+from gong.harness.cluster.network.interface import Ability
+from gong.harness.faults.control import ClusterControl
 
-from gong.harness.faults.interface import ActiveFault, Target
-from gong.harness.faults.plan import Aim
 
-ELECTION_TIMEOUT_S: Final = 10.0
-"""How long a fault waits for a leader to appear."""
+class Need(Enum):
+    """Something that a fault requires of the system or the machine, apart from its network."""
+
+    LEADER = auto()
+    """The system says which node leads."""
+    KILL = auto()
+    """Nodes can be killed and restarted."""
+    PAUSE = auto()
+    CHILDREN = auto()
+    """A node may have several processes, which gong can signal separately."""
+    CLIENT_LINKS = auto()
+    """The network also has the links between clients and nodes."""
+    DISK = auto()
+    """gong can mount its own file system on the nodes' data directories."""
+    CLOCK = auto()
+    """gong can start the nodes on clocks that it controls."""
+
+
+Needs: TypeAlias = tuple[Need | Ability, ...]
+Lacks: TypeAlias = Mapping[Need | Ability, str]
+"""The needs that a run cannot meet, each with the reason."""
+
+
+class Role(Enum):
+    """How a plan uses a kind of fault."""
+
+    LEADER = auto()
+    """It takes out the leader, and usually lasts until another node has taken over."""
+    ELECTION = auto()
+    """It takes out the leader and disturbs the election. Other faults would spoil its timing."""
+    NODE = auto()
+    """It takes out one node. A plan targets every node in turn."""
+    SPLIT = auto()
+    """It splits the nodes. A plan puts every node on the worse side in turn."""
+    CLUSTER = auto()
+    """It chooses its own targets, or hits all nodes."""
+    BACKGROUND = auto()
+    """The system keeps working, so other faults can be injected meanwhile."""
 
 
 class Fault:
-    """The base class of nemeses.
+    """The base class of faults. Implement `inject`, and `heal` if there is something to undo.
 
-    A subclass's `strike` injects the fault, calls `_begin`, `_annotate_start` and `_hold`, and then
-    heals. Its `heal` undoes the fault if `_fault` is set, and calls `_annotate_end` and `_end`.
+    gong decides when the fault starts and ends, counts it, and records it in the history.
     """
 
-    name: ClassVar[str]
-    default_aim: ClassVar[Aim] = None
-    """The target if the plan names none."""
-    restarts: ClassVar[bool] = False
-    """Whether healing the fault starts nodes."""
+    name: str
+    """The name in plans and results. By default, the class `SlowDisk` is called `slow-disk`."""
+    role: Role = Role.CLUSTER
+    needs: Needs = ()
+    nodes_min: int = 1
+    """With fewer nodes the fault has no effect, so `--nemesis all` leaves it out."""
+    in_all: bool = True
+    """Whether `--nemesis all` includes it. Correct systems must survive such a fault."""
+    affects: str = "requests"
+    """What the fault counts with `cluster.count_effect`, for messages."""
+    marks_start: bool = False
+    """Whether the fault starts only when `inject` calls `cluster.begin`, `kill` or `pause`. If it
+    calls none of them, it is not counted. Otherwise the fault starts just before `inject`."""
 
-    def __init__(self, target: Target) -> None:
-        self._target = target
-        self._fault: ActiveFault | None = None
-        self._effects: Mapping[str, object] = {}
-        """What the fault turned out to do, for the annotation of its end."""
+    def __init_subclass__(cls) -> None:
+        if "name" not in vars(cls):
+            cls.name = re.sub(r"(?<=[a-z\d])(?=[A-Z])", "-", cls.__name__).lower()
 
-    async def strike(self) -> None:
-        """Inject the fault, keep it in place for its planned length, and undo it."""
-        raise NotImplementedError
+    @classmethod
+    def why_not(cls, lacks: Lacks) -> str:
+        """Return why the fault is unavailable, or "" if it is available."""
+        return next((lacks[need] for need in cls.needs if need in lacks), "")
 
-    async def heal(self) -> None:
-        """Undo the fault if it is still in place."""
-        raise NotImplementedError
-
-    @property
-    def _aim(self) -> Aim:
-        planned = self._target.planned
-        return (planned and planned.target) or self.default_aim
-
-    async def _wait_moment(self) -> None:
+    async def wait(self, cluster: ClusterControl) -> None:
         """Wait for the best moment to inject the fault. By default, any moment will do."""
 
-    async def _choose(self) -> list[int]:
-        """Wait for the right moment, and return the nodes to hit. There may be none."""
-        target, aim = self._target, self._aim
-        if aim == "leader":
-            with trio.move_on_after(ELECTION_TIMEOUT_S):
-                while True:
-                    leader = await target.cluster.wait_leader()
-                    await self._wait_moment()
-                    if target.cluster.leads(leader):
-                        return [leader]
-            return []
-        node = aim or target.random.choice(target.hosts)
-        await self._wait_moment()
-        if node != "others":
-            return [node]
-        hit = {target.host_of(each) for fault in target.active for each in fault.nodes}
-        return [each for each in target.hosts if each not in hit]
+    def inject(self, cluster: ClusterControl, random: Random) -> Awaitable[None] | None:
+        """Put the fault in place. Take all choices from `random`, so that a replay repeats them."""
+        raise NotImplementedError
 
-    def _begin(self, nodes: Sequence[int]) -> ActiveFault:
-        """Count the fault, which has just been injected, and mark it as active."""
-        fault_stats = self._target.fault_stats
-        fault_stats.count(self.name)
-        self._fault = ActiveFault(number=sum(fault_stats.faults.values()), nodes=tuple(nodes))
-        self._target.active.append(self._fault)
-        return self._fault
+    def heal(self, cluster: ClusterControl) -> Awaitable[None] | None:
+        """Undo the fault. gong then restores the links, and resumes and restarts the nodes."""
 
-    async def _hold(self) -> None:
-        """Wait until the fault is due to end."""
-        assert self._fault is not None
-        if self._target.hold is None:
-            await trio.sleep(self._target.interval_s / 2)
-        else:
-            await self._target.hold(self._fault)
 
-    def _end(self) -> None:
-        """Mark the fault as over."""
-        if self._fault is not None:
-            self._target.active.remove(self._fault)
-            self._fault = None
-
-    def _annotate_start(
-        self, f: str, nodes: Sequence[int], details: Mapping[str, object] | None = None
-    ) -> None:
-        """Record that the fault is in place on these nodes."""
-        assert self._fault is not None
-        value = {**self._named(nodes), **(details or {})}
-        if self._aim == "leader":
-            value.setdefault("leader", True)
-        value |= {"nemesis": self.name, "starts": self._fault.number}
-        self._target.recorder.annotate("nemesis", f, value)
-
-    def _annotate_end(self, f: str, nodes: Sequence[int] = ()) -> None:
-        """Record that the fault is over on these nodes, by default on all."""
-        value = self._named(nodes)
-        if self._fault is not None:
-            value |= {**self._effects, "ends": self._fault.number}
-        self._target.recorder.annotate("nemesis", f, value)
-
-    def _named(self, nodes: Sequence[int]) -> dict[str, object]:
-        """Return fields such as `{"node": "n2"}` for one node, or `{"nodes": […]}` for several."""
-        names = [self._target.cluster.named(node) for node in nodes]
-        if len(names) <= 1:
-            return dict(*names)
-        return {f"{field}s": [name[field] for name in names] for field in names[0]}
+Kind: TypeAlias = Fault | type[Fault]
+"""A kind of fault. If it is a class, each injection gets a new instance."""

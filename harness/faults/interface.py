@@ -1,7 +1,8 @@
 """The interfaces of fault injection: what a nemesis can act on, and what it must report."""
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from math import inf
 from random import Random
 from typing import Protocol
 
@@ -121,7 +122,7 @@ class ActiveFault:
     """A fault that is in place."""
 
     number: int
-    """The fault's identity in annotations, unique in the run."""
+    """The fault's identity in annotations, unique in the run. It is 0 until the fault starts."""
     nodes: tuple[int, ...]
     """The nodes that it hit, or none if it affects the whole cluster."""
     keeps_down: bool = False
@@ -158,6 +159,8 @@ class Target:
     """The entry of the plan that the nemesis carries out."""
     hold: Callable[[ActiveFault], Awaitable[None]] | None = None
     """Waits until a planned fault is due to end."""
+    end: float = inf
+    """The time limit of the run, on Trio's clock."""
 
     @property
     def hosts(self) -> list[int]:
@@ -167,6 +170,11 @@ class Target:
     def host_of(self, node: int) -> int:
         """Return the member of `hosts` that shares its process with `node`."""
         return node if self.processes is None else (node - 1) % self.processes + 1
+
+    def on_hosts_of(self, nodes: Iterable[int]) -> list[int]:
+        """Return these nodes, and those that share a process with them."""
+        hosts = set(map(self.host_of, nodes))
+        return [node for node in self.cluster.nodes if self.host_of(node) in hosts]
 
 
 class Nemesis(Protocol):

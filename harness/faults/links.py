@@ -1,7 +1,9 @@
 """Network faults: partitions, delays, resets, and packet loss, duplication and reordering."""
 
+# mypy: disable-error-code=mutable-override
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
 from itertools import permutations
 from random import Random
 from typing import ClassVar, Final
@@ -9,11 +11,10 @@ from typing import ClassVar, Final
 import trio
 
 from gong.harness.cluster.network.interface import CLIENTS, Ability, Network
-from gong.harness.cluster.network.partitions import SHAPES, Cut
-from gong.harness.faults.fault import Fault
+from gong.harness.cluster.network.partitions import SHAPES, Cut, cut_links
+from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.fault import Fault, Need, Role
 from gong.harness.faults.interface import Target
-from gong.harness.faults.plan import Aim
-from gong.harness.faults.process import wait_in_flight
 
 SLOW_S: Final = 0.15
 """Half the election timeout of gong's replicas, and about a third of etcd's. Messages still arrive,
@@ -27,94 +28,105 @@ SHARE: Final = 0.2
 tenth of its speed."""
 
 
-def reset_links(target: Target) -> None:
-    """Restore all links, and then apply the effects that the active faults have on them."""
-    network = target.cluster.network
-    assert network is not None, "the system has no links"
-    network.heal()
-    for fault in target.active:
-        if fault.set_links is not None:
-            fault.set_links(network)
-
-
 class Links(Fault):
-    """The base class of network faults."""
+    """The base class of network faults. By default, they change all links between nodes alike."""
 
+    role, nodes_min = Role.BACKGROUND, 2
+    affects = "traffic"
+    marks_start = True
     ability: ClassVar[Ability]
     """The ability that the network must have."""
+    details: ClassVar[Mapping[str, object]] = {}
 
-    async def strike(self) -> None:
-        """Inject the fault for its planned length."""
-        await self._disturb(())
+    def __init_subclass__(cls) -> None:
+        super().__init_subclass__()
+        if "ability" in vars(cls):
+            cls.needs = (cls.ability,)
 
-    async def _disturb(self, nodes: Sequence[int], *, causes_failover: bool = False) -> None:
-        network = self._network
-        before, details = network.hits, self._inject(network)
-        fault = self._begin(nodes)
-        fault.set_links, fault.causes_failover = self._set_links, causes_failover
-        await self._target.cluster.settle()
-        self._annotate_start(self.name, nodes, details)
-        await self._hold()
-        await self._target.cluster.settle()  # remote hosts report their hits only when asked
-        self._target.fault_stats.count_effect(self.name, network.hits - before)
-        await self.heal()
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Change the links."""
+        await cluster.set_links(partial(self._change_all, cluster.nodes), counts=self.ability)
+        cluster.begin(*cluster.targets, details=self.details)
 
-    async def heal(self) -> None:
-        """Restore the links, except for the effects of other faults that are still active."""
-        await trio.lowlevel.checkpoint()
-        if self._fault is None:
-            return
-        self._fault.set_links = None
-        reset_links(self._target)
-        await self._target.cluster.settle()
-        self._annotate_end(f"heal-{self.name}")
-        self._end()
+    def _change_all(self, nodes: Sequence[int], network: Network) -> None:
+        for link in permutations(nodes, 2):
+            self._change(network, link)
 
-    @property
-    def _network(self) -> Network:
-        network = self._target.cluster.network
-        assert network is not None, f"{self.name} needs a network"
-        return network
-
-    def _inject(self, network: Network) -> Mapping[str, object]:
-        """Inject the fault, and return the details for its annotation."""
+    def _change(self, network: Network, link: Cut) -> None:
         raise NotImplementedError
 
-    def _set_links(self, network: Network) -> None:
-        self._inject(network)
 
-    def _pairs(self) -> Iterable[tuple[int, int]]:
-        """Return all directed links between nodes."""
-        return permutations(self._target.hosts, 2)
+class Partition(Links):
+    """The base class of faults that cut links."""
 
-
-class _Partition(Links):
+    role = Role.SPLIT
     ability = Ability.CUT
     shapes: ClassVar[tuple[str, ...]]
 
-    async def strike(self) -> None:
-        """Cut the links of one shape for the planned length."""
-        target = self._target
-        self._shape = target.random.choice(self.shapes)
-        if self._aim is not None:
-            chosen = [target.host_of(node) for node in await self._choose()]
-            if not chosen:
-                return
-            self._cuts = _context(self._shape, chosen[0], target.hosts, target.random)
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Cut the links of one shape."""
+        run, nodes, shape = cluster.run, cluster.nodes, random.choice(self.shapes)
+        if cluster.targets:
+            cuts = _cuts_around(shape, run.host_of(cluster.targets[0]), nodes, random)
+        elif shape == "clients":
+            # Clients may send everything to a leader, and not notice another node's absence.
+            cuts = SHAPES[shape]([*filter(run.cluster.leads, nodes)] or nodes, random)
         else:
-            nodes = target.hosts
-            if self._shape == "clients":
-                # Clients may send everything to a leader, and not notice another node's absence.
-                nodes = [node for node in nodes if target.cluster.leads(node)] or nodes
-            self._cuts = SHAPES[self._shape](nodes, target.random)
-        hit = _worst_hit(self._cuts)
-        has_majority = self._shape in {"one", "half"} and 2 * len(hit) < len(target.hosts)
-        await self._disturb(hit, causes_failover=has_majority)
+            cuts = SHAPES[shape](nodes, random)
+        hit = _worst_hit(cuts)
+        cluster.state.causes_failover = shape in {"one", "half"} and 2 * len(hit) < len(nodes)
+        await cluster.set_links(partial(cut_links, cuts), counts=self.ability)
+        cluster.begin(*hit, details=describe_cuts(run, shape, cuts))
 
-    def _inject(self, network: Network) -> Mapping[str, object]:
-        for source, end in self._cuts:
-            network.cut(source, end)
-        return describe_cuts(self._target, self._shape, self._cuts)
+
+class AnyPartition(Partition):
+    """Partitions the nodes in a different shape each time."""
+
+    name, shapes = "partition", tuple(shape for shape in SHAPES if shape != "clients")
+    in_all = False  # `all` has each shape under its own name
+
+
+class PartitionLeader(Partition):
+    """Isolates the leader from the other nodes. Clients can still reach it."""
+
+    shapes, role, needs = ("one",), Role.LEADER, (Need.LEADER, Ability.CUT)
+
+
+class PartitionOne(Partition):
+    """Isolates one node from the other nodes."""
+
+    shapes, role = ("one",), Role.NODE
+
+
+class PartitionHalf(Partition):
+    """Splits the nodes into a majority and a minority."""
+
+    shapes, nodes_min = ("half",), 4
+
+
+class PartitionRing(Partition):
+    """Lets each node reach a different majority."""
+
+    shapes, role, nodes_min = ("ring",), Role.CLUSTER, 4
+
+
+class PartitionBridge(Partition):
+    """Splits the nodes into two groups, with one node that can reach both."""
+
+    shapes, nodes_min = ("bridge",), 3
+
+
+class PartitionOneWay(Partition):
+    """Lets one node send but not receive, or the reverse."""
+
+    shapes = ("one-way",)
+
+
+class PartitionClients(Partition):
+    """Cuts the clients off from one node."""
+
+    shapes, role, nodes_min = ("clients",), Role.CLUSTER, 1
+    needs = (Need.CLIENT_LINKS, Ability.CUT)
 
 
 def describe_cuts(target: Target, shape: str, cuts: Iterable[Cut]) -> dict[str, object]:
@@ -126,20 +138,7 @@ def describe_cuts(target: Target, shape: str, cuts: Iterable[Cut]) -> dict[str, 
     return {"shape": shape, "cut": [f"{name(source)}→{name(end)}" for source, end in cuts]}
 
 
-def partition(name: str, *shapes: str) -> type[_Partition]:
-    """Return a nemesis class that partitions the network in one of these shapes."""
-    return type("Partition", (_Partition,), {"name": name, "shapes": shapes})
-
-
-class PartitionLeader(_Partition):
-    """Isolates the leader from the other nodes. Clients can still reach it."""
-
-    name = "partition-leader"
-    shapes: ClassVar[tuple[str, ...]] = ("one",)
-    default_aim: ClassVar[Aim] = "leader"
-
-
-def _context(shape: str, node: int, nodes: Sequence[int], random: Random) -> list[Cut]:
+def _cuts_around(shape: str, node: int, nodes: Sequence[int], random: Random) -> list[Cut]:
     """Return the cuts of a shape in which `node` is among the nodes that are hit worst."""
     cuts = SHAPES[shape](nodes, random)
     hit = _worst_hit(cuts)
@@ -156,13 +155,11 @@ def _worst_hit(cuts: Sequence[Cut]) -> list[int]:
 class Slow(Links):
     """Adds delay and jitter to all links between nodes."""
 
-    name = "slow"
     ability = Ability.SLOW
+    details: ClassVar = {"delay_ms": SLOW_S * 1000, "jitter_ms": JITTER_S * 1000}
 
-    def _inject(self, network: Network) -> Mapping[str, object]:
-        for source, end in self._pairs():
-            network.slow(source, end, delay_s=SLOW_S, jitter_s=JITTER_S)
-        return {"delay_ms": SLOW_S * 1000, "jitter_ms": JITTER_S * 1000}
+    def _change(self, network: Network, link: Cut) -> None:
+        network.slow(*link, delay_s=SLOW_S, jitter_s=JITTER_S)
 
 
 class Lag(Links):
@@ -172,88 +169,71 @@ class Lag(Links):
     The node falls behind, and resends the requests whose responses are late.
     """
 
-    name = "lag"
     ability = Ability.SLOW
 
-    async def strike(self) -> None:
-        """Let the target, by default a follower, fall behind for the planned length."""
-        target = self._target
-        if self._aim is None:
-            shuffled = target.random.sample(target.hosts, len(target.hosts))
-            self._nodes = [min(shuffled, key=target.cluster.leads)]  # the first follower
-        else:
-            self._nodes = [target.host_of(node) for node in await self._choose()]
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Let the target, by default a follower, fall behind."""
+        shuffled = random.sample(cluster.nodes, len(cluster.nodes))
+        follower = min(shuffled, key=cluster.run.cluster.leads)
+        self._nodes = cluster.targets = [*map(cluster.run.host_of, cluster.targets)] or [follower]
         self._began = trio.current_time()
-        if self._nodes:
-            async with trio.open_nursery() as growing:
-                growing.start_soon(self._grow)
-                await self._disturb(self._nodes)
-                growing.cancel_scope.cancel()
+        await super().inject(cluster, random)
+        cluster.background.start_soon(self._grow, cluster)
 
-    async def _grow(self) -> None:
+    async def _grow(self, cluster: ClusterControl) -> None:
         while True:
             await trio.sleep(_LAG_STEP_S)
-            if self._fault is not None and self._fault.set_links is not None:
-                self._inject(self._network)
+            self._change_all(cluster.nodes, cluster.network)
 
-    def _inject(self, network: Network) -> Mapping[str, object]:
-        delay_s = min(trio.current_time() - self._began, LAG_MAX_S)
-        for source, end in self._pairs():
-            if end in self._nodes:
-                network.slow(source, end, delay_s=delay_s)
-        return {}
+    def _change(self, network: Network, link: Cut) -> None:
+        if link[1] in self._nodes:
+            network.slow(*link, delay_s=min(trio.current_time() - self._began, LAG_MAX_S))
 
 
 class Break(Links):
     """Resets all open connections, including those of clients. New connections succeed."""
 
-    name = "break"
     ability = Ability.BREAK
+    nodes_min = 1
 
-    async def strike(self) -> None:
-        """Reset the connections while many operations are in flight, so that clients retry."""
-        await wait_in_flight(self._target)
-        await super().strike()
+    async def wait(self, cluster: ClusterControl) -> None:
+        """Wait until many operations are in flight, so that clients retry."""
+        await cluster.wait_in_flight()
 
-    def _inject(self, network: Network) -> Mapping[str, object]:
-        for source, end in self._pairs():
-            network.break_connections(source, end)
-        for node in self._target.hosts:
-            network.break_connections(CLIENTS, node)
-        return {}
-
-    def _set_links(self, network: Network) -> None:
-        """Do nothing, because a reset leaves no lasting state in the links."""
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Reset the connections. That leaves no lasting state in the links."""
+        await cluster.set_links(None, counts=self.ability)
+        for link in *permutations(cluster.nodes, 2), *((CLIENTS, node) for node in cluster.nodes):
+            cluster.network.break_connections(*link)
+        cluster.begin()
 
 
 class _Packets(Links):
     shares: ClassVar[dict[str, float]]
 
-    def _inject(self, network: Network) -> Mapping[str, object]:
-        for source, end in self._pairs():
-            network.disturb(source, end, **self.shares)
-        return dict(self.shares)
+    def _change(self, network: Network, link: Cut) -> None:
+        network.disturb(link[0], link[1], **self.shares)
 
 
 class Lose(_Packets):
     """Drops some packets."""
 
-    name = "lose"
     ability = Ability.LOSE
     shares: ClassVar = {"lose": SHARE}
+    details = shares
 
 
 class Duplicate(_Packets):
     """Delivers some packets twice."""
 
-    name = "duplicate"
     ability = Ability.DUPLICATE
     shares: ClassVar = {"duplicate": SHARE}
+    details = shares
 
 
 class Reorder(_Packets):
     """Delays some packets so that later ones overtake them."""
 
-    name = "reorder"
     ability = Ability.REORDER
     shares: ClassVar = {"reorder": SHARE}
+    details = shares

@@ -17,7 +17,8 @@ from typing import Final, TypeVar
 from msgspec.structs import replace
 
 from gong.harness.cluster.network.interface import Ability
-from gong.harness.faults.kinds import KINDS, Need, Role
+from gong.harness.faults.fault import Need, Role
+from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Aim, Plan, PlannedFault
 from gong.harness.faults.process import DOWN_MIN_S
 

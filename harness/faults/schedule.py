@@ -19,7 +19,7 @@ from typing import Final
 import trio
 from msgspec.structs import replace
 
-from gong.harness.faults.fault import Fault
+from gong.harness.faults.injection import Injection
 from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan
@@ -64,7 +64,7 @@ class Schedule:
         self._required = required
         self._writes = writes
         self._store = store
-        self._nemeses: list[Fault] = []
+        self._injections: list[Injection] = []
         self._running: list[int] = []
         """The indexes of the faults that have been started and are not over."""
         self._origin = 0.0
@@ -81,14 +81,14 @@ class Schedule:
             for index in range(len(self._plan)):
                 if await self._wait_turn(index, began, end):
                     self._running.append(index)
-                    faults.start_soon(self._strike, index)
+                    faults.start_soon(self._inject, index)
                 else:
                     self._next = index + 1
 
     async def heal(self) -> None:
         """Undo every fault that is still in place. Nodes restart last, on a healed network."""
-        for nemesis in sorted(self._nemeses, key=lambda each: each.restarts):
-            await nemesis.heal()
+        for injection in sorted(self._injections, key=lambda each: each.cluster.state.keeps_down):
+            await injection.heal()
 
     async def _wait_turn(self, index: int, began: float, end: float) -> bool:
         """Wait until a fault is due, and return False if it is too late for it."""
@@ -113,13 +113,12 @@ class Schedule:
                 return True
             await trio.sleep(_LOOK_AGAIN_S)
 
-    async def _strike(self, index: int) -> None:
+    async def _inject(self, index: int) -> None:
         fault = self._plan[index]
-        target = dataclasses.replace(
-            self._target, random=Random(fault.seed), planned=fault, hold=partial(self._hold, index)
-        )
-        self._nemeses.append(KINDS[fault.kind].nemesis(target))
-        await self._nemeses[-1].strike()
+        target = dataclasses.replace(self._target, random=Random(fault.seed), planned=fault)
+        injection = Injection(KINDS[fault.kind], target, aim=fault.target)
+        self._injections.append(injection)
+        await injection.run(partial(self._hold, index, injection.cluster.state))
         self._next = max(self._next, index + 1)  # the fault may have found no target
         self._running.remove(index)
 

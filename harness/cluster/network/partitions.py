@@ -11,11 +11,17 @@ from random import Random
 from types import MappingProxyType
 from typing import Final, TypeAlias
 
-from gong.harness.cluster.network.interface import CLIENTS
+from gong.harness.cluster.network.interface import CLIENTS, Network
 
 Cut: TypeAlias = tuple[int, int]
 """A directed link to cut, as `(source, target)`."""
 Shape: TypeAlias = Callable[[Sequence[int], Random], list[Cut]]
+
+
+def cut_links(cuts: Sequence[Cut], network: Network) -> None:
+    """Cut these links of the network."""
+    for link in cuts:
+        network.cut(*link)
 
 
 def apart(some: Collection[int], others: Collection[int]) -> list[Cut]:

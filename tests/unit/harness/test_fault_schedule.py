@@ -117,7 +117,7 @@ async def test_faults_overlap_as_planned(autojump_clock):
         (1, "partition-leader", "n2"),
         (3, "kill", "n1"),
         (3, "kill", "n3"),
-        (4, "heal-partition-leader", None),
+        (4, "heal-partition-leader", "n2"),
         (5, "restart", "n1"),
         (5, "restart", "n3"),
     ]

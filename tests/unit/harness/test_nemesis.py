@@ -13,14 +13,8 @@ import trio
 from trio.testing import MockClock
 
 from gong.harness.cluster.network.direct import Direct
-from gong.harness.faults import NEMESES, FaultStats, Target
-from gong.harness.faults.process import (
-    DOWN_MIN_S,
-    ELECTION_TIMEOUT_S,
-    KillAll,
-    KillLeader,
-    KillOne,
-)
+from gong.harness.faults import NEMESES, FaultStats, KillAll, KillLeader, KillOne, Target
+from gong.harness.faults.process import DOWN_MIN_S, ELECTION_TIMEOUT_S
 from gong.harness.own_store.cluster import LocalCluster
 from gong.harness.own_store.fault_targets import Replicas
 from gong.harness.own_store.leader_observer import Observer

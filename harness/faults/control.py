@@ -1,0 +1,218 @@
+"""What a fault can do to a cluster. Each action is recorded, and is undone when the fault ends."""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final
+
+import trio
+
+from gong.harness.cluster.clocks import Clock
+from gong.harness.cluster.disk.mount import Disk
+from gong.harness.cluster.network.interface import Ability, Network
+from gong.harness.faults.interface import ActiveFault, Target
+
+CROWD_MIN: Final = 10
+"""The number of operations that must be in flight when a leader is killed. Fewer prove little."""
+_CROWD_LOOKS: Final = 50
+"""The number of turns of the event loop that released clients get to send their requests."""
+
+
+class ClusterControl:
+    """The cluster as one injection of a fault sees it. Nodes are numbered from 1."""
+
+    background: trio.Nursery
+    """Runs tasks from `inject` until the fault is healed."""
+
+    def __init__(self, name: str, run: Target, *, aims_at_leader: bool) -> None:
+        self.run = run
+        """The run's supervisor, recorder and statistics. gong does not undo what is done to them."""
+        self.nodes = run.hosts
+        self.targets: list[int] = []
+        """The nodes that the plan aims at, which depend on the fault's role."""
+        self.length_s = run.planned.length_s if run.planned else run.interval_s / 2
+        self.state = ActiveFault(number=0, nodes=())
+        self.began = trio.Event()
+        self.results: dict[str, object] = {}
+        """What the fault turned out to do, for the annotation of its end."""
+        self._name, self._cluster = name, run.cluster
+        self._aim = {"leader": True} if aims_at_leader else {}
+        self._step = ""
+        """The name of the annotation that `begin` has opened, if `end` has not closed it."""
+        self._step_nodes: Sequence[int] = ()
+        self._paused: list[int] = []
+        self._may_exit: list[int] = []
+        self._counted: tuple[Ability, int] | None = None
+
+    @property
+    def network(self) -> Network:
+        """The links between the nodes. Change them with `set_links`."""
+        assert self._cluster.network is not None, f"{self._name} needs a network"
+        return self._cluster.network
+
+    def disks(self, *nodes: int) -> list[Disk]:
+        """Return the disks of these nodes, and of the nodes that share a process with them."""
+        return [self.run.disks[node] for node in self.run.on_hosts_of(nodes)]
+
+    def clock(self, node: int) -> Clock:
+        """Return the node's wall clock."""
+        return self.run.clocks[self.run.host_of(node)]
+
+    def running(self, *nodes: int) -> list[int]:
+        """Return those of the nodes whose servers are running."""
+        self._cluster.check_alive()
+        return [node for node in nodes if self._cluster.is_up(node)]
+
+    async def sleep(self, seconds: float) -> None:
+        """Wait for this long, or until the time limit of the run."""
+        await trio.sleep_until(min(trio.current_time() + seconds, self.run.end))
+
+    async def wait_in_flight(self, tries: int = 1) -> None:
+        """Wait for a moment at which many operations are in flight, at different stages."""
+        run = self.run
+        size = min(CROWD_MIN, run.clients)
+        if run.recorder.in_flight >= size:
+            return  # holding clients back now would let a busy system clear its backlog
+        if any(fault is not self.state for fault in run.active):
+            return  # the timing relative to the other fault matters more
+        for attempt in range(tries):
+            await run.barrier.gather(size + (run.clients - size) // 2, timeout_s=1.0)
+            if attempt == 0:
+                # After this delay, some requests have reached the leader, some its disk and some
+                # its followers. A very fast system has answered them all, so later attempts skip it.
+                await trio.sleep(run.random.random() * 0.004)
+            for _ in range(_CROWD_LOOKS):
+                if run.recorder.in_flight >= size:
+                    return
+                await trio.lowlevel.checkpoint()
+
+    def count_effect(self, times: int = 1) -> None:
+        """Count what the fault has affected. A fault whose counts are all 0 is not credited."""
+        self.run.fault_stats.count_effect(self._name, times)
+
+    def begin(
+        self, *nodes: int, details: Mapping[str, object] | None = None, step: str = ""
+    ) -> None:
+        """Record that the fault, or a named step of it, is in place. This ends the previous step."""
+        self.end()
+        self._annotate_start(step or self._name, nodes, details)
+        self._step, self._step_nodes = step or self._name, nodes
+
+    def end(self) -> None:
+        """Record the end of what `begin` has recorded."""
+        step, nodes, self._step, self._step_nodes = self._step, self._step_nodes, "", ()
+        if step:
+            self._annotate_end(f"heal-{step}", nodes)
+
+    async def kill(
+        self, *nodes: int, details: Mapping[str, object] | None = None, only_main: bool = False
+    ) -> None:
+        """Send SIGKILL to those of the nodes that are running, or only to their main processes."""
+        running = self.running(*nodes)
+        for node in running:
+            if self._cluster.is_up(node):  # it may have shared a process with another node
+                (self._cluster.kill_main if only_main else self._cluster.kill)(node)
+            self._hit([node])
+            self.state.keeps_down = self.state.causes_failover = True
+        await self._cluster.settle()
+        for node in running:
+            self._annotate_start("kill", [node], details)
+
+    async def start(self, *nodes: int, grace_s: float = 0.0) -> None:
+        """Start those of the nodes that are down, and wait until each is healthy.
+
+        Raises StartError. `grace_s` extends the adapter's time limit.
+        """
+        if down := [node for node in nodes if not self.running(node)]:
+            await self._cluster.start(*down, grace_s=grace_s)
+        for node in down:
+            self._annotate_end("restart", [node])
+
+    def allow_exit(self, *nodes: int) -> None:
+        """Let the nodes exit during this fault without failing the run."""
+        self.state.keeps_down = True
+        self._may_exit += nodes
+        for node in nodes:
+            self._cluster.allow_exit(node, is_allowed=True)
+
+    async def pause(self, *nodes: int) -> None:
+        """Send SIGSTOP to those of the nodes that are running."""
+        if running := self.running(*nodes):
+            for node in running:
+                self._cluster.pause(node)
+            self._paused += running
+            self.state.causes_failover = True
+            await self._cluster.settle()
+            self._annotate_start("pause", running, None)
+
+    async def resume(self) -> None:
+        """Resume the nodes that this fault has paused."""
+        if self._paused:
+            # Record the end first, or the responses that follow would seem to fall into the pause.
+            self._annotate_end("resume", self._paused)
+            while self._paused:
+                self._cluster.resume(self._paused.pop())
+            await self._cluster.settle()
+
+    async def set_links(
+        self, change: Callable[[Network], None] | None, *, counts: Ability | None = None
+    ) -> None:
+        """Replace what this fault does to the links. Other faults stay in place.
+
+        `change` is called now, and again whenever the end of another fault has restored the links.
+        The traffic that meets the kind of change `counts` is counted as the fault's effect.
+        """
+        if self._counted is not None:
+            await self._cluster.settle()  # remote hosts report their hits only when asked
+            self.count_effect(self.network.hits - self._counted[1])
+        self._counted = None if counts is None else (counts, self.network.hits)
+        before, self.state.set_links = self.state.set_links, change
+        if before is not None:
+            self.network.heal()
+            for fault in self.run.active:
+                if fault.set_links is not None and fault is not self.state:
+                    fault.set_links(self.network)
+        if change is not None:
+            self._hit(())
+            change(self.network)
+        await self._cluster.settle()
+
+    async def restore(self) -> None:
+        """Undo all actions, and end the fault. gong calls this after the fault's `heal`."""
+        await self.set_links(None)
+        await self.resume()
+        while self._may_exit:
+            self._cluster.allow_exit(self._may_exit.pop(), is_allowed=False)
+        if self.state.keeps_down:
+            others = [each for each in self.run.active if each is not self.state]
+            held = self.run.on_hosts_of(n for each in others if each.keeps_down for n in each.nodes)
+            await self.start(*(node for node in self._cluster.nodes if node not in held))
+        self.end()
+        if self.state in self.run.active:
+            self.run.active.remove(self.state)
+
+    def _hit(self, nodes: Sequence[int]) -> None:
+        """Add nodes to the fault. The first call counts the fault and makes it active."""
+        self.state.nodes = tuple(dict.fromkeys((*self.state.nodes, *nodes)))
+        if not self.state.number:
+            self.run.fault_stats.count(self._name)
+            self.state.number = sum(self.run.fault_stats.faults.values())
+            self.run.active.append(self.state)
+
+    def _annotate_start(
+        self, f: str, nodes: Sequence[int], details: Mapping[str, object] | None
+    ) -> None:
+        self._hit(nodes)
+        identity = {"nemesis": self._name, "starts": self.state.number}
+        self._annotate(f, nodes, {**self._aim, **(details or {}), **identity})
+        self.began.set()
+
+    def _annotate_end(self, f: str, nodes: Sequence[int]) -> None:
+        is_active = self.state in self.run.active
+        self._annotate(f, nodes, {**self.results, "ends": self.state.number} if is_active else {})
+
+    def _annotate(self, f: str, nodes: Sequence[int], details: Mapping[str, object]) -> None:
+        if nodes and set(nodes) <= set(self._step_nodes):
+            return  # the action is a part of the step, which a second end would cut short
+        names = [self._cluster.named(node) for node in nodes]
+        if len(names) > 1:
+            names = [{f"{field}s": [name[field] for name in names] for field in names[0]}]
+        self.run.recorder.annotate("nemesis", f, {**dict(*names), **details})
