@@ -36,6 +36,8 @@ class PowerCut(KillOne):
 class PowerCutAll(PowerCut, KillAll):
     """Cuts the power of all nodes at once, so that only synced data survives anywhere."""
 
+    variant_of = "power-cut"
+
     async def heal(self, cluster: ClusterControl) -> None:
         """Discard the unsynced data, and restart the nodes."""
         await PowerCut.heal(self, cluster)

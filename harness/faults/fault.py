@@ -64,6 +64,8 @@ class Fault:
     """With fewer nodes the fault has no effect, so `--nemesis all` leaves it out."""
     in_all: bool = True
     """Whether `--nemesis all` includes it. Correct systems must survive such a fault."""
+    variant_of: str = ""
+    """Another kind. Leaving that kind out of `all` leaves this one out too."""
     affects: str = "requests"
     """What the fault counts with `cluster.count_effect`, for messages."""
     marks_start: bool = False

@@ -59,7 +59,7 @@ class Links(Fault):
 class Partition(Links):
     """The base class of faults that cut links."""
 
-    role = Role.SPLIT
+    role, variant_of = Role.SPLIT, "partition"
     ability = Ability.CUT
     shapes: ClassVar[tuple[str, ...]]
 

@@ -8,7 +8,7 @@ for long enough. If the system does not say which node leads, they take out ever
 """
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain, count, cycle, islice, takewhile
 from random import Random
@@ -17,7 +17,7 @@ from typing import Final, TypeVar
 from msgspec.structs import replace
 
 from gong.harness.cluster.network.interface import Ability
-from gong.harness.faults.fault import Need, Role
+from gong.harness.faults.fault import Kind, Need, Role
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Aim, Plan, PlannedFault
 from gong.harness.faults.process import DOWN_MIN_S
@@ -61,7 +61,9 @@ class Settings:
     overlaps: bool = False
 
 
-def make_plan(kinds: Sequence[str], settings: Settings) -> Plan:
+def make_plan(
+    kinds: Sequence[str], settings: Settings, registry: Mapping[str, Kind] = KINDS
+) -> Plan:
     """Return the plan for these kinds of fault. Equal arguments give equal plans."""
     if not kinds:
         return ()
@@ -69,10 +71,10 @@ def make_plan(kinds: Sequence[str], settings: Settings) -> Plan:
     if settings.interval_s is None:
         # Squeeze the plan if the time limit leaves no room for the faults that must be injected.
         needed = 1 if settings.shuffles else len(kinds)
-        episodes = _Planner(kinds, settings).episodes()
+        episodes = _Planner(kinds, settings, registry).episodes()
         last = [next(episodes) for _ in range(needed)][-1]
         scale = min(1.0, limit_s / last[-1].end_s)
-    episodes = _Planner(kinds, settings).episodes()
+    episodes = _Planner(kinds, settings, registry).episodes()
     return tuple(
         replace(f, start_s=round(f.start_s * scale, 3), length_s=round(f.length_s * scale, 3))
         for episode in takewhile(lambda each: each[0].start_s * scale <= limit_s, episodes)
@@ -83,7 +85,10 @@ def make_plan(kinds: Sequence[str], settings: Settings) -> Plan:
 class _Planner:
     """Generates endless episodes."""
 
-    def __init__(self, kinds: Sequence[str], settings: Settings) -> None:
+    def __init__(
+        self, kinds: Sequence[str], settings: Settings, registry: Mapping[str, Kind]
+    ) -> None:
+        self._registry = registry
         self._kinds = kinds
         self._settings = settings
         self._random = Random(f"plan {settings.seed}")
@@ -142,7 +147,7 @@ class _Planner:
         """
         known = self._with_role(Role.LEADER)
         aimed = known or self._with_role(Role.NODE)
-        cuts = [name for name in aimed if Ability.CUT in KINDS[name].needs]
+        cuts = [name for name in aimed if Ability.CUT in self._registry[name].needs]
         others = [name for name in aimed if name not in cuts][:2]  # a kill and a pause
         self._random.shuffle(others)
         if known:
@@ -150,7 +155,7 @@ class _Planner:
         return [*cuts * self._settings.nodes, *others]
 
     def _episode(self, name: str, at: float, *, is_long: bool) -> list[PlannedFault]:
-        kind, settings = KINDS[name], self._settings
+        kind, settings = self._registry[name], self._settings
         aim: Aim = "leader" if kind.role in {Role.LEADER, Role.ELECTION} else None
         takes_out_a_node = aim is not None or kind.role in {Role.NODE, Role.SPLIT}
         if kind.role in {Role.NODE, Role.SPLIT}:
@@ -190,7 +195,7 @@ class _Planner:
         return "slow" if "slow" in self._kinds and self._random.random() < 0.75 else None
 
     def _length(self, name: str, *, is_long: bool) -> float:
-        kind, settings = KINDS[name], self._settings
+        kind, settings = self._registry[name], self._settings
         if kind.role is Role.ELECTION:
             interval_s = settings.interval_s
             return _TWO_ELECTIONS * FAILOVER_S if interval_s is None else interval_s / 2
@@ -250,4 +255,4 @@ class _Planner:
             yield from self._random.sample(items, len(items))
 
     def _with_role(self, role: Role) -> list[str]:
-        return [name for name in self._kinds if KINDS[name].role is role]
+        return [name for name in self._kinds if self._registry[name].role is role]

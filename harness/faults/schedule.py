@@ -11,7 +11,7 @@ schedule. The stored plan has the final lengths, and a replay does not adjust th
 """
 
 import dataclasses
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from functools import partial
 from random import Random
 from typing import Final
@@ -19,6 +19,7 @@ from typing import Final
 import trio
 from msgspec.structs import replace
 
+from gong.harness.faults.fault import Kind
 from gong.harness.faults.injection import Injection
 from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.kinds import KINDS
@@ -46,6 +47,7 @@ class Schedule:
         plan: Plan,
         *,
         required: Collection[str] = (),
+        kinds: Mapping[str, Kind] = KINDS,
         writes: Callable[[], int],
         store: Callable[[Plan], None],
     ) -> None:
@@ -55,6 +57,7 @@ class Schedule:
             target: the system into which the faults are injected.
             plan: the faults.
             required: the kinds that are injected once even if delays push them past the end.
+            kinds: the kinds that the plan names.
             writes: returns the number of successful writes so far. They show a failover if the
                 fault is not aimed at a known leader.
             store: receives the plan whenever it has been lengthened.
@@ -62,6 +65,7 @@ class Schedule:
         self._target = target
         self._plan = sorted(plan, key=lambda fault: fault.start_s)
         self._required = required
+        self._kinds = kinds
         self._writes = writes
         self._store = store
         self._injections: list[Injection] = []
@@ -116,7 +120,7 @@ class Schedule:
     async def _inject(self, index: int) -> None:
         fault = self._plan[index]
         target = dataclasses.replace(self._target, random=Random(fault.seed), planned=fault)
-        injection = Injection(KINDS[fault.kind], target, aim=fault.target)
+        injection = Injection(self._kinds[fault.kind], target, aim=fault.target)
         self._injections.append(injection)
         await injection.run(partial(self._hold, index, injection.cluster.state))
         self._next = max(self._next, index + 1)  # the fault may have found no target

@@ -1,0 +1,96 @@
+"""Choose the kinds of fault that a run injects, and say why each of the others is left out."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final
+
+from gong.harness.errors import InputError
+from gong.harness.faults.fault import Fault, Kind, Lacks, Need
+from gong.harness.faults.interface import FaultStats
+from gong.harness.faults.kinds import KINDS
+from gong.harness.faults.plan import Plan
+
+ALL: Final = "all"
+_NO_TIME: Final = "the run ended before this fault came up; raise --time-limit, or name the fault"
+
+
+def registry_with(custom: Iterable[Kind]) -> dict[str, Kind]:
+    """Return the built-in kinds and a user's own, by name. Raises InputError."""
+    registry: dict[str, Kind] = {**KINDS}
+    for kind in custom:
+        cls = kind if isinstance(kind, type) else type(kind)
+        if cls.inject is Fault.inject:
+            raise InputError(f"the fault {cls.__name__} does not implement inject(cluster, random)")
+        if not (isinstance(kind.name, str) and kind.name[:1].isalpha()) or "," in kind.name:
+            raise InputError(
+                f"the fault {cls.__name__} is called {kind.name!r}; expected a name that starts "
+                "with a letter and has no comma"
+            )
+        if registry.setdefault(kind.name, kind) is not kind or kind.name in {ALL, "none"}:
+            raise InputError(
+                f"the name {kind.name!r} is taken; give the fault {cls.__name__} another `name`"
+            )
+    return registry
+
+
+def requested(names: Sequence[str], registry: Mapping[str, Kind]) -> list[str]:
+    """Expand `all` and `-kind`, and return the kinds with the named ones first. Raises InputError."""
+    named = [name for name in names if name != ALL and not name.startswith("-")]
+    excluded = [name[1:] for name in names if name.startswith("-")]
+    for name in *named, *excluded:
+        if name not in registry:
+            raise InputError(f"--nemesis: {name!r} is not one of {', '.join(registry)}, {ALL}")
+        if name in excluded and name in named:
+            raise InputError(f"--nemesis: {name} is both named and left out")
+    if ALL not in names:
+        if excluded:
+            raise InputError(f"--nemesis: to leave a kind out, write {ALL},-{excluded[0]}")
+        return named
+    rest = [
+        name
+        for name, kind in registry.items()
+        if kind.in_all and name not in excluded and kind.variant_of not in excluded
+    ]
+    return list(dict.fromkeys([*named, *rest]))
+
+
+def unavailable(
+    names: Sequence[str], registry: Mapping[str, Kind], lacks: Lacks, nodes: int
+) -> dict[str, str]:
+    """Return the kinds that `all` has to leave out, each with the reason and the remedy.
+
+    Raises InputError if a kind that was named is unavailable.
+    """
+    skipped = {}
+    for name in requested(names, registry):
+        kind = registry[name]
+        problem = kind.why_not(lacks)
+        if name in names:
+            if problem:
+                raise InputError(f"--nemesis: {name}: {problem}")
+        elif nodes == 1 < kind.nodes_min:
+            skipped[name] = "there is only one node; raise --replicas if the system is replicated"
+        elif problem:
+            skipped[name] = problem
+        elif nodes < kind.nodes_min:
+            skipped[name] = f"at least {kind.nodes_min} nodes are needed; raise --replicas"
+    return skipped
+
+
+def never_injected(kinds: Iterable[str], stats: FaultStats) -> dict[str, str]:
+    """Return the kinds that a run had chosen but did not inject, with the reason and the remedy."""
+    return {name: _NO_TIME for name in kinds if not stats.faults.get(name)}
+
+
+def check_plan(plan: Plan, registry: Mapping[str, Kind], lacks: Lacks, nodes: int) -> None:
+    """Raise InputError if a stored plan has a fault that cannot be injected."""
+    for number, fault in enumerate(plan, start=1):
+        if fault.kind not in registry:
+            problem = f"expected one of {', '.join(registry)}"
+        elif isinstance(fault.target, int) and fault.target > nodes:
+            problem = f"its target is node {fault.target}, but there are {nodes} nodes"
+        elif fault.target == "leader" and Need.LEADER in lacks:
+            problem = lacks[Need.LEADER]
+        else:
+            problem = registry[fault.kind].why_not(lacks)
+        if problem:
+            raise InputError(f"fault {number} of the plan, {fault.kind}: {problem}")
