@@ -1,19 +1,48 @@
 """What a fault can do to a cluster. Each action is recorded, and is undone when the fault ends."""
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Final
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from inspect import iscoroutinefunction
+from typing import Any, Final
 
 import trio
 
 from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.disk.mount import Disk
+from gong.harness.cluster.interface import Node, System
 from gong.harness.cluster.network.interface import Ability, Network
+from gong.harness.cluster.network.partitions import apart, cut_links
+from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.cluster.session import Session
 from gong.harness.faults.interface import ActiveFault, Target
 
 CROWD_MIN: Final = 10
 """The number of operations that must be in flight when a leader is killed. Fewer prove little."""
 _CROWD_LOOKS: Final = 50
 """The number of turns of the event loop that released clients get to send their requests."""
+
+
+class NodeClient:
+    """Has an async version of each method of an adapter's client. Calls are not recorded."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+
+    def __getattr__(self, name: str) -> Callable[..., Awaitable[Any]]:
+        session, limit_s = self._session, self._session.system.start_timeout_s
+
+        async def call(*arguments: object, **named: object) -> object:
+            with trio.move_on_after(limit_s):
+                if session.made is None:
+                    await session.open()
+                method = partial(getattr(session.made, name), *arguments, **named)
+                return await (
+                    session.on_loop if iscoroutinefunction(method) else session.in_thread
+                )(method)
+            raise TimeoutError(f"{name}() on {session.node.name} took more than {limit_s:g} s")
+
+        return call
 
 
 class ClusterControl:
@@ -41,11 +70,38 @@ class ClusterControl:
         self._paused: list[int] = []
         self._may_exit: list[int] = []
         self._counted: tuple[Ability, int] | None = None
+        self._sessions: list[Session] = []
+
+    @property
+    def supervisor(self) -> SystemCluster:
+        """The supervisor of an adapter's nodes."""
+        if not isinstance(self._cluster, SystemCluster):
+            raise TypeError("this system has no adapter")
+        return self._cluster
+
+    @property
+    def system(self) -> System:
+        """The adapter."""
+        return self.supervisor.system
+
+    def node(self, node: int) -> Node:
+        """Return the node's name, addresses and data directory."""
+        self._validate([node])
+        return self.supervisor.places[node - 1]
+
+    def client(self, node: int) -> NodeClient:
+        """Return a new client of the node, which gong closes when the fault ends."""
+        self._sessions.append(Session(self.system, self.node(node)))
+        return NodeClient(self._sessions[-1])
+
+    async def leaders(self) -> list[int]:
+        """Return the running nodes that claim to lead."""
+        return await self._cluster.leaders()
 
     @property
     def network(self) -> Network:
         """The links between the nodes. Change them with `set_links`."""
-        assert self._cluster.network is not None, f"{self._name} needs a network"
+        assert self._cluster.network is not None, "list an Ability in the fault's `needs`"
         return self._cluster.network
 
     def disks(self, *nodes: int) -> list[Disk]:
@@ -58,6 +114,7 @@ class ClusterControl:
 
     def running(self, *nodes: int) -> list[int]:
         """Return those of the nodes whose servers are running."""
+        self._validate(nodes)
         self._cluster.check_alive()
         return [node for node in nodes if self._cluster.is_up(node)]
 
@@ -152,6 +209,14 @@ class ClusterControl:
                 self._cluster.resume(self._paused.pop())
             await self._cluster.settle()
 
+    async def isolate(self, *nodes: int) -> None:
+        """Cut the links between these nodes and all others. This needs `Ability.CUT`."""
+        self._validate(nodes)
+        if Ability.CUT not in self.network.abilities:
+            raise TypeError("to cut links, the fault must have `needs = (Ability.CUT,)`")
+        cuts = apart(nodes, [node for node in self.nodes if node not in nodes])
+        await self.set_links(partial(cut_links, cuts), counts=Ability.CUT)
+
     async def set_links(
         self, change: Callable[[Network], None] | None, *, counts: Ability | None = None
     ) -> None:
@@ -188,6 +253,17 @@ class ClusterControl:
         self.end()
         if self.state in self.run.active:
             self.run.active.remove(self.state)
+
+    async def close_clients(self) -> None:
+        """Close the fault's clients. gong calls this even if the run is interrupted."""
+        while self._sessions:
+            with suppress(OSError):  # the fault may have killed the server
+                await self._sessions.pop().close()
+
+    def _validate(self, nodes: Sequence[int]) -> None:
+        for node in nodes:
+            if node not in self._cluster.nodes:
+                raise ValueError(f"there is no node {node!r}; expected one of {self.nodes}")
 
     def _hit(self, nodes: Sequence[int]) -> None:
         """Add nodes to the fault. The first call counts the fault and makes it active."""

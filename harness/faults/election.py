@@ -73,7 +73,7 @@ class KillVoters(Fault):
         """Perform the first three steps, and return the successor if there was one."""
         cluster = self._cluster
         await trio.sleep(_DRAIN_S)
-        leaders = [leader, *await self._run.cluster.leaders()]
+        leaders = [leader, *await self._cluster.leaders()]
         old = cluster.running(*self._run.on_hosts_of([leader]))
         if not old:
             return None
@@ -117,7 +117,7 @@ class KillVoters(Fault):
 
     async def _poll(self, *, other_than: Collection[int]) -> int | None:
         """Return the host of a node that has begun to lead, if there is one."""
-        new = [node for node in await self._run.cluster.leaders() if node not in other_than]
+        new = [node for node in await self._cluster.leaders() if node not in other_than]
         return self._run.host_of(new[0]) if new else None
 
     async def _kill_voters(self, successor: int) -> list[int]:

@@ -53,7 +53,8 @@ class Role(Enum):
 class Fault:
     """The base class of faults. Implement `inject`, and `heal` if there is something to undo.
 
-    gong decides when the fault starts and ends, counts it, and records it in the history.
+    gong decides when the fault starts and ends, counts it, and records it in the history. A method
+    may be `async def`. Otherwise it runs in a thread, and calls the cluster without `await`.
     """
 
     name: str
@@ -71,6 +72,8 @@ class Fault:
     marks_start: bool = False
     """Whether the fault starts only when `inject` calls `cluster.begin`, `kill` or `pause`. If it
     calls none of them, it is not counted. Otherwise the fault starts just before `inject`."""
+    timeout_s: float = 60.0
+    """The time limit for each method of a user's fault."""
 
     def __init_subclass__(cls) -> None:
         if "name" not in vars(cls):
@@ -81,7 +84,7 @@ class Fault:
         """Return why the fault is unavailable, or "" if it is available."""
         return next((lacks[need] for need in cls.needs if need in lacks), "")
 
-    async def wait(self, cluster: ClusterControl) -> None:
+    def wait(self, cluster: ClusterControl) -> Awaitable[None] | None:
         """Wait for the best moment to inject the fault. By default, any moment will do."""
 
     def inject(self, cluster: ClusterControl, random: Random) -> Awaitable[None] | None:

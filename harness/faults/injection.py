@@ -2,15 +2,22 @@
 
 from collections.abc import Awaitable, Callable
 from functools import partial
+from math import inf
 from typing import Final
 
 import trio
 
-from gong.harness.cluster.calling import ask
+from gong.checker.user_code import described, place_in_user_code
+from gong.harness.cluster.disk.mount import DiskError
+from gong.harness.cluster.hosts.shell import HostError
+from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.errors import StartError, UserCodeError
+from gong.harness.faults.calling import call
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Kind, Role
 from gong.harness.faults.interface import Target
 from gong.harness.faults.plan import Aim
+from gong.node.runtime.nursery import bare_errors
 
 ELECTION_TIMEOUT_S: Final = 10.0
 """How long a fault waits for a leader to appear."""
@@ -23,7 +30,9 @@ class Injection:
         self._fault = kind if isinstance(kind, Fault) else kind()
         self._target = target
         self._aim = aim or ("leader" if kind.role in {Role.LEADER, Role.ELECTION} else None)
-        self._is_healed = False
+        self._is_healed = self._has_failed = False
+        self._bugs: list[str] = []
+        self._is_users = not type(self._fault).__module__.startswith("gong.")
         self.cluster = ClusterControl(kind.name, target, aims_at_leader=self._aim == "leader")
 
     async def run(
@@ -34,8 +43,23 @@ class Injection:
     ) -> None:
         """Inject the fault, and heal it when both its `inject` and `until` have returned.
 
-        `until` is called when the fault starts. If this is cancelled, the fault stays in place.
+        `until` is called when the fault starts. If this is cancelled, what the fault has done through
+        the cluster stays in place. A bug in a user's fault raises UserCodeError.
         """
+        try:
+            with bare_errors(StartError, UserCodeError):
+                await self._keep_in_place(until, task_status)
+            await self.heal()
+        except BaseException:
+            if self._is_users:  # it may have changed something that outlives the run
+                await self._call_heal()
+            raise
+        finally:
+            await self.cluster.close_clients()
+
+    async def _keep_in_place(
+        self, until: Callable[[], Awaitable[object]], task_status: trio.TaskStatus[None]
+    ) -> None:
         cluster = self.cluster
 
         async def hold() -> None:
@@ -51,25 +75,58 @@ class Injection:
                 if not cluster.began.is_set():
                     holding.cancel_scope.cancel()
             cluster.background.cancel_scope.cancel()
-        await self.heal()
 
     async def heal(self) -> None:
         """Undo what is still in place."""
+        await self._call_heal()
+        await self.cluster.restore()
+
+    async def _call_heal(self) -> None:
         if self.cluster.began.is_set() and not self._is_healed:
             self._is_healed = True
-            if type(self._fault).heal is not Fault.heal:
-                await ask(self._fault.heal, self.cluster)
-        await self.cluster.restore()
+            with trio.CancelScope(shield=self._is_users):  # bounded by its timeout_s
+                await self._call("heal")
 
     async def _inject(self) -> None:
         if not self._fault.marks_start:
             self.cluster.begin(*self.cluster.targets)
-        await ask(self._fault.inject, self.cluster, self._target.random)
+        await self._call("inject", self._target.random)
+
+    async def _call(self, name: str, *arguments: object) -> None:
+        """Call a method of the fault if it has one, and explain an error in a user's code."""
+        fault, method = self._fault, getattr(self._fault, name)
+        if getattr(type(fault), name) is getattr(Fault, name):
+            return
+        what = f"{name}() of the fault {fault.name}"
+        with trio.move_on_after(fault.timeout_s if self._is_users else inf):
+            try:
+                await call(method, self.cluster, *arguments)
+            except (Exception, SystemExit) as error:
+                if not self._is_users or isinstance(error, StartError | DiskError | HostError):
+                    raise
+                place = place_in_user_code(error, {method.__module__})
+                problem = described(error) + (f" ({place})" if place else "")
+                if not self._is_refusal(error) or not (name == "inject" or self._has_failed):
+                    # An error in `heal` must not hide the error in `inject` that led to it.
+                    self._bugs.append(f"{what} raised {problem}")
+                    raise UserCodeError("; then ".join(self._bugs)) from error
+                if not self._has_failed:
+                    self._has_failed, self.cluster.results["error"] = True, problem
+                    self._target.fault_stats.errors.setdefault(fault.name, []).append(problem)
+            return
+        raise UserCodeError(f"{what} did not return within its timeout_s of {fault.timeout_s:g} s")
+
+    def _is_refusal(self, error: BaseException) -> bool:
+        """Return whether the error is one that a node under other faults can cause."""
+        cluster = self._target.cluster
+        return isinstance(error, ConnectionError | TimeoutError) or (
+            isinstance(cluster, SystemCluster) and cluster.system.is_definite(error)
+        )
 
     async def _choose(self) -> bool:
         """Wait for the right moment, and set the targets. Return False if there are none to hit."""
         target, cluster, aim = self._target, self.cluster, self._aim
-        wait = partial(ask, self._fault.wait, cluster)
+        wait = partial(self._call, "wait")
         if aim == "leader":
             with trio.move_on_after(ELECTION_TIMEOUT_S):
                 while True:

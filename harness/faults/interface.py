@@ -37,6 +37,8 @@ class FaultStats:
     kills: list[Kill] = field(default_factory=list)
     effects: dict[str, int] = field(default_factory=dict)
     """The number of packets, disk operations or elections that each fault affected, if known."""
+    errors: dict[str, list[str]] = field(default_factory=dict)
+    """For each fault, the error of each injection that the system refused or did not answer."""
 
     def count(self, fault: str) -> None:
         """Count one injection of this fault."""

@@ -20,7 +20,7 @@ def registry_with(custom: Iterable[Kind]) -> dict[str, Kind]:
         cls = kind if isinstance(kind, type) else type(kind)
         if cls.inject is Fault.inject:
             raise InputError(f"the fault {cls.__name__} does not implement inject(cluster, random)")
-        if not (isinstance(kind.name, str) and kind.name[:1].isalpha()) or "," in kind.name:
+        if not str(kind.name)[:1].isalpha() or "," in str(kind.name):
             raise InputError(
                 f"the fault {cls.__name__} is called {kind.name!r}; expected a name that starts "
                 "with a letter and has no comma"
