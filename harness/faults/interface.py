@@ -39,6 +39,8 @@ class FaultStats:
     """The number of packets, disk operations or elections that each fault affected, if known."""
     errors: dict[str, list[str]] = field(default_factory=dict)
     """For each fault, the error of each injection that the system refused or did not answer."""
+    caveats: dict[str, str] = field(default_factory=dict)
+    """What a fault says that it has left untested, as a warning."""
 
     def count(self, fault: str) -> None:
         """Count one injection of this fault."""

@@ -3,12 +3,71 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from gong.harness.faults.interface import FaultStats
+from gong.harness.faults.kinds import affected_by
 from gong.harness.plurals import times
 from gong.harness.report.coverage import READS, Coverage, coverage
+from gong.harness.run.options import RunOptions
 from gong.history import History
 
 _WITHOUT_FAILOVER: Final = frozenset({"lag", "partition-clients"})
 """The faults that hit one node, but are not meant to cause a failover."""
+_BYPASS: Final = (
+    "the nodes' traffic bypasses gong's proxies; allow network namespaces (see docs/ci.md), or give "
+    "each node the addresses from `node.way_to`"
+)
+
+
+def why_faults_proved_nothing(options: RunOptions, stats: FaultStats) -> str | None:
+    """Return why a fault that the options ask for was not tested, or None if each was."""
+    advice = "raise --time-limit or lower --nemesis-interval"
+    for name in options.named_faults:
+        if not stats.faults.get(name):
+            return f"too quiet: {name} was never injected; {advice}"
+        if why := _why_no_effect(name, options, stats):
+            return f"too quiet: {why}"
+    if options.nemesis and not any(stats.faults.values()):
+        return f"too quiet: no fault was injected; {advice}"
+    cuts = [count for name, count in stats.effects.items() if _separates_nodes(name)]
+    # In namespaces, gong sees every packet, so nodes without traffic have nothing to partition.
+    if cuts and not any(cuts) and (options.network == "proxies" or options.hosts):
+        return (
+            f"too quiet: no partition affected any traffic{_cause(options)}. To test without "
+            "partitions, pass --nemesis all,-partition"
+        )
+    reasons = [_why_no_effect(name, options, stats) for name in stats.faults]
+    return f"too quiet: {reasons[0]}" if reasons and all(reasons) else None
+
+
+def effect_warnings(options: RunOptions, stats: FaultStats) -> list[str]:
+    """Return a warning for each kind of fault that had no effect, or that failed at times."""
+    warnings = []
+    for name, count in stats.faults.items():
+        if why := _why_no_effect(name, options, stats):
+            if name not in options.named_faults:  # otherwise it is the reason for the verdict
+                warnings.append(f"{why}; this fault does not count as tested")
+        elif errors := stats.errors.get(name):
+            warnings.append(f"{name} failed in {len(errors)} of {count} attempts: {errors[-1]}")
+    return [*warnings, *stats.caveats.values()]
+
+
+def _why_no_effect(name: str, options: RunOptions, stats: FaultStats) -> str:
+    if (errors := stats.errors.get(name)) and len(errors) >= stats.faults[name]:
+        return f"{name} failed in every attempt: {errors[-1]}"
+    if stats.effects.get(name) != 0:
+        return ""
+    cause = _cause(options) if _separates_nodes(name) and name in options.named_faults else ""
+    return f"{name} affected no {affected_by(name)}{cause}"
+
+
+def _separates_nodes(name: str) -> bool:
+    return name.startswith("partition") and name != "partition-clients"
+
+
+def _cause(options: RunOptions) -> str:
+    if options.hosts:
+        return ": no host received a packet from another's IPv4 addresses, as happens behind NAT"
+    return f": {_BYPASS}" if options.network == "proxies" else ""
 
 
 def fault_warnings(history: History) -> Iterator[str]:
