@@ -6,7 +6,7 @@ from typing import Final
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.kinds import affected_by
 from gong.harness.plurals import times
-from gong.harness.report.coverage import READS, Coverage, coverage
+from gong.harness.report.coverage import Coverage, coverage, reads_among
 from gong.harness.run.options import RunOptions
 from gong.history import History
 
@@ -128,9 +128,9 @@ def _missing_operations(faults: Sequence[Coverage], names: set[str]) -> list[str
     reads, writes = sum(each.reads for each in faults), sum(each.writes for each in faults)
     if not reads and not writes:
         return ["no operation succeeded while it lasted, so only the recovery was tested"]
-    if not reads and names & READS - {"final-read"}:
+    if not reads and names & reads_among(names) - {"final-read", "final-poll"}:
         return ["no read succeeded while it lasted, so a stale read could not show"]
-    if not writes and names - READS:
+    if not writes and names - reads_among(names):
         return ["no write succeeded while it lasted, so nothing could be lost or become stale"]
     return []
 
