@@ -8,7 +8,7 @@ from gong.checker.input.scope import client_operations
 from gong.checker.limits import watched
 from gong.checker.values import show, token
 from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History, Outcome
+from gong.history import History, Operation, Outcome
 
 WRONG_ECHO: Final = "wrong echo"
 
@@ -25,7 +25,7 @@ class Echo(GuaranteeModel):
         del engine
         operations, tally = client_operations(history, self), Tally()
         done = [operation for operation in operations if operation.outcome is Outcome.OK]
-        wrong = [each for each in watched(done) if token(each.output) != token(each.value)]
+        wrong = [each for each in watched(done) if not _is_faithful(each)]
         if wrong and tally.is_first(WRONG_ECHO, len(wrong)):
             first = wrong[0]
             tally.explain(
@@ -42,6 +42,15 @@ class Echo(GuaranteeModel):
         tally.add("wrong", len(wrong))
         tally.summarize("Echoes", "attempted", "acknowledged", "wrong")
         return tally.verdict(guarantee, keys=1)
+
+
+def _is_faithful(echo: Operation) -> bool:
+    """Whether the result is the argument, or a response that holds it, as Maelstrom records."""
+    sent, result = token(echo.value), echo.output
+    match result:
+        case {"type": "echo_ok", "echo": text} | {":type": "echo_ok", ":echo": text}:
+            return sent in (token(text), token(result))
+    return token(result) == sent
 
 
 MODEL: Final = Echo()

@@ -9,7 +9,7 @@ returned.
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from itertools import accumulate
+from itertools import accumulate, repeat
 from math import gcd
 from typing import ClassVar, Final
 
@@ -69,8 +69,18 @@ def _amount(add: Operation) -> int:
     return integer(add, add.value, "take an integer")
 
 
-def _total(read: Operation) -> int:
+def total_of(read: Operation) -> int:
+    """Return the result of a read. Raises OperationError if it is not an integer."""
     return integer(read, read.output, "return an integer")
+
+
+def running_sums(adds: Sequence[Operation]) -> tuple[list[int], list[int]]:
+    """Return the sums of the negative and of the positive amounts of the first n adds, for each n."""
+    amounts = [_amount(add) for add in watched(adds)]
+    return (
+        [0, *accumulate(map(min, amounts, repeat(0)))],
+        [0, *accumulate(map(max, amounts, repeat(0)))],
+    )
 
 
 def _check_final_reads(
@@ -85,10 +95,10 @@ def _check_final_reads(
     tally.add("unknown", len(unknown))
     tally.figures["totals"].append({
         "key": first.key, "acknowledged": certain, "least": least, "most": most,
-        "final_reads": [_total(read) for read in finals],
+        "final_reads": [total_of(read) for read in finals],
     })  # fmt: skip
     for read in watched(finals):
-        total = _total(read)
+        total = total_of(read)
         is_possible = sums.contains(total - certain)
         if is_possible is None:
             tally.cannot_pass(
@@ -117,11 +127,10 @@ def _check_final_reads(
 
 
 def _check_bounds(adds: Sequence[Operation], reads: Sequence[Operation], tally: Tally) -> None:
-    calls, amounts = [add.call for add in adds], [_amount(add) for add in watched(adds)]
-    least = [0, *accumulate(min(amount, 0) for amount in amounts)]
-    most = [0, *accumulate(max(amount, 0) for amount in amounts)]
+    calls = [add.call for add in adds]
+    least, most = running_sums(adds)
     for read in watched(reads):
-        started, total = bisect_left(calls, returned(read)), _total(read)
+        started, total = bisect_left(calls, returned(read)), total_of(read)
         if not least[started] <= total <= most[started] and tally.is_first(Anomaly.OVERCOUNT):
             tally.explain(
                 Anomaly.OVERCOUNT,

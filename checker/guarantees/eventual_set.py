@@ -29,6 +29,13 @@ from gong.history import History, Operation, Outcome
 
 _QUANTILES: Final = (0, 0.5, 0.95, 0.99, 1)
 _NS_PER_MS: Final = 1e6
+_FINAL_RULE: Final = (
+    "Once the system has settled, every node must have every element that was acknowledged or read."
+)
+_LAST_RULE: Final = (
+    "The history has no final read, so set-full requires the last read to have every element that "
+    "was acknowledged or read before it. If reads may lag, end the test with a pause and a read."
+)
 
 
 class EventualSet(GuaranteeModel):
@@ -37,6 +44,8 @@ class EventualSet(GuaranteeModel):
     name = "eventual-set"
     operations: ClassVar[tuple[str, ...]] = ("add", "broadcast", *READS)
     guarantees: ClassVar[tuple[str, ...]] = ("eventually-consistent",)
+    needs_final_read: ClassVar[bool] = True
+    """Whether only a read that started after the last add can show that an element is lost."""
 
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check that every known element is in every final read, and that reads invent nothing."""
@@ -47,7 +56,7 @@ class EventualSet(GuaranteeModel):
         latencies: list[float] = []
         for group in groups:
             one = _OneSet(group, tally)
-            lost = one.find_lost(declared)
+            lost = one.find_lost(declared, needs_final_read=self.needs_final_read)
             one.find_unexpected()
             latencies += one.classify(lost)
         if not tally.count("stable"):
@@ -96,9 +105,12 @@ class _OneSet:
             else:
                 self._known[element] = read
 
-    def find_lost(self, declared: set[int]) -> dict[Hashable, Operation]:
+    def find_lost(self, declared: set[int], *, needs_final_read: bool) -> dict[Hashable, Operation]:
         """Return the lost elements, each with a final read that lacks it."""
         finals = final_reads(self._group, declared)
+        is_early = not (finals or declared or needs_final_read)
+        if is_early:
+            finals = self._reads[-1:]
         lost: dict[Hashable, Operation] = {}
         left = self._known
         for read in watched(finals):
@@ -109,26 +121,26 @@ class _OneSet:
                 left = {element: left[element] for element in left if element not in lost}
         self._tally.add_items("lost", self._key, list(lost))
         if lost and self._tally.is_first(Anomaly.LOST_WRITE, len(lost)):
-            self._explain_loss(*next(iter(lost.items())))
+            self._explain_loss(*next(iter(lost.items())), is_early=is_early)
         if not finals and self._known:
             last = tokens_in(self._reads[-1]) if self._reads and not declared else ()
             if self._known.keys() - last:
                 self._tally.cannot_pass(self._key, NO_FINAL_READ)
         return lost
 
-    def _explain_loss(self, element: Hashable, final: Operation) -> None:
+    def _explain_loss(self, element: Hashable, final: Operation, *, is_early: bool) -> None:
         shown, source = show(element), self._known[element]
         steps: list[Line] = [] if source.f in READS else [(source, f"{source.f} {shown} completed")]
         later = (read for read in watched(reversed(self._reads)) if element in tokens_in(read))
         if (holder := source if source.f in READS else next(later, None)) is not None:
             steps.append((holder, f"a read returned a result that contains {shown}"))
+        which, reason = ("the last read", _LAST_RULE) if is_early else ("a final read", _FINAL_RULE)
         self._tally.explain(
             Anomaly.LOST_WRITE,
             self._key,
-            f"{shown} was added, but a final read does not contain it",
-            [*steps, (final, f"a final read returned a result without {shown}")],
-            "Once the system has settled, every node must have every element that was acknowledged "
-            "or read.",
+            f"{shown} was added, but {which} does not contain it",
+            [*steps, (final, f"{which} returned a result without {shown}")],
+            reason,
         )
 
     def find_unexpected(self) -> None:

@@ -7,7 +7,7 @@ return the messages from its starting offset in order, without skipping one.
 
 from bisect import bisect_left, bisect_right
 from collections import Counter
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterator
 from itertools import accumulate, pairwise
 from math import inf
 from typing import ClassVar, Final
@@ -64,7 +64,9 @@ def _further(one: _Span, other: _Span) -> _Span:
     return other if other[1] > one[1] else one
 
 
-def _step(operation: Operation, offset: int, message: Hashable) -> Line:
+def _step(operation: Operation, offset: int | None, message: Hashable) -> Line:
+    if offset is None:
+        return operation, f"send {show(message)} completed without an offset"
     if operation.f == "send":
         return operation, f"send {show(message)} returned offset {offset}"
     return operation, f"a poll returned {show(message)} at offset {offset}"
@@ -83,6 +85,10 @@ class _OneLog:
     def __init__(self, log: Log) -> None:
         self._log, self._key = log, log.key
         self._acknowledged = [(s.offset, s) for s in log.sends if s.offset is not None]
+        self._without_offset = [
+            s for s in log.sends if s.offset is None and s.operation.outcome is Outcome.OK
+        ]
+        """The sends that were acknowledged without an offset, which Jepsen's form allows."""
         self._at: dict[int, tuple[Hashable, Operation]] = {}
         """The message at each known offset, and an operation that shows it there."""
         self._polled: dict[int, Operation] = {}
@@ -100,7 +106,7 @@ class _OneLog:
                 if self._at.setdefault(offset, (message, poll.operation))[0] != message:
                     self._report_conflict(tally, _step(poll.operation, offset, message), offset)
         tally.add("attempted", len(self._log.sends))
-        tally.add("acknowledged", len(self._acknowledged))
+        tally.add("acknowledged", len(self._acknowledged) + len(self._without_offset))
         tally.add("polled", len(self._polled))
 
     def _report_conflict(self, tally: Tally, step: Line, offset: int) -> None:
@@ -147,9 +153,16 @@ class _OneLog:
                     f"It was sent only {times(sent[message])}.",
                 )
 
-    def find_lost(self, tally: Tally) -> None:
-        """Find acknowledged messages that no poll returned, although a poll passed their offset."""
-        settled = last_update(send.operation for _, send in self._acknowledged)
+    def _missing(self) -> Iterator[tuple[Send, Poll | None]]:
+        """Yield each acknowledged send that no poll returned, with a poll that should have, if any."""
+        missing = [send for offset, send in self._acknowledged if offset not in self._polled]
+        if self._without_offset:
+            seen = {message for poll in self._log.polls for _, message in poll.entries}
+            missing += (send for send in self._without_offset if send.message not in seen)
+        if not missing:
+            return
+        sends = (send.operation for send in self._log.sends)
+        settled = last_update(send for send in sends if send.outcome is Outcome.OK)
         spans: list[_Span] = []
         for poll in watched(self._log.polls):
             # A consumer without a known position resumed where the earlier consumers had stopped.
@@ -161,34 +174,40 @@ class _OneLog:
         spans.sort(key=lambda span: span[0])
         starts = [start for start, _, _ in spans]
         furthest = list(accumulate(spans, _further))
-        lost, unobserved = [], []
-        for offset, send in watched(self._acknowledged):
-            if offset in self._polled:
-                continue
+        for send in watched(missing):
+            offset = inf if send.offset is None else send.offset
             before = bisect_right(starts, offset)
-            if not before or furthest[before - 1][1] < offset:
+            is_passed = before and furthest[before - 1][1] >= offset
+            yield send, furthest[before - 1][2] if is_passed else None
+
+    def find_lost(self, tally: Tally) -> None:
+        """Find acknowledged messages that no poll returned, although a poll passed their offset."""
+        lost, unobserved = [], []
+        for send, poll in self._missing():
+            if poll is None:
                 unobserved.append(send.message)
                 continue
             lost.append(send.message)
             if tally.is_first(Anomaly.LOST_WRITE):
+                shown, offset = show(send.message), send.offset
+                at = "" if offset is None else f" at offset {offset}"
                 tally.explain(
                     Anomaly.LOST_WRITE,
                     self._key,
-                    f"{show(send.message)} was acknowledged at offset {offset}, but it is missing",
-                    [
-                        _step(send.operation, offset, send.message),
-                        _poll_step(furthest[before - 1][2]),
-                    ],
-                    f"No poll returned offset {offset}.",
+                    f"{shown} was acknowledged{at}, but it is missing",
+                    [_step(send.operation, offset, send.message), _poll_step(poll)],
+                    f"No poll returned {shown if offset is None else f'offset {offset}'}.",
                 )
         tally.add_items("lost", self._key, lost)
         tally.add_items("unobserved", self._key, unobserved)
         if unobserved:
-            tally.cannot_pass(
-                self._key,
-                f"no poll reached {count_of(len(unobserved), 'acknowledged message')}; end the "
-                "test with a final-poll that is repeated until it returns no more messages",
+            advice = (
+                "end the test with a final-poll that is repeated until it returns no more messages"
             )
+            if self._log.lacks_final_results:
+                advice = "the history does not record what the final polls returned"
+            count = count_of(len(unobserved), "acknowledged message")
+            tally.cannot_pass(self._key, f"no poll reached {count}; {advice}")
 
     def check_polls(self, tally: Tally) -> None:
         """Find polls that go backwards, or that skip a message that another poll returned."""

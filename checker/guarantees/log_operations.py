@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from gong.checker.guarantees.final_reads import marked
-from gong.checker.guarantees.tally import integer, refusal
+from gong.checker.guarantees.tally import integer, member_name, refusal
 from gong.checker.limits import watched
 from gong.checker.values import Value, token
 from gong.history import History, Operation, Outcome
@@ -56,6 +56,8 @@ class Log:
     """The commits that may have taken effect, with their offsets."""
     listings: list[tuple[Operation, int]] = field(default_factory=list)
     """The committed offsets that the system reported."""
+    lacks_final_results: bool = False
+    """Whether a final poll succeeded, but the history does not have its result."""
 
 
 @dataclass(slots=True)
@@ -109,7 +111,7 @@ class _Reader:
                 self._log(key).listings.append((operation, offset))
 
     def _log(self, key: Value) -> Log:
-        name = _name(key)
+        name = member_name(key)
         if name not in self.logs:
             self.logs[name] = Log(key)
         return self.logs[name]
@@ -131,11 +133,18 @@ class _Reader:
         return poll
 
     def _assign(self, operation: Operation) -> None:
+        if operation.outcome is Outcome.FAILED:
+            return
         consumer = _Consumer(is_subscribed=operation.f == "subscribe")
-        if operation.index in self._rewinds and operation.outcome is Outcome.OK:
-            if not isinstance(operation.value, list):
+        if operation.f == "assign" and operation.outcome is Outcome.OK:
+            if not isinstance(operation.value, list | tuple | set | frozenset | None):
                 raise refusal(operation, "take a list of keys", operation.value)
-            consumer = _Consumer({_name(key): 0 for key in operation.value}, is_final=True)
+            keys = sorted(map(member_name, operation.value or ()), key=repr)
+            if operation.index in self._rewinds:
+                consumer = _Consumer(dict.fromkeys(keys, 0), is_final=True)
+            else:  # a consumer keeps its position on the keys that it already had
+                old = self._consumers.get(operation.process, consumer).positions
+                consumer = _Consumer({key: old[key] for key in keys if key in old})
         self._consumers[operation.process] = consumer
 
     def _take_micro_operations(self, operation: Operation) -> None:
@@ -143,14 +152,21 @@ class _Reader:
         steps = operation.output if is_ok else operation.value
         for step in steps if isinstance(steps, list) else [steps]:
             match step:
+                case ["send" | ":send", key, [None, message]] if is_ok:
+                    self._log(key).sends.append(Send(operation, token(message), None))
                 case ["send" | ":send", key, [offset, message]] if is_ok:
                     self._send(operation, key, message, offset)
-                case ["send" | ":send", key, message] if not is_ok:
-                    self._send(operation, key, message, None)
+                case ["send" | ":send", key, message]:
+                    self._log(key).sends.append(Send(operation, token(message), None))
                 case ["poll" | ":poll", results] if is_ok:
                     self._continue_polling(operation, _per_key(operation, results))
-                case ["poll" | ":poll", *_] if not is_ok:  # it may have moved the consumer
-                    self._consumers.get(operation.process, _Consumer()).positions.clear()
+                case ["poll" | ":poll", *rest] if not (is_ok and rest):
+                    # Maelstrom's histories show successful final polls as `[:poll]`, whatever they
+                    # returned. Like a poll that failed, such a poll may have moved the consumer.
+                    consumer = self._consumers.get(operation.process, _Consumer())
+                    for key in consumer.positions if is_ok and consumer.is_final else ():
+                        self._log(key).lacks_final_results = True
+                    consumer.positions.clear()
                 case _:
                     expected = (
                         "have a key, or consist of [send key [offset message]] and [poll {…}]"
@@ -167,11 +183,6 @@ class _Reader:
                 consumer.positions[key] = poll.entries[-1][0] + 1
 
 
-def _name(key: Value) -> Hashable:
-    """Identify the key 5 with the key "5", because JSON objects have only strings as keys."""
-    return str(key) if type(key) is int else token(key)
-
-
 def _is_pair(value: Value) -> bool:
     return isinstance(value, list | tuple) and len(value) == 2
 
@@ -179,10 +190,10 @@ def _is_pair(value: Value) -> bool:
 def _per_key(operation: Operation, value: Value) -> dict[Hashable, Value]:
     """Return an argument or a result by key. An operation that has a key concerns only that key."""
     if operation.key is not None:
-        return {_name(operation.key): value}
+        return {member_name(operation.key): value}
     if not isinstance(value, dict | None):
         raise refusal(operation, "have a key, or use an object with an entry for each key", value)
-    return {_name(key): item for key, item in (value or {}).items()}
+    return {member_name(key): item for key, item in (value or {}).items()}
 
 
 def _offsets(operation: Operation, value: Value) -> Iterator[tuple[Hashable, int]]:

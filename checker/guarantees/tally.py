@@ -144,6 +144,11 @@ def tokens_in(operation: Operation) -> Sequence[Hashable]:
     return items if set(map(type, items)) <= {int, str} else [token(item) for item in items]
 
 
+def member_name(key: Value) -> Hashable:
+    """Identify the key 5 with the key "5", because JSON objects have only strings as keys."""
+    return str(key) if type(key) is int else token(key)
+
+
 def integer(operation: Operation, value: Value, expected: str) -> int:
     """Return `value` as an integer. `expected` completes the sentence "The operation must …".
 

@@ -29,7 +29,10 @@ RESULT_MODELS: Final = {
 GUARANTEE_MODELS: Final = {
     "at-least-once-queue": "guarantees.at_least_once_queue",
     "eventual-set": "guarantees.eventual_set",
+    "set-full": "guarantees.set_full",
     "eventual-counter": "guarantees.eventual_counter",
+    "counter-bounds": "guarantees.counter_bounds",
+    "bank": "guarantees.bank",
     "unique-ids": "guarantees.unique_ids",
     "echo": "guarantees.echo",
     "kafka-log": "guarantees.kafka_log",
@@ -40,7 +43,6 @@ GUARANTEE_MODELS: Final = {
 
 ALIASES: Final = {
     "total-queue": "at-least-once-queue",
-    "set-full": "eventual-set",
     "g-set": "eventual-set",
     "broadcast": "eventual-set",
     "g-counter": "eventual-counter",

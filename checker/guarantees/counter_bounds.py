@@ -1,0 +1,73 @@
+"""A counter whose reads lie within bounds, as Jepsen's `counter` checker requires.
+
+A read must include every add that was acknowledged before it started. It may include any other add
+that started before it returned and did not fail. Reads are not compared with each other, so this is
+weaker than linearizability. Unlike Jepsen, gong also accepts negative amounts.
+"""
+
+from bisect import bisect_left
+from collections.abc import Sequence
+from typing import ClassVar, Final
+
+from gong.checker.guarantee import GuaranteeModel
+from gong.checker.guarantees.eventual_counter import running_sums, total_of
+from gong.checker.guarantees.final_reads import READS
+from gong.checker.guarantees.tally import Tally, by_key, returned
+from gong.checker.input.scope import client_operations
+from gong.checker.limits import watched
+from gong.checker.verdict import Invalid, Undecided, Valid
+from gong.history import History, Operation, Outcome
+
+OUT_OF_BOUNDS: Final = "read out of bounds"
+
+
+class CounterBounds(GuaranteeModel):
+    """`add` adds an integer to a counter that starts at zero, and `read` returns the total."""
+
+    name = "counter-bounds"
+    operations: ClassVar[tuple[str, ...]] = ("add", *READS)
+    guarantees: ClassVar[tuple[str, ...]] = ("within-bounds",)
+
+    def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
+        """Check every successful read against its bounds."""
+        del engine
+        groups = by_key(client_operations(history, self))
+        tally = Tally()
+        for group in groups:
+            _check_counter(group, tally)
+        if not tally.count("after_an_add"):
+            tally.cannot_pass(None, "no read succeeded after an add, so the history proves nothing")
+        tally.add("out_of_bounds", tally.counts.get(OUT_OF_BOUNDS, 0))
+        tally.summarize("Reads", "checked", "after_an_add", "out_of_bounds")
+        return tally.verdict(guarantee, len(groups))
+
+
+def _check_counter(group: Sequence[Operation], tally: Tally) -> None:
+    adds = [o for o in group if o.f == "add" and o.outcome is not Outcome.FAILED]
+    done = sorted((add for add in adds if add.outcome is Outcome.OK), key=returned)
+    reads = [o for o in group if o.f in READS and o.outcome is Outcome.OK]
+    calls, returns = [add.call for add in adds], [*map(returned, done)]
+    started_negative, started_positive = running_sums(adds)
+    done_negative, done_positive = running_sums(done)
+    tally.add("checked", len(reads))
+    tally.add("after_an_add", sum(read.call > returns[0] for read in reads) if done else 0)
+    for read in watched(reads):
+        before, started = bisect_left(returns, read.call), bisect_left(calls, returned(read))
+        least = done_positive[before] + started_negative[started]
+        most = done_negative[before] + started_positive[started]
+        total = total_of(read)
+        if not least <= total <= most and tally.is_first(OUT_OF_BOUNDS):
+            bound = f"at least {least}" if total < least else f"at most {most}"
+            steps = [(add, f"add {add.value} completed") for add in done[:before][-1:]]
+            tally.explain(
+                OUT_OF_BOUNDS,
+                read.key,
+                f"a read returned {total}, but the total was {bound}",
+                [*steps, (read, f"a read returned {total}")],
+                "The adds that were acknowledged before the read started sum to "
+                f"{done_negative[before] + done_positive[before]}. The other adds that may have "
+                f"taken effect before it returned allow only totals from {least} to {most}.",
+            )
+
+
+MODEL: Final = CounterBounds()
