@@ -50,7 +50,8 @@ def _is_faithful(echo: Operation) -> bool:
     match result:
         case {"type": "echo_ok", "echo": text} | {":type": "echo_ok", ":echo": text}:
             return sent in (token(text), token(result))
-    return token(result) == sent
+        case _:
+            return token(result) == sent
 
 
 MODEL: Final = Echo()

@@ -8,6 +8,8 @@ from typing import Any
 
 import pytest
 
+from gong.harness.cli import maelstrom
+from gong.harness.faults.plan import PlannedFault
 from gong.harness.run.maelstrom import exercise
 from gong.harness.workloads import limit
 from tests.support.command_line import caller
@@ -143,7 +145,6 @@ UNSUPPORTED = {"type": "error", "code": 10}
     [
         ("lin-kv", {"read": COUNT, "write": UNSUPPORTED, "cas": UNSUPPORTED}, '"code":10'),
         ("g-set", {"read": COUNT, "add": {"type": "add_ok"}}, "Expected `array`, got `int`"),
-        ("echo", {}, "KeyError: 'echo'"),
         ("broadcast", {"topology": UNSUPPORTED}, "to the topology request"),
     ],
 )
@@ -152,6 +153,51 @@ def test_a_node_for_another_workload_is_not_a_violation(run, workload, responses
     assert (result["outcome"], result["counterexample"]) == ("undecided", None)
     assert result["reason"].startswith(f"the node does not implement the workload {workload}: ")
     assert evidence in result["reason"]
+
+
+@pytest.mark.parametrize(("workload", "kind"), [("echo", "echo"), ("broadcast", "topology")])
+def test_a_crash_at_the_first_request_fails_the_test_and_shows_its_cause(run, workload, kind):
+    result = run(f"-w {workload} {ALONE}", *scripted())
+    assert result["outcome"] == "failed"
+    assert f"KeyError: '{kind}'" in result["reason"]
+    assert f'n0 exited after it was sent {{"type":"{kind}"' in " ".join(result["warnings"])
+
+
+def test_an_exception_that_a_node_survives_is_shown_if_the_test_does_not_pass(run):
+    flag, script, responses = scripted(echo={"type": "error", "code": 13})
+    thread = "import threading; t = threading.Thread(target=lambda: 1 / 0); t.start(); t.join()"
+    result = run(f"-w echo {ALONE}", flag, thread + script, responses)
+    assert "ZeroDivisionError" in " ".join([result["reason"], *result["warnings"]])
+
+
+DURABLE = """
+import json, sys
+stored = open("messages", "a+")
+for line in sys.stdin:
+    message = json.loads(line)
+    assert isinstance(message["id"], int)
+    body = message["body"]
+    response = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+    if body["type"] == "topology":
+        topology = body["topology"]
+    elif body["type"] == "broadcast" and topology:
+        print(body["message"], file=stored, flush=True)
+    elif body["type"] == "read" and topology:
+        response["messages"] = [int(word) for word in open("messages")]
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": response}), flush=True)
+"""
+"""A single broadcast node that stores its messages. It crashes without a topology or an `id`."""
+
+
+@pytest.mark.parametrize(("mode", "code"), [("a+", 0), ("w", 1)])
+def test_only_a_durable_node_survives_a_kill(tmp_path, capsys, monkeypatch, mode, code):
+    kill = PlannedFault(kind="kill", start_s=1.0, length_s=0.1, seed=1)
+    monkeypatch.setattr(maelstrom, "plan_faults", lambda *_: (kill,))
+    options = f"-w broadcast {ALONE} --nemesis kill --time-limit 2 --rate 200 --seed 1 --json"
+    node = ("--bin", sys.executable, "--", "-c", DURABLE.replace("a+", mode))
+    done = caller(capsys)("maelstrom", "test", *options.split(), "--out", tmp_path, *node)
+    result = json.loads(done.out)
+    assert (done.code, result["reason"], result["faults"]) == (code, None, {"kill": 1})
 
 
 def test_a_response_without_its_result_fails_the_test(run):

@@ -26,6 +26,8 @@ class Message(msgspec.Struct):
     src: str
     dest: str
     body: msgspec.Raw
+    id: Any = None
+    """The number that the network gives the message. It replaces any `id` that the sender set."""
 
     @property
     def involves_client(self) -> bool:
@@ -100,8 +102,8 @@ class Journal:
             yield
 
     def send(self, message: Message, by: str) -> Sent:
-        """Note that a node, client or service has sent a message."""
-        number = self._clients.sent + self._servers.sent
+        """Note that a node, client or service has sent a message, and give the message its `id`."""
+        number = message.id = self._clients.sent + self._servers.sent
         counts = self._clients if message.involves_client else self._servers
         counts.sent += 1
         if self._log_sent is not None:

@@ -86,8 +86,13 @@ class _Life:
 
     node: int
     inbox: Inbox
+    requests: list[Body]
+    """The requests that the server has yet to answer before it is ready. The first is in flight."""
+    is_restarting: bool
+    """Whether the server replaces an earlier one and is not ready. Clients are already active
+    then, but their requests must not reach it before it has been initialized."""
     is_ready: trio.Event = field(default_factory=trio.Event)
-    """Set when the server has answered `init`."""
+    """Set when the server has answered all of `requests`."""
     has_ended: trio.Event = field(default_factory=trio.Event)
 
 
@@ -127,6 +132,8 @@ class Messages(OnLoopback):
         """The first protocol violation of each kind by each node."""
         self.overflows = 0
         """The number of messages that were dropped because too many were waiting."""
+        self.after_init: Body | None = None
+        """A request that a node which starts from now on must also answer before it is ready."""
         self._random = random
         self._nursery = nursery
         self._wiring = wiring
@@ -137,6 +144,7 @@ class Messages(OnLoopback):
         ends = range(CLIENTS, nodes + 1)
         self._links = {(source, target): _Link() for source, target in product(ends, ends)}
         self._lives: dict[int, _Life] = {}
+        self._started: set[int] = set()
         self._askers: dict[str, Asker] = {}
         self._clients = 0
         """The number of clients created so far."""
@@ -159,9 +167,11 @@ class Messages(OnLoopback):
         """
         stdin, to_stdin = pipe()
         from_stdout, stdout = pipe()
-        life = self._lives[node] = _Life(node, Inbox(to_stdin))
         init = {"type": "init", "msg_id": 1, "node_id": self.name(node), "node_ids": self._names}
-        self._send(_STARTER, _message(_STARTER, self.name(node), init), self._to_node)
+        requests = [init, {**self.after_init, "msg_id": 2}] if self.after_init else [init]
+        life = self._lives[node] = _Life(node, Inbox(to_stdin), requests, node in self._started)
+        self._started.add(node)
+        self._initialize(life)
         self._nursery.start_soon(self._live, life, trio.lowlevel.FdStream(from_stdout))
         self._nursery.start_soon(self._wait_ready, life, ready_within_s)
         await trio.lowlevel.checkpoint()
@@ -190,7 +200,7 @@ class Messages(OnLoopback):
     async def ask(self, asker: Asker, node: int, body: Body) -> Body:
         """See `Asker.ask`."""
         life = self._lives.get(node)
-        if life is None:
+        if life is None or life.is_restarting:
             raise ConnectionRefusedError(f"{self.name(node)} is not running")
         asker.asked += 1
         number, question = asker.asked, _Question(life)
@@ -212,7 +222,7 @@ class Messages(OnLoopback):
             await self._listen(life, from_stdout)
             living.cancel_scope.cancel()
         life.has_ended.set()
-        if self._lives[life.node] is life:
+        if self._lives.get(life.node) is life:
             del self._lives[life.node]
         for asker in self._askers.values():
             for question in asker.open.values():
@@ -223,7 +233,8 @@ class Messages(OnLoopback):
         with trio.move_on_after(within_s):
             await life.is_ready.wait()
         if not life.is_ready.is_set() and not life.has_ended.is_set():
-            self.complain(life.node, f"did not answer init with init_ok within {within_s:g} s")
+            kind = life.requests[0]["type"]
+            self.complain(life.node, f"did not answer {kind} with {kind}_ok within {within_s:g} s")
 
     async def _listen(self, life: _Life, stdout: trio.lowlevel.FdStream) -> None:
         rest = b""
@@ -272,14 +283,25 @@ class Messages(OnLoopback):
         self._send(request.dest, response, deliver)
         return True
 
-    def _note_ready(self, life: _Life, message: Message) -> bool:
-        body = _body(message)
-        if body.get("type") == "init_ok":
-            life.is_ready.set()
-        elif body.get("type") == "error":
-            self.complain(life.node, f"refused init: {ErrorReply(self.name(life.node), body)}")
+    def _initialize(self, life: _Life) -> None:
+        """Send the next request that a new server must answer, or mark the server as ready."""
+        if life.requests:
+            request = _message(_STARTER, self.name(life.node), life.requests[0])
+            self._send(_STARTER, request, self._to_node)
         else:
-            self.complain(life.node, f"answered init with {body.get('type')!r} instead of init_ok")
+            life.is_restarting = False
+            life.is_ready.set()
+
+    def _note_ready(self, life: _Life, message: Message) -> bool:
+        body, kind = _body(message), life.requests[0]["type"] if life.requests else "init"
+        if body.get("type") == f"{kind}_ok":
+            del life.requests[:1]
+            self._initialize(life)
+        elif body.get("type") == "error":
+            self.complain(life.node, f"refused {kind}: {ErrorReply(self.name(life.node), body)}")
+        elif body.get("type") != "init_ok":  # some nodes answer init twice
+            what = f"answered {kind} with {body.get('type')!r} instead of {kind}_ok"
+            self.complain(life.node, what)
         return True
 
     def _to_node(self, message: Message) -> bool:

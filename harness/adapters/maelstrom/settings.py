@@ -6,6 +6,7 @@ from msgspec import Struct
 
 DEFAULT_NODES: Final = ("n1", "n2", "n3", "n4", "n5")
 NODES_MAX: Final = 100
+KILLS: Final = ("kill", "kill-all")
 
 
 class Settings(Struct, frozen=True, kw_only=True):
@@ -37,3 +38,8 @@ class Settings(Struct, frozen=True, kw_only=True):
     log_stderr: bool = False
     log_net_send: bool = False
     log_net_recv: bool = False
+
+    @property
+    def kills_nodes(self) -> bool:
+        """Whether a fault ends the processes of nodes, so that some requests must fail."""
+        return any(name in KILLS for name in self.nemesis)

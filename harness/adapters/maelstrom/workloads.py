@@ -100,12 +100,11 @@ def _value_as(field: str) -> Callable[[Any, Any], Body]:
 
 
 def _echo(settings: Settings) -> Workload:
-    del settings
     return Workload(
         model="echo",
         load=_mix(["echo"], lambda number, _: f"Please echo {number}"),
         calls={"echo": Call("echo", _value_as("echo"), "echo")},
-        availability=1.0,
+        availability=None if settings.kills_nodes else 1.0,
     )
 
 

@@ -35,11 +35,14 @@ _REJECTIONS_MAX: Final = 5
 class Reactions:
     """How the nodes have reacted to each type of request, over all clients."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, expects_exits: bool = False) -> None:
         self.extra_fields: dict[str, list[str]] = {}
         """The fields that Maelstrom would reject, by type of response."""
         self.is_hopeless = False
         """Whether the nodes so clearly do not implement the workload that the test should end."""
+        self.crash: str | None = None
+        """The exit of a node at a type of request that no node had accepted before."""
+        self._expects_exits = expects_exits
         self._accepted: set[str] = set()
         self._rejections: dict[str, list[str]] = {}
         self._has_response: dict[str, bool] = {}
@@ -53,12 +56,18 @@ class Reactions:
         self._accepted.add(kind)
         self._rejections.pop(kind, None)
 
-    def reject(self, kind: str, what: str, *, is_final: bool = False) -> None:
+    def reject(self, kind: str, what: str) -> None:
         """Note a reaction that suggests that the nodes do not implement this type of request."""
         if kind not in self._accepted:
             rejections = self._rejections.setdefault(kind, [])
             rejections.append(what)
-            self.is_hopeless |= is_final or len(rejections) >= _REJECTIONS_MAX
+            self.is_hopeless |= len(rejections) >= _REJECTIONS_MAX
+
+    def note_exit(self, node: str, request: Body) -> None:
+        """Note that a node exited before it responded to a request."""
+        if not (self._expects_exits or self.crash or request["type"] in self._accepted):
+            self.crash = f"{node} exited after it was sent {value_text(request)}"
+            self.is_hopeless = True
 
     def mismatch(self) -> str | None:
         """Return the evidence that the nodes do not implement a type of request, if there is any.
@@ -113,8 +122,7 @@ class Client:
         except ConnectionRefusedError as error:
             response: Response = shared.recorder.fail(invocation, str(error))
         except ConnectionResetError as error:
-            what = f"{self._name} exited after it was sent {value_text(body)}"
-            shared.reactions.reject(call.type, what, is_final=True)
+            shared.reactions.note_exit(self._name, body)
             response = shared.recorder.info(invocation, str(error))
         except trio.TooSlowError:
             shared.reactions.note_request(call.type, has_response=False)

@@ -36,7 +36,7 @@ class Exercise:
         """`log` receives the lines that the settings ask to be shown during the test."""
         self.settings: Final = settings
         self.workload: Final = WORKLOADS[settings.workload](settings)
-        self.reactions: Final = Reactions()
+        self.reactions: Final = Reactions(expects_exits=settings.kills_nodes)
         self.operations = 0
         """The number of operations so far, counted as Maelstrom counts them."""
         self.log: Final = log
@@ -125,14 +125,19 @@ class _Running:
             return None
         for node in self.cluster.nodes:
             answer: Body = {}
-            with trio.move_on_after(self._workload.timeout_s), suppress(ConnectionError):
-                answer = await messages.asker().ask(node, setup)
+            try:
+                with trio.move_on_after(self._workload.timeout_s):
+                    answer = await messages.asker().ask(node, setup)
+            except ConnectionError:  # the test fails because of the exit
+                self._exercise.reactions.note_exit(messages.name(node), setup)
+                continue
             if answer.get("type") != f"{setup['type']}_ok":
                 what = f"responded with {value_text(answer)}" if answer else "did not respond"
                 self._exercise.reactions.reject(
                     setup["type"], f"{messages.name(node)} {what} to the {setup['type']} request"
                 )
                 return self._exercise.reactions.mismatch()
+        messages.after_init = setup
         return None
 
     async def load(self) -> None:
@@ -159,7 +164,7 @@ class _Running:
 
     async def wait_serving(self) -> str | None:
         """Give the nodes time to converge, if there are final reads."""
-        if self._workload.final is not None:
+        if self._workload.final is not None and not self._exercise.reactions.crash:
             self._context.progress.phase = "recovering"
             await trio.sleep(self._settings.recovery_s)
         return None
@@ -174,7 +179,7 @@ class _Running:
             if played.failed + played.unknown and not played.ok:
                 silent.append(self._settings.nodes[number % len(self._settings.nodes)])
 
-        if final is not None:
+        if final is not None and not self._exercise.reactions.crash:
             async with trio.open_nursery() as reading:
                 for number in range(self._final_clients):
                     reading.start_soon(read, final(self._keys), number)

@@ -1,22 +1,27 @@
 """Plan faults in Maelstrom's rhythm: a fault and a pause alternate, and the first starts early."""
 
+from collections.abc import Iterator, Sequence
+from itertools import cycle
 from random import Random
 from typing import Final
 
-from gong.harness.adapters.maelstrom.settings import Settings
+from gong.harness.adapters.maelstrom.settings import KILLS, Settings
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan, PlannedFault
 
 PARTITION: Final = "partition"
-FAULTS: Final = (PARTITION, "pause", "slow", "lose", "duplicate", "reorder")
+FAULTS: Final = (PARTITION, *KILLS, "pause", "slow", "lose", "duplicate", "reorder")
 """The values of `--nemesis`. Maelstrom has the first."""
-_PARTITIONS: Final = ("partition-one", "partition-half", "partition-ring")
+_RING: Final = "partition-ring"
+_PARTITIONS: Final = ("partition-one", "partition-half", _RING)
 """Like Maelstrom's partitions, these cut links in both directions, and never those of clients."""
 
 
 def plan_faults(settings: Settings, random: Random) -> Plan:
     """Return the faults in rotation, or none if there are too few nodes for them."""
-    choices = [kinds for name in settings.nemesis if (kinds := kinds_of(name, settings))]
+    choices = [
+        _in_turn(kinds, random) for name in settings.nemesis if (kinds := kinds_of(name, settings))
+    ]
     if not choices:
         return ()
     limit_s = settings.time_limit_s
@@ -28,7 +33,7 @@ def plan_faults(settings: Settings, random: Random) -> Plan:
         length_s = min(random.uniform(0.5, 1.5) * mean_s, limit_s - start_s)
         plan.append(
             PlannedFault(
-                kind=random.choice(choices[len(plan) % len(choices)]),
+                kind=next(choices[len(plan) % len(choices)]),
                 start_s=round(start_s, 3),
                 length_s=round(length_s, 3),
                 seed=random.randrange(2**31),
@@ -36,6 +41,16 @@ def plan_faults(settings: Settings, random: Random) -> Plan:
         )
         start_s += length_s + random.uniform(0.5, 1.5) * mean_s
     return tuple(plan)
+
+
+def _in_turn(kinds: Sequence[str], random: Random) -> Iterator[str]:
+    """Repeat the kinds in a random order that does not start with the ring.
+
+    A ring leaves all nodes connected through others, so a node that never retries survives it, and a
+    short run has only one fault.
+    """
+    order = random.sample(kinds, len(kinds))
+    return cycle(order[::-1] if order[0] == _RING else order)
 
 
 def kinds_of(name: str, settings: Settings) -> list[str]:

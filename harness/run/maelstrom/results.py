@@ -1,10 +1,12 @@
 """Check a test of `gong maelstrom test`, and add the figures and requirements that Maelstrom has."""
 
-from collections.abc import Iterator, Mapping
+import re
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from msgspec.structs import replace
 
+from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.exit_codes import ExitCode
 from gong.harness.plurals import count_of
 from gong.harness.run.directory import RunDirectory
@@ -15,6 +17,11 @@ from gong.harness.run.verdicts import judge
 
 _REQUESTS_MIN: Final = 50
 """With fewer requests, the rate can be far from its mean by chance."""
+_TRACEBACK: Final = re.compile(
+    rb"Traceback \(most recent|Exception in thread|panicked at|terminated with exception"
+)
+"""How Python, Java, Rust and Ruby report an exception that ends only one thread or task."""
+_SEARCHED_BYTES: Final = 1 << 20
 _WORST_FIRST: Final = (ExitCode.NOT_VALID, ExitCode.UNDECIDED, ExitCode.VALID)
 
 
@@ -45,6 +52,8 @@ def conclude(
         },
     }
     result["warnings"] += _warnings(exercise, result)
+    if code is not ExitCode.VALID and not observed.unexpected_ends:
+        result["warnings"] += _logged_traceback(directory, settings.nodes, result["reason"] or "")
     if reason := _why_meaningless(exercise, observed, is_violated=bool(result["counterexample"])):
         result |= {"verdict": "undecided", "counterexample": None, "anomalies": [], "summary": []}
         return result | {"outcome": "undecided", "reason": reason}, ExitCode.UNDECIDED
@@ -59,6 +68,8 @@ def conclude(
 
 
 def _warnings(exercise: Exercise, result: Mapping[str, Any]) -> Iterator[str]:
+    if crash := exercise.reactions.crash:
+        yield f"{crash}; if the node was written for another workload, pass that one with -w"
     for kind, names in exercise.reactions.extra_fields.items():
         yield f"{kind} has the extra field {', '.join(names)}, which Maelstrom would reject"
     rate, seconds = exercise.settings.rate, result["seconds"]
@@ -67,6 +78,16 @@ def _warnings(exercise: Exercise, result: Mapping[str, Any]) -> Iterator[str]:
             f"the clients sent only {result['operations'] / seconds:,.0f} of {rate:g} requests per "
             "second, because they waited for responses or for the CPU"
         )
+
+
+def _logged_traceback(directory: RunDirectory, nodes: Sequence[str], reason: str) -> list[str]:
+    """Quote a node that survived an exception, which usually explains a missing response."""
+    for log in (directory.path / "logs" / f"{node}.log" for node in nodes):
+        if log.exists() and log.name not in reason:
+            with log.open("rb") as file:
+                if _TRACEBACK.search(file.read(_SEARCHED_BYTES)):
+                    return [f"{log.stem} logged an exception: {excerpt(log)}"]
+    return []
 
 
 def _why_meaningless(exercise: Exercise, observed: Observed, *, is_violated: bool) -> str | None:

@@ -10,7 +10,7 @@ from gong.checker import Invalid, OperationError, Undecided, Valid
 def check(tmp_path):
     """Check lines of `PROCESS F ARGUMENT -> TYPE RESULT [FIELDS]`, run one after another, as EDN."""
 
-    def run(model, *lines):
+    def run(model, *lines, **options):
         events = []
         for line in lines:
             request, response = line.split(" -> ")
@@ -24,7 +24,7 @@ def check(tmp_path):
                 )
         path = tmp_path / "history.edn"
         path.write_text("\n".join(events) + "\n")
-        return gong.check(gong.load(path), gong.find_model(model))
+        return gong.check(gong.load(path), gong.find_model(model), **options)
 
     return run
 
@@ -134,7 +134,17 @@ ALL = poll("[0 1] [5 2] [6 3]", process=2)
     ("lines", "expected"),
     [
         ([poll("[0 1]"), poll(""), poll("[5 2] [6 3]"), "1 crash nil -> info"], Valid),
-        ([poll("[0 1]"), '1 assign ["9"] -> ok', poll("[0 1]"), ALL], Valid),
+        ([poll("[0 1]"), '1 assign ["9"] -> ok', poll("[0 1]"), ALL], "nonmonotonic poll"),
+        ([poll("[0 1]"), '1 assign ["8" "9"] -> ok', poll("[6 3]"), ALL], "skipped message"),
+        ([poll("[0 1]"), '1 assign ["8"] -> fail', poll("[6 3]"), ALL], "skipped message"),
+        (
+            [poll("[0 1]"), '1 assign ["8"] -> ok', '1 assign ["9"] -> ok', poll("[6 3]"), ALL],
+            Valid,
+        ),
+        (["2 poll [[:poll]] -> ok", ALL], Valid),
+        ([send(4, "nil"), ALL, poll("[7 4]", process=2)], Valid),
+        ([send(4, "nil"), ALL], Undecided),
+        ([send(4, "nil"), REWIND, ALL, poll("", process=2)], "lost write"),
         (['1 subscribe ["9"] -> ok', poll("[0 1]"), poll("[6 3]"), ALL], Valid),
         ([poll("[0 1]"), poll("")], Undecided),
         ([REWIND, poll("[0 1]", process=2), "2 poll [[:poll]] -> ok [[:poll {}]]"], "lost write"),
@@ -177,3 +187,72 @@ def test_a_log_in_the_form_of_maelstrom(check, lines, expected):
 def test_a_malformed_operation_is_refused(check, model, line, message):
     with pytest.raises(OperationError, match=message):
         check(model, line)
+
+
+def outcome(verdict):
+    """Return the name of the anomaly, or else "valid" or "undecided"."""
+    return verdict.counterexample.anomaly if isinstance(verdict, Invalid) else verdict.kind.value
+
+
+@pytest.mark.parametrize(("text", "expected"), [("a", "valid"), ("b", "wrong echo")])
+def test_an_echo_may_be_recorded_with_its_whole_response(check, text, expected):
+    response = f'{{:type "echo_ok", :echo "{text}", :in_reply_to 1}}'
+    assert outcome(check("echo", f'0 echo "a" -> ok {response}')) == expected
+
+
+def test_set_full_needs_no_final_read(check):
+    lines = ("0 add 1 -> ok", "1 read nil -> ok #{1}", "0 add 2 -> ok")
+    assert outcome(check("set-full", *lines)) == "valid"
+    lines += ("1 read nil -> ok #{2}", "0 add 3 -> ok")
+    assert check("set-full", *lines).findings.figures["lost"] == [1]
+    assert outcome(check("eventual-set", *lines)) == "undecided"
+
+
+def test_a_final_poll_whose_result_was_not_recorded_proves_no_loss(check):
+    verdict = check("kafka", *SENDS, poll("[0 1]"), REWIND, "2 poll [[:poll]] -> ok")
+    assert "does not record what the final polls returned" in verdict.reason
+
+
+@pytest.mark.parametrize("total", range(12))
+def test_the_bounds_of_a_counter_count_unknown_adds_but_not_failed_or_later_ones(check, total):
+    verdict = check(
+        "counter-bounds", "0 add 5 -> ok", "0 add -1 -> ok", "2 add 4 -> info", "3 add -2 -> info",
+        "0 add 9 -> fail", f"1 read nil -> ok {total}", "0 add 9 -> ok",
+    )  # fmt: skip
+    assert outcome(verdict) == ("valid" if 2 <= total <= 8 else "read out of bounds")
+
+
+TRANSFER = "0 transfer {:from 0, :to 1, :amount 3} -> ok"
+
+
+@pytest.mark.parametrize(
+    ("balances", "options", "expected"),
+    [
+        ("{0 7, 1 3}", {}, "valid"),
+        ("[7 3]", {"initial": {"0": 10, "1": 0}}, "valid"),
+        ("{1 10}", {"initial": [10, 0]}, "valid"),
+        ("{0 7, 1 0}", {}, "wrong total"),
+        ("{}", {}, "wrong total"),
+        ("{0 7, 1 3}", {"initial": 0}, "wrong total"),
+        ("{0 10, 1 nil}", {}, "null balance"),
+        ("{0 7, 2 3}", {"initial": [10, 0]}, "unexpected account"),
+        ("{0 -1, 1 11}", {}, "valid"),
+        ("{0 -1, 1 11}", {"consistency": "no-overdraft"}, "negative balance"),
+    ],
+)
+def test_every_read_of_a_bank_has_the_same_total(check, balances, options, expected):
+    lines = ("1 read nil -> ok {0 10, 1 0}", TRANSFER, f"1 read nil -> ok {balances}")
+    assert outcome(check("bank", *lines, **options)) == expected
+
+
+@pytest.mark.parametrize(
+    ("model", "lines"),
+    [
+        ("bank", [TRANSFER, "1 read nil -> ok {0 7}"]),
+        ("bank", ["1 read nil -> ok {0 7}", "1 read nil -> ok {0 7}", TRANSFER]),
+        ("bank", [TRANSFER, "1 read nil -> ok {}", "1 read nil -> ok {}"]),
+        ("counter-bounds", ["1 read nil -> ok 0", "0 add 1 -> ok"]),
+    ],
+)
+def test_reads_that_cannot_reveal_a_bug_are_not_a_pass(check, model, lines):
+    assert outcome(check(model, *lines)) == "undecided"

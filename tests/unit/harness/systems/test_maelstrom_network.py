@@ -220,7 +220,7 @@ async def test_the_last_waiting_line_is_written_alone() -> None:
         chunks = b"", b""
         while (data := b"".join(chunks)).count(b"\n") < 500:
             chunks = data, await node.stdin.receive_some(65536)
-        assert chunks[1] == b'{"src":"n1","dest":"n1","body":{}}\n'
+        assert chunks[1] == b'{"src":"n1","dest":"n1","body":{},"id":501}\n'
 
 
 async def test_latency_applies_to_nodes_and_services_but_not_to_clients(

@@ -132,3 +132,31 @@ def test_every_fault_is_planned_within_the_time_limit(nemesis, time_limit_s):
         assert {fault.kind.partition("-")[0] for fault in plan} == set(nemesis)
         assert all(first.end_s < second.start_s for first, second in pairwise(plan))
         assert plan[-1].end_s <= time_limit_s + 0.001
+
+
+def test_the_first_partition_disconnects_nodes_and_every_shape_gets_a_turn():
+    settings = Settings(command=(), nemesis=("partition",), time_limit_s=100)
+    for seed in range(50):
+        kinds = [fault.kind for fault in plan_faults(settings, Random(seed))]
+        assert kinds[0] != "partition-ring"
+        assert len(set(kinds[:3])) == 3
+
+
+@pytest.mark.parametrize(
+    ("start", "error"),
+    [
+        ("import sys", "does not start with a #! line"),
+        ("\ufeff#!/bin/sh", "does not start with a #! line"),
+        ("#!/absent/python", "the interpreter '/absent/python', which was not found"),
+        ("#!/usr/bin/env absent-ruby", "the interpreter 'absent-ruby', which was not found"),
+        ("#!/bin/sh\r", "carriage return"),
+        ("#! /bin/sh -e", ""),
+        ("#!/usr/bin/env -S sh -e", ""),
+    ],
+)
+def test_a_script_that_cannot_be_executed_is_refused_with_the_cause(parse, tmp_path, start, error):
+    script = tmp_path / "node"
+    script.write_bytes(f"{start}\n".encode())
+    script.chmod(0o755)
+    settings, said = parse(f"--bin {script}")
+    assert (settings is None, error in said) == (bool(error), True)

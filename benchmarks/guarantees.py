@@ -1,0 +1,119 @@
+"""The CPU time and peak memory of `gong check` for the models with weaker guarantees.
+
+    python benchmarks/guarantees.py --operations 1000000 [MODEL…]
+
+Each history is valid, has 20 concurrent clients, and is read from a file of JSON lines. The figures
+cover the whole command. `register` is measured too, as the unit of comparison.
+"""
+
+import argparse
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+
+Step = tuple[str, Any, Any, Any]
+"""The name, key, argument and result of an operation."""
+
+CLIENTS: Final = 20
+KEYS: Final = 101
+
+
+def _register(count: int) -> Iterator[Step]:
+    for n in range(count // 2):
+        yield "write", n % KEYS, n, None
+        seen = n - n % 7
+        yield "read", seen % KEYS, None, seen
+
+
+def _queue(count: int) -> Iterator[Step]:
+    for n in range(count // 2):
+        yield "enqueue", None, n, None
+        yield "dequeue", None, None, n
+
+
+def _set(count: int) -> Iterator[Step]:
+    yield from (("add", None, n, None) for n in range(count))
+    yield "final-read", None, None, [*range(count)]
+
+
+def _counter(count: int) -> Iterator[Step]:
+    for n in range(count // 2):
+        yield "add", None, 2, None
+        yield "read", None, None, 2 * n + 2
+    yield "final-read", None, None, count // 2 * 2
+
+
+def _log(count: int) -> Iterator[Step]:
+    for n in range(count // 2):
+        offset, key = divmod(n, KEYS)
+        yield "send", key, n, offset
+        yield "poll", key, offset, [[offset, n]]
+
+
+def _bank(count: int) -> Iterator[Step]:
+    balances = [count] * 5
+    for n in range(count // 2):
+        source, target, amount = n % 5, n % 3, n % 7
+        balances[source] -= amount
+        balances[target] += amount
+        yield "transfer", None, {"from": source, "to": target, "amount": amount}, None
+        yield "read", None, None, dict(enumerate(balances))
+
+
+HISTORIES: Final[dict[str, Callable[[int], Iterator[Step]]]] = {
+    "register": _register,
+    "at-least-once-queue": _queue,
+    "eventual-set": _set,
+    "eventual-counter": _counter,
+    "counter-bounds": _counter,
+    "unique-ids": lambda count: (("generate", None, None, f"id-{n}") for n in range(count)),
+    "echo": lambda count: (("echo", None, f"text {n}", f"text {n}") for n in range(count)),
+    "kafka-log": _log,
+    "bank": _bank,
+}
+
+
+def write(path: Path, steps: Iterator[Step]) -> None:
+    """Write a history in which each operation overlaps those of most other clients."""
+    with path.open("wb") as file:
+        for n, (f, key, value, output) in enumerate(steps):
+            call = 10 * (n + CLIENTS if f == "final-read" else n)
+            line = {"process": n % CLIENTS, "f": f, "value": value, "output": output}
+            line |= {"call_ns": call, "return_ns": call + 10 * CLIENTS - 5}
+            file.write(msgspec.json.encode(line if key is None else line | {"key": key}) + b"\n")
+
+
+def measure(path: Path, name: str) -> str:
+    """Check a history in a new process, and return its figures."""
+    gong = Path(sys.executable).with_name("gong")
+    before = os.times()
+    done = subprocess.run(
+        [gong, "check", path, "--json", "--model", *name.split()],
+        stdout=subprocess.PIPE,
+        check=True,
+    )
+    seconds = sum(os.times()[2:4]) - sum(before[2:4])
+    return f"{name:32}{seconds:6.1f} s{msgspec.json.decode(done.stdout)['peak_rss_mb']:7.0f} MB"
+
+
+def main() -> None:
+    """Print one line for each model."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--operations", type=int, default=1_000_000)
+    parser.add_argument("models", nargs="*", default=[*HISTORIES])
+    arguments = parser.parse_args()
+    with tempfile.TemporaryDirectory() as directory:
+        path = Path(directory) / "history.jsonl"
+        for name in arguments.models:
+            write(path, HISTORIES[name](arguments.operations))
+            print(measure(path, name), flush=True)
+
+
+if __name__ == "__main__":
+    main()
