@@ -93,7 +93,7 @@ def measure(path: Path, name: str) -> str:
     """Check a history in a new process, and return its figures."""
     gong = Path(sys.executable).with_name("gong")
     before = os.times()
-    done = subprocess.run(
+    done = subprocess.run(  # noqa: S603 - it runs gong
         [gong, "check", path, "--json", "--model", *name.split()],
         stdout=subprocess.PIPE,
         check=True,

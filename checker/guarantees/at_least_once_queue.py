@@ -21,12 +21,12 @@ from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.wording.phrases import count_of, times
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.final_reads import last_update
-from gong.checker.guarantees.tally import Tally, by_key, returned, tokens_in
-from gong.checker.input.scope import client_operations
+from gong.checker.guarantees.rows import Row, by_key, rows_of, tokens
+from gong.checker.guarantees.tally import Tally, tokens_in
 from gong.checker.limits import watched
 from gong.checker.values import show, token
 from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History, Operation, Outcome
+from gong.history import History, Outcome
 from gong.history.operation import reports_empty
 
 _FINAL_DEQUEUE: Final = "final-dequeue"
@@ -44,7 +44,7 @@ class AtLeastOnceQueue(GuaranteeModel):
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check that every acknowledged message was delivered, and that none was invented."""
         del engine
-        groups = by_key(client_operations(history, self))
+        groups = by_key(rows_of(history, self))
         tally = Tally()
         for group in groups:
             _check_queue(group, tally)
@@ -61,7 +61,7 @@ class AtLeastOnceQueue(GuaranteeModel):
         return tally.verdict(guarantee, len(groups))
 
 
-def _messages(operation: Operation) -> Sequence[Hashable]:
+def _messages(operation: Row) -> Sequence[Hashable]:
     """Return the messages that a successful dequeue or drain delivered."""
     if operation.f in _DEQUEUES:
         return () if operation.output is None else (token(operation.output),)
@@ -69,38 +69,39 @@ def _messages(operation: Operation) -> Sequence[Hashable]:
     return () if reports_empty("dequeue", operation.output) else tokens_in(operation)
 
 
-def _ends_drain(operation: Operation) -> bool:
+def _ends_drain(operation: Row) -> bool:
     return operation.f == "drain" or (operation.f == _FINAL_DEQUEUE and operation.output is None)
 
 
-def _check_queue(group: Sequence[Operation], tally: Tally) -> None:
+def _check_queue(group: Sequence[Row], tally: Tally) -> None:
     key = group[0].key
     enqueues = [operation for operation in group if operation.f == "enqueue"]
-    sent = [token(enqueue.value) for enqueue in watched(enqueues)]
+    sent = tokens([enqueue.value for enqueue in enqueues])
     started = {message: o.call for message, o in zip(sent[::-1], enqueues[::-1], strict=True)}
-    attempted = Counter(sent)
-    acknowledged = Counter(
-        m for m, o in zip(sent, enqueues, strict=True) if o.outcome is Outcome.OK
-    )
+    acknowledged = Counter(m for m, o in zip(sent, enqueues, strict=True) if o.is_ok)
     received: list[Hashable] = []
-    unexpected: list[tuple[Hashable, Operation]] = []
+    unexpected: list[tuple[Hashable, Row]] = []
     for operation in watched(group):
-        if operation.f != "enqueue" and operation.outcome is Outcome.OK:
-            end = returned(operation)
+        if operation.f != "enqueue" and operation.is_ok:
+            end = operation.end
             for message in _messages(operation):
                 if started.get(message, end) < end:
                     received.append(message)
                 else:
                     unexpected.append((message, operation))
     delivered = Counter(received)
-    expected = delivered & attempted
+    # Arithmetic on counters is slow, so it is left to the few messages whose counts differ.
+    unsettled = Counter({m: n for m, n in watched(delivered.items()) if acknowledged.get(m) != n})
+    missing = Counter({m: n for m, n in watched(acknowledged.items()) if delivered.get(m) != n})
+    attempted = Counter(filter(unsettled.__contains__, sent))
+    duplicated = [*(unsettled - attempted).elements()]
     tally.add("attempted", len(sent))
     tally.add("acknowledged", acknowledged.total())
-    tally.add("delivered", expected.total())
+    tally.add("delivered", len(received) - len(duplicated))
     tally.add_items("unexpected", key, [message for message, _ in unexpected])
-    tally.add_items("duplicated", key, list((delivered - attempted).elements()))
-    tally.add_items("recovered", key, list((expected - acknowledged).elements()))
-    _judge_missing(group, list((acknowledged - delivered).elements()), delivered, tally)
+    tally.add_items("duplicated", key, duplicated)
+    tally.add_items("recovered", key, [*((unsettled & attempted) - acknowledged).elements()])
+    _judge_missing(group, [*(missing - delivered).elements()], delivered, tally)
     if unexpected and tally.is_first(Anomaly.NEVER_WRITTEN, len(unexpected)):
         message, operation = unexpected[0]
         tally.explain(
@@ -113,16 +114,17 @@ def _check_queue(group: Sequence[Operation], tally: Tally) -> None:
 
 
 def _judge_missing(
-    group: Sequence[Operation],
+    group: Sequence[Row],
     missing: Sequence[Hashable],
     delivered: Counter[Hashable],
     tally: Tally,
 ) -> None:
     """Decide whether the acknowledged messages that were not delivered are lost."""
     key = group[0].key
-    enqueues = [o for o in group if o.f == "enqueue" and o.outcome is Outcome.OK]
+    group = group if missing else ()
+    enqueues = [o for o in group if o.f == "enqueue" and o.is_ok]
     settled = last_update(enqueues)
-    drains = [o for o in group if o.outcome is Outcome.OK and o.call > settled and _ends_drain(o)]
+    drains = [o for o in group if o.is_ok and o.call > settled and _ends_drain(o)]
     unknown = Counter(o.f.removeprefix("final-") for o in group if o.outcome is Outcome.UNKNOWN)
     is_certain = bool(drains) and not unknown["drain"] and len(missing) > unknown["dequeue"]
     tally.add_items("lost", key, missing if is_certain else [])

@@ -13,12 +13,12 @@ from gong.checker.errors import ModelError
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.eventual_counter import WRONG_TOTAL
 from gong.checker.guarantees.final_reads import READS
-from gong.checker.guarantees.tally import Tally, by_key, integer, member_name, refusal, returned
-from gong.checker.input.scope import client_operations
+from gong.checker.guarantees.rows import Row, by_key, rows_of
+from gong.checker.guarantees.tally import Tally, integer, member_name, refusal
 from gong.checker.limits import watched
 from gong.checker.values import Value, show
 from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History, Operation, Outcome
+from gong.history import History
 
 NO_OVERDRAFT: Final = "no-overdraft"
 NEGATIVE_BALANCE: Final = "negative balance"
@@ -55,18 +55,18 @@ class Bank(GuaranteeModel):
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check the total of every read and, for `no-overdraft`, that no balance is negative."""
         del engine
-        groups = by_key(client_operations(history, self))
+        groups = by_key(rows_of(history, self))
         opening: _Opening = self.initial or _Opening()
         tally = Tally(figures={"totals": []})
         is_tested = False
         for group in groups:
-            reads = [o for o in group if o.f in READS and o.outcome is Outcome.OK]
-            transfers = [o for o in group if o.f == "transfer" and o.outcome is Outcome.OK]
+            reads = [o for o in group if o.f in READS and o.is_ok]
+            transfers = [o for o in group if o.f == "transfer" and o.is_ok]
             totals = [_checked_total(read, opening, guarantee, tally) for read in watched(reads)]
             _compare_totals(reads, totals, opening.total, tally)
             tally.add("checked", len(reads))
             if transfers and len(reads) > (opening.total is None):
-                is_tested |= any(o.output and returned(o) > transfers[0].call for o in reads)
+                is_tested |= any(o.output and o.end > transfers[0].call for o in reads)
         if not is_tested:
             tally.cannot_pass(
                 None,
@@ -94,7 +94,7 @@ def _by_account(value: Value) -> Mapping[Hashable, Value] | None:
     return dict(enumerate(value or ())) if isinstance(value, list | tuple | None) else None
 
 
-def _checked_total(read: Operation, opening: _Opening, guarantee: str, tally: Tally) -> int | None:
+def _checked_total(read: Row, opening: _Opening, guarantee: str, tally: Tally) -> int | None:
     """Report what is wrong with single accounts. Return the total, unless a balance is null."""
 
     def report(anomaly: str, account: Hashable, problem: str, rule: str) -> None:
@@ -124,7 +124,7 @@ def _checked_total(read: Operation, opening: _Opening, guarantee: str, tally: Ta
 
 
 def _compare_totals(
-    reads: Sequence[Operation], totals: Sequence[int | None], given: int | None, tally: Tally
+    reads: Sequence[Row], totals: Sequence[int | None], given: int | None, tally: Tally
 ) -> None:
     counts = Counter(total for total in totals if total is not None)
     if not counts:

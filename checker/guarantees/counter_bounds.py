@@ -7,16 +7,17 @@ weaker than linearizability. Unlike Jepsen, gong also accepts negative amounts.
 
 from bisect import bisect_left
 from collections.abc import Sequence
+from operator import attrgetter
 from typing import ClassVar, Final
 
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.eventual_counter import running_sums, total_of
 from gong.checker.guarantees.final_reads import READS
-from gong.checker.guarantees.tally import Tally, by_key, returned
-from gong.checker.input.scope import client_operations
+from gong.checker.guarantees.rows import Row, by_key, rows_of
+from gong.checker.guarantees.tally import Tally
 from gong.checker.limits import watched
 from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History, Operation, Outcome
+from gong.history import History, Outcome
 
 OUT_OF_BOUNDS: Final = "read out of bounds"
 
@@ -31,7 +32,7 @@ class CounterBounds(GuaranteeModel):
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check every successful read against its bounds."""
         del engine
-        groups = by_key(client_operations(history, self))
+        groups = by_key(rows_of(history, self))
         tally = Tally()
         for group in groups:
             _check_counter(group, tally)
@@ -42,17 +43,17 @@ class CounterBounds(GuaranteeModel):
         return tally.verdict(guarantee, len(groups))
 
 
-def _check_counter(group: Sequence[Operation], tally: Tally) -> None:
+def _check_counter(group: Sequence[Row], tally: Tally) -> None:
     adds = [o for o in group if o.f == "add" and o.outcome is not Outcome.FAILED]
-    done = sorted((add for add in adds if add.outcome is Outcome.OK), key=returned)
-    reads = [o for o in group if o.f in READS and o.outcome is Outcome.OK]
-    calls, returns = [add.call for add in adds], [*map(returned, done)]
+    done = sorted((add for add in adds if add.is_ok), key=attrgetter("end"))
+    reads = [o for o in group if o.f in READS and o.is_ok]
+    calls, returns = [add.call for add in adds], [add.end for add in done]
     started_negative, started_positive = running_sums(adds)
     done_negative, done_positive = running_sums(done)
     tally.add("checked", len(reads))
     tally.add("after_an_add", sum(read.call > returns[0] for read in reads) if done else 0)
     for read in watched(reads):
-        before, started = bisect_left(returns, read.call), bisect_left(calls, returned(read))
+        before, started = bisect_left(returns, read.call), bisect_left(calls, read.end)
         least = done_positive[before] + started_negative[started]
         most = done_negative[before] + started_positive[started]
         total = total_of(read)

@@ -3,12 +3,12 @@
 from typing import ClassVar, Final
 
 from gong.checker.guarantee import GuaranteeModel
+from gong.checker.guarantees.rows import Row, rows_of
 from gong.checker.guarantees.tally import Tally
-from gong.checker.input.scope import client_operations
 from gong.checker.limits import watched
 from gong.checker.values import show, token
 from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History, Operation, Outcome
+from gong.history import History
 
 WRONG_ECHO: Final = "wrong echo"
 
@@ -23,8 +23,8 @@ class Echo(GuaranteeModel):
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Compare the result of each successful operation with its argument."""
         del engine
-        operations, tally = client_operations(history, self), Tally()
-        done = [operation for operation in operations if operation.outcome is Outcome.OK]
+        operations, tally = rows_of(history, self), Tally()
+        done = [operation for operation in operations if operation.is_ok]
         wrong = [each for each in watched(done) if not _is_faithful(each)]
         if wrong and tally.is_first(WRONG_ECHO, len(wrong)):
             first = wrong[0]
@@ -44,8 +44,10 @@ class Echo(GuaranteeModel):
         return tally.verdict(guarantee, keys=1)
 
 
-def _is_faithful(echo: Operation) -> bool:
+def _is_faithful(echo: Row) -> bool:
     """Whether the result is the argument, or a response that holds it, as Maelstrom records."""
+    if type(echo.value) is str and echo.value == echo.output:
+        return True
     sent, result = token(echo.value), echo.output
     match result:
         case {"type": "echo_ok", "echo": text} | {":type": "echo_ok", ":echo": text}:

@@ -8,20 +8,21 @@ returned.
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterator, Sequence
-from itertools import accumulate, repeat
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import accumulate
 from math import gcd
+from operator import attrgetter
 from typing import ClassVar, Final
 
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.wording.phrases import count_of
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.final_reads import NO_FINAL_READ, READS, declared_final, final_reads
-from gong.checker.guarantees.tally import Tally, by_key, integer, returned
-from gong.checker.input.scope import client_operations
+from gong.checker.guarantees.rows import Row, by_key, rows_of
+from gong.checker.guarantees.tally import Tally, integer
 from gong.checker.limits import check_limits, watched
 from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History, Operation, Outcome
+from gong.history import History, Outcome
 
 WRONG_TOTAL: Final = "wrong total"
 
@@ -41,7 +42,7 @@ class EventualCounter(GuaranteeModel):
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check that every final read is a possible total, and that no read is out of bounds."""
         del engine
-        groups = by_key(client_operations(history, self))
+        groups = by_key(rows_of(history, self))
         declared = declared_final(history, groups)
         tally = Tally(figures={"totals": []})
         for group in groups:
@@ -51,7 +52,7 @@ class EventualCounter(GuaranteeModel):
                 tally.cannot_pass(group[0].key, NO_FINAL_READ)
             _check_final_reads(group[0], adds, finals, tally)
             skipped = {read.index for read in finals}
-            reads = [o for o in group if o.f in READS and o.outcome is Outcome.OK]
+            reads = [o for o in group if o.f in READS and o.is_ok]
             _check_bounds(adds, [read for read in reads if read.index not in skipped], tally)
         if not tally.count("acknowledged"):
             tally.cannot_pass(None, "no add was acknowledged, so the reads prove nothing")
@@ -65,30 +66,33 @@ class EventualCounter(GuaranteeModel):
         return tally.verdict(guarantee, len(groups))
 
 
-def _amount(add: Operation) -> int:
-    return integer(add, add.value, "take an integer")
+def _amounts(adds: Iterable[Row]) -> list[int]:
+    return [
+        add.value if type(add.value) is int else integer(add, add.value, "take an integer")
+        for add in watched(adds)
+    ]
 
 
-def total_of(read: Operation) -> int:
+def total_of(read: Row) -> int:
     """Return the result of a read. Raises OperationError if it is not an integer."""
     return integer(read, read.output, "return an integer")
 
 
-def running_sums(adds: Sequence[Operation]) -> tuple[list[int], list[int]]:
+def running_sums(adds: Sequence[Row]) -> tuple[list[int], list[int]]:
     """Return the sums of the negative and of the positive amounts of the first n adds, for each n."""
-    amounts = [_amount(add) for add in watched(adds)]
+    amounts = _amounts(adds)
     return (
-        [0, *accumulate(map(min, amounts, repeat(0)))],
-        [0, *accumulate(map(max, amounts, repeat(0)))],
+        [0, *accumulate(amount * (amount < 0) for amount in amounts)],
+        [0, *accumulate(amount * (amount > 0) for amount in amounts)],
     )
 
 
 def _check_final_reads(
-    first: Operation, adds: Sequence[Operation], finals: Sequence[Operation], tally: Tally
+    first: Row, adds: Sequence[Row], finals: Sequence[Row], tally: Tally
 ) -> None:
-    acknowledged = [add for add in adds if add.outcome is Outcome.OK]
-    unknown = [_amount(add) for add in watched(adds) if add.outcome is Outcome.UNKNOWN]
-    certain = sum(map(_amount, watched(acknowledged)))
+    acknowledged = [add for add in adds if add.is_ok]
+    unknown = _amounts(add for add in adds if not add.is_ok)
+    certain = sum(_amounts(acknowledged))
     sums = _SubsetSums(unknown)
     least, most = certain + sums.least, certain + sums.most
     tally.add("acknowledged", len(acknowledged))
@@ -115,7 +119,7 @@ def _check_final_reads(
                     f" With the {count_of(len(unknown), 'add')} of unknown outcome, the total can "
                     f"range from {least} to {most}, but no choice of them gives {total}."
                 )
-            last = sorted(acknowledged, key=returned)[-1:]
+            last = sorted(acknowledged, key=attrgetter("end"))[-1:]
             steps = [(add, f"add {add.value} was the last add to complete") for add in last]
             tally.explain(
                 WRONG_TOTAL,
@@ -126,11 +130,11 @@ def _check_final_reads(
             )
 
 
-def _check_bounds(adds: Sequence[Operation], reads: Sequence[Operation], tally: Tally) -> None:
+def _check_bounds(adds: Sequence[Row], reads: Sequence[Row], tally: Tally) -> None:
     calls = [add.call for add in adds]
     least, most = running_sums(adds)
     for read in watched(reads):
-        started, total = bisect_left(calls, returned(read)), total_of(read)
+        started, total = bisect_left(calls, read.end), total_of(read)
         if not least[started] <= total <= most[started] and tally.is_first(Anomaly.OVERCOUNT):
             tally.explain(
                 Anomaly.OVERCOUNT,

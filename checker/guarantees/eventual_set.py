@@ -14,18 +14,18 @@ The work is proportional to the size of the history, in which each read counts w
 
 from collections import Counter
 from collections.abc import Hashable, Sequence
+from operator import attrgetter
 from typing import ClassVar, Final
 
-from gong.checker.counterexamples import Line
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.final_reads import NO_FINAL_READ, READS, declared_final, final_reads
-from gong.checker.guarantees.tally import Tally, by_key, returned, tokens_in
-from gong.checker.input.scope import client_operations
+from gong.checker.guarantees.rows import Row, by_key, rows_of, tokens
+from gong.checker.guarantees.tally import Line, Tally, tokens_in
 from gong.checker.limits import watched
 from gong.checker.values import show, token
 from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History, Operation, Outcome
+from gong.history import History
 
 _QUANTILES: Final = (0, 0.5, 0.95, 0.99, 1)
 _NS_PER_MS: Final = 1e6
@@ -50,7 +50,7 @@ class EventualSet(GuaranteeModel):
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check that every known element is in every final read, and that reads invent nothing."""
         del engine
-        groups = by_key(client_operations(history, self))
+        groups = by_key(rows_of(history, self))
         declared = declared_final(history, groups)
         tally = Tally()
         latencies: list[float] = []
@@ -72,20 +72,20 @@ class EventualSet(GuaranteeModel):
 class _OneSet:
     """The operations on one key."""
 
-    def __init__(self, group: Sequence[Operation], tally: Tally) -> None:
+    def __init__(self, group: Sequence[Row], tally: Tally) -> None:
         self._group, self._tally, self._key = group, tally, group[0].key
-        self._reads = [o for o in group if o.f in READS and o.outcome is Outcome.OK]
-        self._attempts: dict[Hashable, Operation] = {}
+        self._reads = [o for o in group if o.f in READS and o.is_ok]
+        self._attempts: dict[Hashable, Row] = {}
         """The first add of each element."""
-        self._known: dict[Hashable, Operation] = {}
+        self._known: dict[Hashable, Row] = {}
         """For each known element, the add or the read that was the first to return it."""
-        self._unexpected: dict[Hashable, Operation] = {}
+        self._unexpected: dict[Hashable, Row] = {}
         """The elements that a read returned before any add of them was called, each with that read."""
-        for operation in watched(group):
-            if operation.f not in READS:
-                self._attempts.setdefault(token(operation.value), operation)
+        adds = [o for o in group if o.f not in READS]
+        for element, add in watched(zip(tokens([o.value for o in adds]), adds, strict=True)):
+            self._attempts.setdefault(element, add)
         duplicated: dict[Hashable, None] = {}
-        for done in watched(sorted((o for o in group if o.outcome is Outcome.OK), key=returned)):
+        for done in watched(sorted((o for o in group if o.is_ok), key=attrgetter("end"))):
             if done.f not in READS:
                 self._known.setdefault(token(done.value), done)
                 continue
@@ -97,25 +97,25 @@ class _OneSet:
                 self._learn([element for element in elements if element in new], done)
         tally.add_items("duplicated", self._key, list(duplicated))
 
-    def _learn(self, elements: Sequence[Hashable], read: Operation) -> None:
+    def _learn(self, elements: Sequence[Hashable], read: Row) -> None:
         for element in elements:
             add = self._attempts.get(element)
-            if add is None or add.call > returned(read):
+            if add is None or add.call > read.end:
                 self._unexpected.setdefault(element, read)
             else:
                 self._known[element] = read
 
-    def find_lost(self, declared: set[int], *, needs_final_read: bool) -> dict[Hashable, Operation]:
+    def find_lost(self, declared: set[int], *, needs_final_read: bool) -> dict[Hashable, Row]:
         """Return the lost elements, each with a final read that lacks it."""
         finals = final_reads(self._group, declared)
         is_early = not (finals or declared or needs_final_read)
         if is_early:
             finals = self._reads[-1:]
-        lost: dict[Hashable, Operation] = {}
+        lost: dict[Hashable, Row] = {}
         left = self._known
         for read in watched(finals):
             present = set(tokens_in(read))
-            missing = [e for e in left if e not in present and returned(left[e]) < read.call]
+            missing = [e for e in left if e not in present and left[e].end < read.call]
             if missing:
                 lost |= dict.fromkeys(missing, read)
                 left = {element: left[element] for element in left if element not in lost}
@@ -128,7 +128,7 @@ class _OneSet:
                 self._tally.cannot_pass(self._key, NO_FINAL_READ)
         return lost
 
-    def _explain_loss(self, element: Hashable, final: Operation, *, is_early: bool) -> None:
+    def _explain_loss(self, element: Hashable, final: Row, *, is_early: bool) -> None:
         shown, source = show(element), self._known[element]
         steps: list[Line] = [] if source.f in READS else [(source, f"{source.f} {shown} completed")]
         later = (read for read in watched(reversed(self._reads)) if element in tokens_in(read))
@@ -157,32 +157,31 @@ class _OneSet:
                 f"No add of {show(element)} started before this read returned.",
             )
 
-    def classify(self, lost: dict[Hashable, Operation]) -> list[float]:
+    def classify(self, lost: dict[Hashable, Row]) -> list[float]:
         """Count the stable, stale and never-read elements, and return the stable latencies."""
         last = set(tokens_in(self._reads[-1])) if self._reads else set()
         stable = [e for e in self._known if e in last and e not in lost]
-        last_absent: dict[Hashable, Operation] = {}
+        del last
         in_all_later = set(stable)
-        for read in watched(reversed(self._reads)):
+        never_read = [e for e in self._attempts if e not in in_all_later and e not in lost]
+        delays: dict[Hashable, float] = {}
+        for read in watched(reversed(self._reads[:-1])):
             absent = in_all_later.difference(tokens_in(read))
-            last_absent |= dict.fromkeys(absent, read)
             in_all_later -= absent
-        stale: list[Hashable] = []
-        latencies = []
-        for element in watched(stable):
-            source, missed = self._known[element], last_absent.get(element)
-            if missed is not None and missed.call > returned(source):
-                stale.append(element)
-                latencies.append(missed.call_time - (source.return_time or source.call_time))
-            else:
-                latencies.append(0)
-        classified = lost.keys() | stable
+            for element in watched(absent):
+                if (source := self._known[element]).end < read.call:
+                    delays[element] = _time_between(source, read)
+        stale = [element for element in stable if element in delays]
         self._tally.add("attempted", len(self._attempts))
         self._tally.add("stable", len(stable))
         self._tally.add_items("stale", self._key, stale)
-        never_read = [element for element in self._attempts if element not in classified]
         self._tally.add_items("never_read", self._key, never_read)
-        return latencies
+        return [0.0] * (len(stable) - len(stale)) + [*delays.values()]
+
+
+def _time_between(earlier: Row, later: Row) -> float:
+    called, returned = earlier.times
+    return later.times[0] - (returned or called)
 
 
 def _add_latencies(tally: Tally, latencies: Sequence[float]) -> None:

@@ -10,8 +10,9 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from gong.checker.errors import OperationError
+from gong.checker.guarantees.rows import Row
 from gong.checker.limits import watched
-from gong.history import History, HistoryError, Operation, Outcome
+from gong.history import History, HistoryError, Outcome
 from gong.history.schema.fields import plain
 
 FINAL_READ: Final = "final-read"
@@ -23,7 +24,7 @@ NO_FINAL_READ: Final = (
 )
 
 
-def marked(history: History, operations: Sequence[Operation], flag: str) -> set[int]:
+def marked(history: History, operations: Sequence[Row], flag: str) -> set[int]:
     """Return the indices of those `operations` whose invocation has the field `flag` set to true.
 
     `flag` is spelled in lower-case letters only, so "final" also matches Jepsen's `:final?`.
@@ -34,7 +35,7 @@ def marked(history: History, operations: Sequence[Operation], flag: str) -> set[
     if history.extra_fields is None or not operations:
         return set()
     try:
-        records = history.extra_fields(operations, watched)
+        records = history.extra_fields([row.operation for row in watched(operations)], watched)
     except HistoryError as why:
         raise OperationError(f"cannot find out which operations are final: {why}") from why
     return {
@@ -44,29 +45,25 @@ def marked(history: History, operations: Sequence[Operation], flag: str) -> set[
     }
 
 
-def last_update(updates: Iterable[Operation]) -> int:
+def last_update(updates: Iterable[Row]) -> int:
     """Return the rank after which every update has returned, or was called and has an unknown outcome."""
-    ends = (
-        update.call if update.return_ is None else update.return_
-        for update in updates
-        if update.outcome is not Outcome.FAILED
-    )
-    return max(ends, default=-1)
+    failed = Outcome.FAILED
+    return max((update.end for update in updates if update.outcome is not failed), default=-1)
 
 
-def declared_final(history: History, groups: Iterable[Sequence[Operation]]) -> set[int]:
+def declared_final(history: History, groups: Sequence[Sequence[Row]]) -> set[int]:
     """Return the indices of the reads that the test declared final. Each group has one key."""
-    named: set[int] = set()
-    late: list[Operation] = []
+    if named := {o.index for group in groups for o in watched(group) if o.f == FINAL_READ}:
+        return named
+    late: list[Row] = []
     for group in groups:
         settled = last_update(o for o in watched(group) if o.f not in READS)
-        named.update(o.index for o in group if o.f == FINAL_READ)
         late += (o for o in group if o.f in READS and o.call > settled)
-    return named or marked(history, late, "final")
+    return marked(history, late, "final")
 
 
-def final_reads(group: Sequence[Operation], declared: set[int]) -> list[Operation]:
+def final_reads(group: Sequence[Row], declared: set[int]) -> list[Row]:
     """Return the successful final reads of one key, whose operations are in the order of their calls."""
     settled = last_update(o for o in watched(group) if o.f not in READS)
-    late = [o for o in group if o.f in READS and o.call > settled and o.outcome is Outcome.OK]
+    late = [o for o in group if o.f in READS and o.call > settled and o.is_ok]
     return [read for read in late if read.index in declared] if declared else late[-1:]

@@ -12,18 +12,17 @@ from itertools import accumulate, pairwise
 from math import inf
 from typing import ClassVar, Final
 
-from gong.checker.counterexamples import Line
 from gong.checker.explain.explanation import Anomaly
-from gong.checker.explain.wording.phrases import count_of, is_over, times
+from gong.checker.explain.wording.phrases import count_of, times
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.final_reads import last_update
 from gong.checker.guarantees.log_operations import OPERATIONS, Log, Poll, Send, logs_of
-from gong.checker.guarantees.tally import Tally, returned
-from gong.checker.input.scope import client_operations
+from gong.checker.guarantees.rows import Row, rows_of
+from gong.checker.guarantees.tally import Line, Tally
 from gong.checker.limits import watched
 from gong.checker.values import show
 from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History, Operation, Outcome
+from gong.history import History, Outcome
 
 INCONSISTENT_OFFSET: Final = "inconsistent offset"
 SKIPPED_MESSAGE: Final = "skipped message"
@@ -45,15 +44,15 @@ class KafkaLog(GuaranteeModel):
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check that the sends, polls and commits of each key fit one log."""
         del engine
-        logs = [_OneLog(log) for log in logs_of(history, client_operations(history, self))]
+        logs = logs_of(history, rows_of(history, self))
         tally = Tally()
-        # A wrong offset also causes the later anomalies, so it is the one to show first.
-        for find in (
-            _OneLog.place_messages, _OneLog.find_unsent, _OneLog.find_duplicates, _OneLog.find_lost,
-            _OneLog.check_polls, _OneLog.check_sends, _OneLog.check_commits,
-        ):  # fmt: skip
-            for log in watched(logs):
-                find(log, tally)
+        for one in map(_OneLog, watched(logs)):
+            # A wrong offset also causes the later anomalies, so it is the one to show first.
+            for find in (
+                one.place_messages, one.find_unsent, one.find_duplicates, one.find_lost,
+                one.check_polls, one.check_sends, one.check_commits,
+            ):  # fmt: skip
+                find(tally)
         if not tally.count("polled"):
             tally.cannot_pass(None, "no poll returned a message, so the history proves nothing")
         tally.summarize("Messages", "attempted", "acknowledged", "polled", "lost", "unobserved")
@@ -64,7 +63,7 @@ def _further(one: _Span, other: _Span) -> _Span:
     return other if other[1] > one[1] else one
 
 
-def _step(operation: Operation, offset: int | None, message: Hashable) -> Line:
+def _step(operation: Row, offset: int | None, message: Hashable) -> Line:
     if offset is None:
         return operation, f"send {show(message)} completed without an offset"
     if operation.f == "send":
@@ -85,13 +84,13 @@ class _OneLog:
     def __init__(self, log: Log) -> None:
         self._log, self._key = log, log.key
         self._acknowledged = [(s.offset, s) for s in log.sends if s.offset is not None]
-        self._without_offset = [
-            s for s in log.sends if s.offset is None and s.operation.outcome is Outcome.OK
-        ]
+        self._without_offset = [s for s in log.sends if s.offset is None and s.operation.is_ok]
         """The sends that were acknowledged without an offset, which Jepsen's form allows."""
-        self._at: dict[int, tuple[Hashable, Operation]] = {}
+        self._possible = [s for s in log.sends if s.operation.outcome is not Outcome.FAILED]
+        """The sends that may have taken effect."""
+        self._at: dict[int, tuple[Hashable, Row]] = {}
         """The message at each known offset, and an operation that shows it there."""
-        self._polled: dict[int, Operation] = {}
+        self._polled: dict[int, Row] = {}
         """A poll that returned each offset."""
 
     def place_messages(self, tally: Tally) -> None:
@@ -123,10 +122,9 @@ class _OneLog:
 
     def find_unsent(self, tally: Tally) -> None:
         """Find messages that a poll returned before any send of them that may have succeeded."""
-        sends = [s for s in reversed(self._log.sends) if s.operation.outcome is not Outcome.FAILED]
-        started = {send.message: send.operation.call for send in sends}
+        started = {send.message: send.operation.call for send in reversed(self._possible)}
         for poll in watched(self._log.polls):
-            end = returned(poll.operation)
+            end = poll.operation.end
             for offset, message in poll.entries:
                 if started.get(message, end) >= end and tally.is_first(Anomaly.NEVER_WRITTEN):
                     tally.explain(
@@ -139,9 +137,10 @@ class _OneLog:
 
     def find_duplicates(self, tally: Tally) -> None:
         """Find messages that have more offsets than they have sends."""
-        sends = (s for s in self._log.sends if s.operation.outcome is not Outcome.FAILED)
-        sent = Counter(send.message for send in sends)
         stored = Counter(message for message, _ in self._at.values())
+        if len(stored) == len(self._at):
+            return
+        sent = Counter(send.message for send in self._possible)
         for message, count in watched(stored.items()):
             if 0 < sent[message] < count and tally.is_first(Anomaly.DUPLICATE_WRITE):
                 offsets = sorted(at for at, (other, _) in self._at.items() if other == message)
@@ -162,7 +161,7 @@ class _OneLog:
         if not missing:
             return
         sends = (send.operation for send in self._log.sends)
-        settled = last_update(send for send in sends if send.outcome is Outcome.OK)
+        settled = last_update(send for send in sends if send.is_ok)
         spans: list[_Span] = []
         for poll in watched(self._log.polls):
             # A consumer without a known position resumed where the earlier consumers had stopped.
@@ -217,6 +216,10 @@ class _OneLog:
             if not offsets:
                 continue
             start = offsets[0] if poll.start is None else poll.start
+            first = bisect_left(existing, start)
+            expected = existing[first : first + len(offsets)]
+            if expected == offsets:
+                continue
             if any(earlier >= later for earlier, later in pairwise((start - 1, *offsets))):
                 if tally.is_first(NONMONOTONIC_POLL):
                     tally.explain(
@@ -226,10 +229,7 @@ class _OneLog:
                         [_poll_step(poll)],
                         "A poll must return increasing offsets, from its starting offset onwards.",
                     )
-                continue
-            first = bisect_left(existing, start)
-            expected = existing[first : first + len(offsets)]
-            if expected != offsets and tally.is_first(SKIPPED_MESSAGE):
+            elif tally.is_first(SKIPPED_MESSAGE):
                 skipped = next(a for a, b in zip(expected, offsets, strict=True) if a != b)
                 tally.explain(
                     SKIPPED_MESSAGE,
@@ -245,7 +245,7 @@ class _OneLog:
         for offset, send in watched(self._acknowledged):
             before, earlier = latest.get(send.operation.process, (offset, send))
             latest[send.operation.process] = offset, send
-            is_reversed = offset < before and is_over(earlier.operation, send.operation)
+            is_reversed = offset < before and earlier.operation.end < send.operation.call
             if is_reversed and tally.is_first(NONMONOTONIC_SEND):
                 tally.explain(
                     NONMONOTONIC_SEND,
@@ -266,7 +266,7 @@ class _OneLog:
         calls = [operation.call for operation, _ in self._log.commits]
         highest = list(accumulate((offset for _, offset in self._log.commits), max, initial=-1))
         for operation, offset in watched(self._log.listings):
-            limit = highest[bisect_left(calls, returned(operation))]
+            limit = highest[bisect_left(calls, operation.end)]
             if offset > limit + 1 and tally.is_first(UNCOMMITTED_OFFSET):
                 committed = "no offset" if limit < 0 else f"no offset above {limit}"
                 tally.explain(

@@ -6,13 +6,16 @@ assigned some keys, and each poll continues where the consumer's previous poll e
 
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Final, NamedTuple
+from typing import Final
+
+from msgspec import Struct
 
 from gong.checker.guarantees.final_reads import marked
+from gong.checker.guarantees.rows import Row
 from gong.checker.guarantees.tally import integer, member_name, refusal
 from gong.checker.limits import watched
 from gong.checker.values import Value, token
-from gong.history import History, Operation, Outcome
+from gong.history import History, Outcome
 
 COMMIT: Final = "commit-offsets"
 LIST_COMMITTED: Final = "list-committed-offsets"
@@ -25,22 +28,22 @@ OPERATIONS: Final = (
 _OFFSETS: Final = "use integers as offsets"
 
 
-class Send(NamedTuple):
+class Send(Struct, frozen=True, gc=False):
     """An attempt to append a message."""
 
-    operation: Operation
+    operation: Row
     message: Hashable
     offset: int | None
     """None unless the send was acknowledged with an offset."""
 
 
-class Poll(NamedTuple):
+class Poll(Struct, frozen=True, gc=False):
     """What a successful poll returned for one key."""
 
-    operation: Operation
+    operation: Row
     start: int | None
     """The first offset that it asked for, if that is known."""
-    entries: list[tuple[int, Hashable]]
+    entries: Sequence[tuple[int, Hashable]]
     """The offsets and the messages."""
     is_final: bool
 
@@ -52,9 +55,9 @@ class Log:
     key: Value
     sends: list[Send] = field(default_factory=list)
     polls: list[Poll] = field(default_factory=list)
-    commits: list[tuple[Operation, int]] = field(default_factory=list)
+    commits: list[tuple[Row, int]] = field(default_factory=list)
     """The commits that may have taken effect, with their offsets."""
-    listings: list[tuple[Operation, int]] = field(default_factory=list)
+    listings: list[tuple[Row, int]] = field(default_factory=list)
     """The committed offsets that the system reported."""
     lacks_final_results: bool = False
     """Whether a final poll succeeded, but the history does not have its result."""
@@ -70,7 +73,7 @@ class _Consumer:
     is_final: bool = False
 
 
-def logs_of(history: History, operations: Sequence[Operation]) -> list[Log]:
+def logs_of(history: History, operations: Sequence[Row]) -> list[Log]:
     """Sort the operations into one log for each key.
 
     Raises:
@@ -78,7 +81,7 @@ def logs_of(history: History, operations: Sequence[Operation]) -> list[Log]:
     """
     assigns = [operation for operation in operations if operation.f == "assign"]
     reader = _Reader(marked(history, assigns, "seektobeginning"))
-    for operation in watched(sorted(operations, key=lambda operation: operation.call)):
+    for operation in watched(operations):
         reader.take(operation)
     return list(reader.logs.values())
 
@@ -90,14 +93,19 @@ class _Reader:
         """The assigns that return to the start of each log. Jepsen's final polls follow them."""
         self._consumers: dict[int | str, _Consumer] = {}
 
-    def take(self, operation: Operation) -> None:
-        f, is_ok = operation.f, operation.outcome is Outcome.OK
+    def take(self, operation: Row) -> None:
+        f, is_ok = operation.f, operation.is_ok
         if f in ("assign", "subscribe"):
             self._assign(operation)
         elif f in ("send", "poll") and operation.key is None and isinstance(operation.value, list):
             self._take_micro_operations(operation)
         elif f == "send":
             self._send(operation, operation.key, operation.value, operation.output)
+        elif f in ("poll", FINAL_POLL) and is_ok and operation.key is not None:
+            start = (
+                None if operation.value is None else integer(operation, operation.value, _OFFSETS)
+            )
+            self._poll(operation, operation.key, start, operation.output, is_final=f == FINAL_POLL)
         elif f in ("poll", FINAL_POLL) and is_ok:
             starts = dict(_offsets(operation, operation.value))
             results = dict.fromkeys(starts) | _per_key(operation, operation.output)
@@ -116,27 +124,22 @@ class _Reader:
             self.logs[name] = Log(key)
         return self.logs[name]
 
-    def _send(self, operation: Operation, key: Value, message: Value, offset: Value) -> None:
-        known = integer(operation, offset, _OFFSETS) if operation.outcome is Outcome.OK else None
+    def _send(self, operation: Row, key: Value, message: Value, offset: Value) -> None:
+        known = integer(operation, offset, _OFFSETS) if operation.is_ok else None
         self._log(key).sends.append(Send(operation, token(message), known))
 
     def _poll(
-        self, operation: Operation, key: Value, start: int | None, pairs: Value, *, is_final: bool
+        self, operation: Row, key: Value, start: int | None, pairs: Value, *, is_final: bool
     ) -> Poll:
-        if not isinstance(pairs, list | tuple | None) or not all(map(_is_pair, pairs or ())):
-            raise refusal(operation, "return a list of [offset, message] pairs for each key", pairs)
-        entries = [
-            (integer(operation, at, _OFFSETS), token(message)) for at, message in pairs or ()
-        ]
-        poll = Poll(operation, start, entries, is_final)
+        poll = Poll(operation, start, _entries(operation, pairs), is_final)
         self._log(key).polls.append(poll)
         return poll
 
-    def _assign(self, operation: Operation) -> None:
+    def _assign(self, operation: Row) -> None:
         if operation.outcome is Outcome.FAILED:
             return
         consumer = _Consumer(is_subscribed=operation.f == "subscribe")
-        if operation.f == "assign" and operation.outcome is Outcome.OK:
+        if operation.f == "assign" and operation.is_ok:
             if not isinstance(operation.value, list | tuple | set | frozenset | None):
                 raise refusal(operation, "take a list of keys", operation.value)
             keys = sorted(map(member_name, operation.value or ()), key=repr)
@@ -147,8 +150,8 @@ class _Reader:
                 consumer = _Consumer({key: old[key] for key in keys if key in old})
         self._consumers[operation.process] = consumer
 
-    def _take_micro_operations(self, operation: Operation) -> None:
-        is_ok = operation.outcome is Outcome.OK
+    def _take_micro_operations(self, operation: Row) -> None:
+        is_ok = operation.is_ok
         steps = operation.output if is_ok else operation.value
         for step in steps if isinstance(steps, list) else [steps]:
             match step:
@@ -173,7 +176,7 @@ class _Reader:
                     )
                     raise refusal(operation, expected, step)
 
-    def _continue_polling(self, operation: Operation, results: dict[Hashable, Value]) -> None:
+    def _continue_polling(self, operation: Row, results: dict[Hashable, Value]) -> None:
         consumer = self._consumers.setdefault(operation.process, _Consumer())
         asked = dict.fromkeys(consumer.positions if consumer.is_final else ())
         for key, pairs in (asked | results).items():
@@ -183,11 +186,25 @@ class _Reader:
                 consumer.positions[key] = poll.entries[-1][0] + 1
 
 
+def _entries(poll: Row, pairs: Value) -> Sequence[tuple[int, Hashable]]:
+    """Return the offsets and the tokens of the messages, if possible without copying them."""
+    if type(pairs) is list:
+        for pair in pairs:
+            is_pair = type(pair) is list and len(pair) == 2
+            if not (is_pair and type(pair[0]) is int and type(pair[1]) in (int, str)):
+                break
+        else:
+            return pairs
+    if not isinstance(pairs, list | tuple | None) or not all(map(_is_pair, pairs or ())):
+        raise refusal(poll, "return a list of [offset, message] pairs for each key", pairs)
+    return [(integer(poll, at, _OFFSETS), token(message)) for at, message in pairs or ()]
+
+
 def _is_pair(value: Value) -> bool:
     return isinstance(value, list | tuple) and len(value) == 2
 
 
-def _per_key(operation: Operation, value: Value) -> dict[Hashable, Value]:
+def _per_key(operation: Row, value: Value) -> dict[Hashable, Value]:
     """Return an argument or a result by key. An operation that has a key concerns only that key."""
     if operation.key is not None:
         return {member_name(operation.key): value}
@@ -196,7 +213,7 @@ def _per_key(operation: Operation, value: Value) -> dict[Hashable, Value]:
     return {member_name(key): item for key, item in (value or {}).items()}
 
 
-def _offsets(operation: Operation, value: Value) -> Iterator[tuple[Hashable, int]]:
+def _offsets(operation: Row, value: Value) -> Iterator[tuple[Hashable, int]]:
     for key, offset in _per_key(operation, value).items():
         if offset is not None:
             yield key, integer(operation, offset, _OFFSETS)

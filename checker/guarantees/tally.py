@@ -1,17 +1,19 @@
 """Collect the anomalies and the figures of a check, and turn them into a verdict."""
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from gong.checker.counterexamples import Line, counterexample_of
+from gong.checker.counterexamples import counterexample_of
 from gong.checker.errors import OperationError
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.wording.timeline import place
-from gong.checker.limits import watched
+from gong.checker.guarantees.rows import Row, tokens
 from gong.checker.values import Value, show, token, value_of
 from gong.checker.verdict import Counterexample, Invalid, Statistics, Undecided, Valid
-from gong.history import Operation
+
+Line = tuple[Row, str]
+"""An operation of an explanation, and what to say about it."""
 
 LISTED_MAX: Final = 10_000
 """The length at which a list in the figures is cut, so that a result stays a small file."""
@@ -43,7 +45,8 @@ class Tally:
         self, anomaly: Anomaly | str, key: Value, summary: str, lines: Sequence[Line], reason: str
     ) -> None:
         """Keep the example of an anomaly. The last of `lines` is the operation that reveals it."""
-        self.examples[anomaly] = counterexample_of(anomaly, key, summary, lines, reason)
+        whole = [(row.operation, words) for row, words in lines]
+        self.examples[anomaly] = counterexample_of(anomaly, key, summary, whole, reason)
 
     def cannot_pass(self, key: Value, reason: str) -> None:
         """Make the verdict undecided, unless there is an anomaly. The first reason is kept."""
@@ -114,21 +117,7 @@ class Tally:
         return {"anomalies": anomalies, "figures": self.figures}
 
 
-def by_key(operations: Iterable[Operation]) -> list[list[Operation]]:
-    """Group the operations by their key. Each group is in the order of the calls."""
-    groups: dict[Hashable, list[Operation]] = {}
-    for operation in watched(sorted(operations, key=lambda operation: operation.call)):
-        groups.setdefault(token(operation.key), []).append(operation)
-    return list(groups.values())
-
-
-def returned(operation: Operation) -> int:
-    """Return the rank of the return of an operation that has completed."""
-    assert operation.return_ is not None
-    return operation.return_
-
-
-def tokens_in(operation: Operation) -> Sequence[Hashable]:
+def tokens_in(operation: Row) -> Sequence[Hashable]:
     """Return the tokens of the items that an operation returned. Null counts as an empty list.
 
     Raises:
@@ -141,7 +130,7 @@ def tokens_in(operation: Operation) -> Sequence[Hashable]:
         items = sorted(items, key=repr)
     if not isinstance(items, list | tuple):
         raise refusal(operation, "return a list", items)
-    return items if set(map(type, items)) <= {int, str} else [token(item) for item in items]
+    return tokens(items)
 
 
 def member_name(key: Value) -> Hashable:
@@ -149,7 +138,7 @@ def member_name(key: Value) -> Hashable:
     return str(key) if type(key) is int else token(key)
 
 
-def integer(operation: Operation, value: Value, expected: str) -> int:
+def integer(operation: Row, value: Value, expected: str) -> int:
     """Return `value` as an integer. `expected` completes the sentence "The operation must …".
 
     Raises:
@@ -162,6 +151,7 @@ def integer(operation: Operation, value: Value, expected: str) -> int:
     raise refusal(operation, expected, value)
 
 
-def refusal(operation: Operation, expected: str, found: Value) -> OperationError:
+def refusal(operation: Row, expected: str, found: Value) -> OperationError:
     """Return the error for an operation whose argument or result has the wrong form."""
-    return OperationError(f"{place(operation)}: {operation.f} must {expected}, not {show(found)}")
+    where = place(operation.operation)
+    return OperationError(f"{where}: {operation.f} must {expected}, not {show(found)}")

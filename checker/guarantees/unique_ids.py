@@ -4,12 +4,12 @@ from collections.abc import Hashable
 from typing import ClassVar, Final
 
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.guarantees.tally import Tally, by_key
-from gong.checker.input.scope import client_operations
+from gong.checker.guarantees.rows import Row, by_key, rows_of, tokens
+from gong.checker.guarantees.tally import Tally
 from gong.checker.limits import watched
-from gong.checker.values import show, token
+from gong.checker.values import show
 from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History, Operation, Outcome
+from gong.history import History
 
 DUPLICATE_ID: Final = "duplicate id"
 
@@ -24,14 +24,14 @@ class UniqueIds(GuaranteeModel):
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check that the IDs of each key are distinct."""
         del engine
-        groups = by_key(client_operations(history, self))
+        groups = by_key(rows_of(history, self))
         tally, most = Tally(), 0
         for group in groups:
-            done = [operation for operation in group if operation.outcome is Outcome.OK]
-            first: dict[Hashable, Operation] = {}
-            second: dict[Hashable, Operation] = {}
-            for operation in watched(done):
-                one = token(operation.output)
+            done = [operation for operation in group if operation.is_ok]
+            first: dict[Hashable, Row] = {}
+            second: dict[Hashable, Row] = {}
+            ids = tokens([operation.output for operation in done])
+            for one, operation in watched(zip(ids, done, strict=True)):
                 if first.setdefault(one, operation) is not operation:
                     second.setdefault(one, operation)
             most = max(most, len(done))
