@@ -3,7 +3,6 @@
 When the fault ends, the clock is set to the true time, which is another jump.
 """
 
-# mypy: disable-error-code=mutable-override
 from random import Random
 from typing import Final
 

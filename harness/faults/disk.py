@@ -4,7 +4,6 @@ A server may exit when its disk fails, and may refuse to start with damaged data
 a failure. When the fault ends, the disk is repaired and the node is restarted.
 """
 
-# mypy: disable-error-code=mutable-override
 from random import Random
 from typing import ClassVar, Final
 

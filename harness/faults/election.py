@@ -16,7 +16,6 @@ The clients are held back during the first three steps. The nodes then have equa
 candidate wins, and the machine is idle, so gong notices the winner quickly.
 """
 
-# mypy: disable-error-code=mutable-override
 from collections import deque
 from collections.abc import Collection, Sequence
 from functools import partial

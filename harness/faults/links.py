@@ -1,6 +1,5 @@
 """Network faults: partitions, delays, resets, and packet loss, duplication and reordering."""
 
-# mypy: disable-error-code=mutable-override
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial

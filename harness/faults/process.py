@@ -5,7 +5,6 @@ targeted shard by shard, and every shard that lost its leader must elect a new o
 fault.
 """
 
-# mypy: disable-error-code=mutable-override
 from random import Random
 from typing import Final
 

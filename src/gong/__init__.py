@@ -48,6 +48,7 @@ if TYPE_CHECKING:
     from gong.harness.adapters import Node as Node, System as System
     from gong.harness.adapters.database import Database as Database
     from gong.harness.errors import InputError as InputError
+    from gong.harness.faults.fault import Fault as Fault
     from gong.harness.run.definition import Test as Test
     from gong.harness.run.launch import FinishedRun as FinishedRun, run as run
     from gong.harness.simulation.programs import Simulation as Simulation, simulate as simulate
@@ -79,6 +80,7 @@ else:
             "harness.run.launch": "run FinishedRun",
             "harness.workloads": "Workload Request",
             "harness.errors": "InputError",
+            "harness.faults.fault": "Fault",
             "node.embedded": "LogEntry open_log",
             "history": "Call History HistoryError Operation Outcome Recorder Recording load record",
         },
