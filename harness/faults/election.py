@@ -100,7 +100,7 @@ class KillVoters(Fault):
         began = trio.current_time()
         polls_s = deque[float](maxlen=_POLLS_REMEMBERED)
         await self._cluster.set_links(self._delay)
-        with trio.move_on_after(self._election_timeout_s):
+        with self._election_scope():
             while True:
                 asked_at = trio.current_time()
                 if (successor := await self._poll(other_than=leaders)) is not None:
@@ -133,13 +133,14 @@ class KillVoters(Fault):
         serving_s = _SERVING_SHARE * self._length_s
         isolated = self._run.on_hosts_of([successor])
         rival = None
-        with trio.move_on_after(self._election_timeout_s):
+        with self._election_scope():
             while (rival := await self._poll(other_than=isolated)) is None:  # noqa: ASYNC110
                 await trio.sleep(serving_s / 10)
         if rival is not None:
-            await trio.sleep(serving_s)
-            await self._partition("bridge", successor, apart([successor], [rival]))
-            await trio.sleep(serving_s)
+            with trio.move_on_at(self._run.end):
+                await trio.sleep(serving_s)
+                await self._partition("bridge", successor, apart([successor], [rival]))
+                await trio.sleep(serving_s)
 
     async def _partition(self, shape: str, node: int, cuts: Sequence[Cut]) -> None:
         """Replace the delay or the previous partition with a partition around `node`."""
@@ -150,6 +151,9 @@ class KillVoters(Fault):
     def _delay(self, network: Network) -> None:
         for link in permutations(self._cluster.nodes, 2):
             network.slow(*link, delay_s=self._delay_s)
+
+    def _election_scope(self) -> trio.CancelScope:
+        return trio.move_on_at(min(trio.current_time() + self._election_timeout_s, self._run.end))
 
     @property
     def _election_timeout_s(self) -> float:

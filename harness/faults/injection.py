@@ -69,7 +69,10 @@ class Injection:
         async with trio.open_nursery() as cluster.background:
             async with trio.open_nursery() as holding:
                 holding.start_soon(hold)
-                if await self._choose():
+                has_targets = False
+                with trio.move_on_at(self._target.end):
+                    has_targets = await self._choose()
+                if has_targets:
                     await self._inject()
                 task_status.started()
                 if not cluster.began.is_set():

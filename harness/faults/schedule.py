@@ -4,6 +4,9 @@ Faults overlap exactly where the plan says so. If a fault ends late, for example
 restarts slowly, the next one waits for it. If a fault starts late, those that it overlaps stay in
 place until it has started. A fault's length counts from its actual start.
 
+No fault starts after the time limit, and a fault that is in place then is healed. If delays would
+push a required kind past the limit, the faults before it are shortened.
+
 A plan assumes a failover time of `planning.FAILOVER_S`. If a system is still failing over when a
 fault is about to end, the lengths of that fault and of everything after it are doubled, repeatedly
 if necessary. Doubling is coarse on purpose: the usual variation of a failover does not change the
@@ -13,6 +16,7 @@ schedule. The stored plan has the final lengths, and a replay does not adjust th
 import dataclasses
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
+from math import inf
 from random import Random
 from typing import Final
 
@@ -29,9 +33,8 @@ _FAILOVER_SHARE: Final = 0.75
 """The share of a fault within which the failover must be over. The new leader serves in the rest."""
 _LENGTH_MAX_S: Final = 40.0
 """A system that has not failed over during a fault of this length is assumed never to do so."""
-_OVERTIME_SHARE: Final = 0.15
-"""A fault is left out if the delay of the previous one's start pushes it past the time limit by more
-than this share of the limit. Small delays therefore do not change which faults a run injects."""
+_LENGTH_MIN_S: Final = 0.25
+"""A fault is left out if the time limit would cut it shorter than this."""
 _GAP_MIN_S: Final = 0.5
 _SETTLE_S: Final = 0.25
 """Writes that succeed this soon after the start of a fault may have been committed before it."""
@@ -56,7 +59,7 @@ class Schedule:
         Args:
             target: the system into which the faults are injected.
             plan: the faults.
-            required: the kinds that are injected once even if delays push them past the end.
+            required: the kinds for which a schedule that is behind makes room.
             kinds: the kinds that the plan names.
             writes: returns the number of successful writes so far. They show a failover if the
                 fault is not aimed at a known leader.
@@ -78,7 +81,8 @@ class Schedule:
         self._length_max_s = _LENGTH_MAX_S
 
     async def run(self, end: float) -> None:
-        """Inject the faults that are due before the time `end`, and wait until they are over."""
+        """Inject the faults that are due before the time `end`, and wait until they are healed."""
+        self._target = dataclasses.replace(self._target, end=end)
         began = self._origin = trio.current_time()
         self._length_max_s = min(_LENGTH_MAX_S, (end - began) / 2)
         async with trio.open_nursery() as faults:
@@ -98,20 +102,17 @@ class Schedule:
         """Wait until a fault is due, and return False if it is too late for it."""
         while True:
             fault, now = self._plan[index], trio.current_time()
+            latest = end - min(fault.length_s / 2, _LENGTH_MIN_S)
+            if now >= latest:
+                return False
             if not self._running:
-                is_owed = (
-                    fault.kind in self._required
-                    and fault.kind not in self._target.fault_stats.faults
-                )
-                is_late = self._origin + fault.start_s > end + _OVERTIME_SHARE * (end - began)
-                if (is_late or began + fault.start_s > end + _LOOK_AGAIN_S) and not is_owed:
-                    return False
                 # A schedule that is behind catches up by shortening the gaps, but not to nothing.
                 gap_s = fault.start_s - max((each.end_s for each in self._plan[:index]), default=0)
-                await trio.sleep_until(
-                    max(min(began + fault.start_s, end), now + min(gap_s, _GAP_MIN_S))
-                )
-                return True
+                due = max(began + fault.start_s, now + min(gap_s, _GAP_MIN_S))
+                due = min(due, now + self._share_s(index, due) / 4)
+                if due < latest:
+                    await trio.sleep_until(due)
+                return due < latest
             overlaps = all(self._plan[other].end_s > fault.start_s for other in self._running)
             if overlaps and self._next == index and now >= self._origin + fault.start_s:
                 return True
@@ -130,11 +131,29 @@ class Schedule:
         """Wait until a fault that has just been injected is due to end."""
         began = trio.current_time()
         self._origin, self._next = began - self._plan[index].start_s, index + 1
-        if self._plan[index].awaits_failover and active.causes_failover:
-            await self._await_failover(index, active, began)
-        await trio.sleep_until(began + self._plan[index].length_s)
-        while self._overlaps_next(index):  # noqa: ASYNC110 - it is only a moment late
-            await trio.sleep(_LOOK_AGAIN_S)
+        is_on_time = self._share_s(index, began) == inf
+        with trio.move_on_at(self._target.end):
+            if self._plan[index].awaits_failover and active.causes_failover and is_on_time:
+                await self._await_failover(index, active, began)
+            length_s = min(self._plan[index].length_s, self._share_s(index, began) / 2)
+            await trio.sleep_until(began + length_s)
+            while self._overlaps_next(index):  # noqa: ASYNC110 - it is only a moment late
+                await trio.sleep(_LOOK_AGAIN_S)
+
+    def _share_s(self, index: int, start: float) -> float:
+        """Return the time that a fault and its gap may take, so that each required kind gets a turn.
+
+        There is no limit if the rest of the plan fits when this fault starts at `start`.
+        """
+        rest, end = self._plan[index:], self._target.end
+        kinds = [fault.kind for fault in rest]
+        owed = {*self._required} & {*kinds} - {*self._target.fault_stats.faults}
+        last = max(map(kinds.index, owed), default=None)
+        if last is None:
+            return inf
+        if start + rest[last].start_s - rest[0].start_s + rest[last].length_s / 2 < end:
+            return inf
+        return (end - min(start, trio.current_time())) / (last + 1)
 
     def _overlaps_next(self, index: int) -> bool:
         """Return whether a fault that should start during this one is still to be injected."""
@@ -150,7 +169,8 @@ class Schedule:
             while True:
                 length_s = self._plan[index].length_s
                 await trio.sleep_until(began + _FAILOVER_SHARE * length_s)
-                if failed_over.is_set() or 2 * length_s > self._length_max_s:
+                limit_s = min(self._length_max_s, self._target.end - began)
+                if failed_over.is_set() or 2 * length_s > limit_s:
                     break
                 self._double(index, rest=2)
             # A failover that comes too late for another doubling still justifies the earlier ones.

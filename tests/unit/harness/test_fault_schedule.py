@@ -184,15 +184,39 @@ async def test_a_slow_restart_delays_the_next_fault_without_shortening_it(autoju
     assert run.events[1:] == [(5, "restart", "n1"), (5.5, "pause", "n3"), (8.5, "resume", "n3")]
 
 
-@pytest.mark.parametrize(("required", "is_injected"), [((), False), (("pause",), True)])
-async def test_only_a_required_fault_is_injected_long_after_the_end(
-    autojump_clock, required, is_injected
-):
+async def test_no_fault_starts_after_the_time_limit(autojump_clock):
     plan = fault("kill", 0, 1, 1), fault("kill", 1, 1, 2), fault("pause", 2, 1, 3)
-    run = Run(Cluster(restart_s=20), *plan, required=required)
+    run = Run(Cluster(restart_s=20), *plan, required=("pause",))
     await run.schedule.run(4)
-    assert [f for _, f, _ in run.events].count("kill") == 2
-    assert any(f == "pause" for _, f, _ in run.events) == is_injected
+    assert run.events == [(0, "kill", "n1"), (21, "restart", "n1")]
+
+
+async def test_the_time_limit_ends_a_fault_and_drops_those_that_overlap_it(autojump_clock):
+    run = Run(Cluster(), fault("pause", 1, 30, 1), fault("kill", 9, 1, 3))
+    await run.schedule.run(4)
+    assert run.events == [(1, "pause", "n1"), (4, "resume", "n1")]
+
+
+async def test_the_time_limit_ends_the_wait_for_a_leader(autojump_clock):
+    cluster = Cluster()
+    cluster.wait_leader = trio.sleep_forever
+    run = Run(cluster, fault("kill-leader", 1, 1, "leader"))
+    await run.schedule.run(4)
+    assert (run.events, trio.current_time()) == ([], 4)
+
+
+async def test_no_voter_is_killed_after_the_time_limit(autojump_clock):
+    run = Run(Electing(failover_s=2), KILL_VOTERS)
+    await run.schedule.run(1)
+    assert run.events == [(0.1, "kill", "n2"), (1, "restart", "n2")]
+
+
+@pytest.mark.parametrize("required", [(), ("slow",)])
+async def test_a_late_schedule_makes_room_for_a_required_kind(autojump_clock, required):
+    plan = fault("kill", 0, 1, 1), fault("pause", 2, 4, 2), fault("slow", 7, 3)
+    run = Run(Cluster(restart_s=6), *plan, required=required)
+    await run.schedule.run(10)
+    assert list(run.stats.faults) == ["kill", "pause", *required]
 
 
 @pytest.mark.parametrize(
