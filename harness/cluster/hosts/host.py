@@ -21,6 +21,8 @@ class Host:
     """The directory on the host that holds all of the node's files."""
     address: str
     """The IPv4 address on which the node listens."""
+    addresses: frozenset[str]
+    """All its IPv4 addresses. The kernel may send the node's packets from any of them."""
     ssh_port: int | None
     used_ports: frozenset[int]
 
@@ -36,6 +38,7 @@ async def examine(shell: Shell, wanted: HostName) -> Host:
         shell=shell,
         scratch=scratch,
         address=choose_address(wanted, list(dict.fromkeys(own)), ssh_address),
+        addresses=frozenset(own),
         ssh_port=int(ssh_port) if ssh_port else None,
         used_ports=frozenset(await listeners(shell)),
     )

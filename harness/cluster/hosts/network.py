@@ -40,6 +40,7 @@ class HostNetwork(Direct):
         """For each node, the nodes whose packets it must drop."""
         self._changed: set[int] = set()
         self._dropped = dict.fromkeys(self.hosts, 0)
+        self._senders = {node: _senders(host, hosts) for node, host in self.hosts.items()}
 
     @property
     def problems(self) -> list[str]:
@@ -99,7 +100,7 @@ class HostNetwork(Direct):
         changed, self._changed = self._changed, set()
         for node in sorted(changed):
             host = self.hosts[node]
-            sources = [self.host(source) for source in sorted(self._sources.get(node, ()))]
+            sources = sorted({a for n in self._sources.get(node, ()) for a in self._senders[n]})
             rules = self._rules(host, sources)
             host.shell.tell("set_rules", rules, then=partial(self._count, node))
 
@@ -134,6 +135,15 @@ class HostNetwork(Direct):
                 *(f"add element {table} sources {{ {source} {expiry} }}" for source in sources),
             )
         )
+
+
+def _senders(host: Host, hosts: Sequence[Host]) -> set[str]:
+    """Return the source addresses that identify a host.
+
+    An address that another host or gong's machine has too, such as that of docker0, identifies none.
+    """
+    own = host.addresses.difference(*(each.addresses for each in hosts if each is not host))
+    return {host.address, *(a for a in own if not a.startswith("127.") and not _is_local(a))}
 
 
 def _is_local(address: str) -> bool:
