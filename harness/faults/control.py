@@ -11,7 +11,7 @@ import trio
 from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.interface import Node, System
-from gong.harness.cluster.network.interface import Ability, Network
+from gong.harness.cluster.network.interface import Ability, Network, hits_of
 from gong.harness.cluster.network.partitions import apart, cut_links
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.session import Session
@@ -227,8 +227,9 @@ class ClusterControl:
         """
         if self._counted is not None:
             await self._cluster.settle()  # remote hosts report their hits only when asked
-            self.count_effect(self.network.hits - self._counted[1])
-        self._counted = None if counts is None else (counts, self.network.hits)
+            ability, hits = self._counted
+            self.count_effect(hits_of(self.network, ability) - hits)
+        self._counted = None if counts is None else (counts, hits_of(self.network, counts))
         before, self.state.set_links = self.state.set_links, change
         if before is not None:
             self.network.heal()

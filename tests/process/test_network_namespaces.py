@@ -16,7 +16,8 @@ from typing import Final
 import pytest
 import trio
 
-from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsolate, Network
+from gong.harness.cluster.interface import listens
+from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsolate, Network, hits_of
 from gong.harness.cluster.network.namespaces import why_not
 from gong.harness.cluster.network.opening import open_network
 from tests.support.processes import TIMEOUT_S, processes_naming, started, wait_until
@@ -148,6 +149,25 @@ async def _heard(network: Network, count: int) -> list[int]:
         said = b"".join([part async for part in process.stdout])
     numbers: list[int] = json.loads(said)
     return numbers
+
+
+async def test_clients_reach_a_port_that_the_adapter_has_not_named_while_it_is_open() -> None:
+    async with _network() as network:
+        address = f"{network.host(1)}:{PORT}"
+        for _ in range(2):
+            async with _echo(network, 1), await _connect(address) as stream:
+                await _line(stream)
+                assert await _ask(stream, "hello") == "hello"
+            await wait_until(lambda: not listens(network.host(1), PORT), what="the port closes")
+
+
+async def test_a_cut_is_not_credited_with_the_packets_that_another_fault_affects() -> None:
+    async with _network(3) as network:
+        network.cut(1, 3)
+        network.slow(1, 2, delay_s=0.01)
+        await _heard(network, 3)
+        assert hits_of(network, Ability.SLOW) > 0
+        assert hits_of(network, Ability.CUT) == 0
 
 
 async def test_a_server_has_one_address_for_clients_and_peers_and_they_have_their_own() -> None:

@@ -34,10 +34,12 @@ async def main(control: int) -> None:
                 message, descriptors, _, _ = socket.recv_fds(gong, _MESSAGE_BYTES_MAX, 1)
                 if not message:
                     break
-                host, port = json.loads(message)
+                host, port, probes = json.loads(message)
                 listener = socket.socket(fileno=descriptors[0])
                 ports.start_soon(
-                    Port(mover, listener, (host, port), forward=sound, backward=sound).serve
+                    Port(
+                        mover, listener, (host, port), forward=sound, backward=sound, probes=probes
+                    ).serve
                 )
             ports.cancel_scope.cancel()
 

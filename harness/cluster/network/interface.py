@@ -35,8 +35,8 @@ class Network(Protocol):
     def host(self, node: int) -> str:
         """Return the IP address on which the node's server must listen.
 
-        A process outside the nodes, including gong itself, may be able to reach a port at this
-        address only after `way` has been called for that port.
+        A process outside the nodes, including gong itself, may reach a port at this address only
+        a moment after the server has begun to listen.
         """
 
     def inside(self, node: int) -> tuple[str, ...]:
@@ -83,3 +83,12 @@ class Network(Protocol):
 
     def heal(self) -> None:
         """Restore all links."""
+
+
+def hits_of(network: Network, ability: Ability) -> int:
+    """Return the hits of one kind of fault, or all hits if the network has no method `hits_of`.
+
+    Without that method, a fault is also credited with the hits of the faults that overlap it.
+    """
+    separately = getattr(network, "hits_of", None)
+    return network.hits if separately is None else int(separately(ability))

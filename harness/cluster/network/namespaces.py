@@ -15,17 +15,18 @@ import socket
 import subprocess
 import sys
 from collections.abc import AsyncIterator, Iterator
-from contextlib import ExitStack, asynccontextmanager, contextmanager
+from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
 from functools import partial
 from mmap import mmap
 from random import Random
-from struct import unpack
 from typing import Any, Final, NamedTuple
 
 import trio
 
 from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsolate
-from gong.harness.cluster.network.switch import NODES_MAX
+from gong.harness.cluster.network.listeners import listening_ports
+from gong.harness.cluster.network.relay import is_listening
+from gong.harness.cluster.network.switch import COUNTERS, NODES_MAX
 from gong.harness.cluster.network.threads import on_trio
 
 _START_TIMEOUT_S: Final = 60.0
@@ -35,13 +36,21 @@ _RESERVATION_PORT: Final = 9_999
 """This port stays bound on address .253 of a subnet while it is in use, so that two runs never
 share a subnet."""
 _RESERVATION_TRIES: Final = 100
+_FOUND_MAX: Final = 64
+"""The number of ports of one node that gong relays although the adapter has not named them."""
+_LOOK_AGAIN_S: Final = 0.1
 _ABILITIES: Final = frozenset(Ability)
 
 
 class Namespaces:
     """A `Network` of Linux network namespaces. Created by `open_namespaces`."""
 
-    def __init__(self, switch: "_Switch", clients: socket.socket) -> None:
+    def __init__(self, switch: "_Switch", clients: socket.socket, parts: ExitStack) -> None:
+        self._parts = parts
+        self._found: dict[int, dict[int, socket.socket | None]] = {
+            node: {} for node in range(1, len(switch.tables) + 1)
+        }
+        """For each node, the ports that `way` has not named, each with its relay's socket."""
         self._switch = switch
         self._clients = clients
         self._for_clients: set[tuple[int, int]] = set()
@@ -55,8 +64,11 @@ class Namespaces:
     @property
     def hits(self) -> int:
         """The number of packets that faults have affected."""
-        hits: int = unpack("=Q", self._switch.counter[:])[0]
-        return hits
+        return sum(map(self.hits_of, Ability))
+
+    def hits_of(self, ability: Ability) -> int:
+        """Return the number of packets that one kind of fault has affected."""
+        return int(COUNTERS.unpack(self._switch.counter)[list(Ability).index(ability)])
 
     def host(self, node: int) -> str:
         """Return the node's own IP address."""
@@ -68,7 +80,7 @@ class Namespaces:
 
     def way(self, source: int, target: int, port: int) -> str:
         """Return the port's own address. For clients, also open it on the host's loopback."""
-        if source == CLIENTS and (target, port) not in self._for_clients:
+        if source == CLIENTS and self._found:
             on_trio(self._trio, self._open_for_clients, target, port)
         return f"{self.host(target)}:{port}"
 
@@ -104,13 +116,45 @@ class Namespaces:
         self._switch.control.send(json.dumps([method, *arguments]).encode())
 
     def _open_for_clients(self, target: int, port: int) -> None:
-        if (target, port) in self._for_clients:
-            return
-        with socket.socket() as listener:
-            listener.bind((self.host(target), port))
-            message = json.dumps([self.host(target), port]).encode()
-            socket.send_fds(self._clients, [message], [listener.fileno()])
-        self._for_clients.add((target, port))
+        if (target, port) not in self._for_clients and port not in self._found[target]:
+            with socket.socket() as listener:
+                self._relay(listener, target, port, probes=True)
+            self._for_clients.add((target, port))
+        self._follow_ports(target)  # the caller may be about to derive a port from this one
+
+    def _relay(self, listener: socket.socket, target: int, port: int, *, probes: bool) -> None:
+        listener.bind((self.host(target), port))
+        message = json.dumps([self.host(target), port, probes]).encode()
+        socket.send_fds(self._clients, [message], [listener.fileno()])
+
+    async def follow_ports(self) -> None:
+        """Let clients reach the ports that servers choose themselves, until this is cancelled."""
+        try:
+            while True:
+                for node in self._found:
+                    self._follow_ports(node)
+                await trio.sleep(_LOOK_AGAIN_S)
+        finally:
+            self._found = {}  # a caller may still ask a closed network for an address
+
+    def _follow_ports(self, node: int) -> None:
+        """Listen on the host's loopback wherever the node listens, without connecting to it."""
+        found = self._found[node]
+        ports = listening_ports(self._switch.tables[node - 1], self.host(node))
+        for port in ports - found.keys():
+            if (node, port) not in self._for_clients and len(found) < _FOUND_MAX:
+                listener = self._parts.enter_context(socket.socket())
+                found[port] = None
+                # The port may be privileged, or in use on all addresses of this machine.
+                with suppress(OSError):
+                    self._relay(listener, node, port, probes=False)
+                    found[port] = listener
+        for port, relay in found.items():
+            if relay is not None and (port in ports) != is_listening(relay):
+                if port in ports:
+                    relay.listen()
+                else:
+                    relay.shutdown(socket.SHUT_RDWR)
 
 
 def why_not() -> str:
@@ -139,7 +183,9 @@ async def open_namespaces(nodes: int, random: Random) -> AsyncIterator[Namespace
         async with trio.open_nursery() as nursery:
             for control, name in ((switch.control, "switch"), (clients, "client relay")):
                 nursery.start_soon(_watch, control, name)
-            yield Namespaces(switch, clients)
+            network = Namespaces(switch, clients, parts)
+            nursery.start_soon(network.follow_ports)
+            yield network
             nursery.cancel_scope.cancel()
     finally:
         with trio.CancelScope(shield=True):  # bounded: see _process
@@ -159,6 +205,8 @@ class _Switch(NamedTuple):
     """The command prefix for the clients' namespace and for each node's."""
     control: socket.socket
     counter: mmap
+    tables: list[socket.socket]
+    """For each node, a socket that lists its listening ports."""
 
 
 def _start_switch(parts: ExitStack, *, nodes: int, seed: int) -> _Switch:
@@ -171,22 +219,23 @@ def _start_switch(parts: ExitStack, *, nodes: int, seed: int) -> _Switch:
     network = parts.enter_context(_reserved_network())
     shared = os.memfd_create("hits")
     parts.callback(os.close, shared)
-    os.truncate(shared, 8)
-    counter = parts.enter_context(mmap(shared, 8))
+    os.truncate(shared, COUNTERS.size)
+    counter = parts.enter_context(mmap(shared, COUNTERS.size))
     arguments = [str(each) for each in (shared, network, nodes, seed)]
     control, process = parts.enter_context(_process("switch_process", (), arguments, (shared,)))
-    told = _first_message(control, process, "the switch")
-    if "cannot" in told:
-        raise CannotIsolate(told["cannot"])
+    ready = _first_message(control, process, "the switch")
+    tables = [parts.enter_context(socket.socket(fileno=each)) for each in ready["descriptors"]]
+    if "cannot" in ready:
+        raise CannotIsolate(ready["cannot"])
     place = f"/proc/{process.pid}"
-    user = (f"--user={place}/ns/user", "--preserve-credentials") if told["user"] else ()
+    user = (f"--user={place}/ns/user", "--preserve-credentials") if ready["user"] else ()
     prefixes = tuple(
-        (nsenter, *user, f"--net={place}/fd/{each}", "--") for each in told["namespaces"]
+        (nsenter, *user, f"--net={place}/fd/{each}", "--") for each in ready["namespaces"]
     )
     entered = subprocess.run([*prefixes[CLIENTS], "true"], capture_output=True, check=False)  # noqa: S603
     if entered.returncode:
         raise CannotIsolate(f"cannot enter the namespaces: {entered.stderr.decode().strip()}")
-    return _Switch(network, prefixes, control, counter)
+    return _Switch(network, prefixes, control, counter, tables)
 
 
 def _start_clients(parts: ExitStack, switch: _Switch) -> socket.socket:
@@ -230,13 +279,14 @@ def _first_message(
 ) -> dict[str, Any]:
     control.settimeout(_START_TIMEOUT_S)
     try:
-        message = control.recv(64 * 1024)
+        message, descriptors, _, _ = socket.recv_fds(control, 64 * 1024, NODES_MAX)
     except TimeoutError:
-        message = b""
+        message, descriptors = b"", []
     if not message:
         raise CannotIsolate(f"{name} did not start: exit status {process.poll()}")
-    told: dict[str, Any] = json.loads(message)
-    return told
+    for descriptor in descriptors:
+        os.set_inheritable(descriptor, False)
+    return {**json.loads(message), "descriptors": descriptors}
 
 
 @contextmanager

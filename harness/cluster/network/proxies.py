@@ -48,7 +48,11 @@ class Proxies(OnLoopback):
     @property
     def hits(self) -> int:
         """The number of times that data was held up or a connection was reset."""
-        return sum(link.hits for link in self._links.values())
+        return sum(map(self.hits_of, Ability))
+
+    def hits_of(self, ability: Ability) -> int:
+        """Return the part of `hits` that one kind of fault has caused."""
+        return sum(link.affected[ability] for link in self._links.values())
 
     def way(self, source: int, target: int, port: int) -> str:
         """Return the address of this route's proxy. A node connects to itself directly."""

@@ -19,6 +19,7 @@ from typing import Final
 
 import trio
 
+from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.relay_fast_path import Mover
 
 _CHUNK_BYTES: Final = 64 * 1024
@@ -37,7 +38,7 @@ class Link:
     """The fault state of one direction between two ends."""
 
     def __init__(self, random: Random | None = None) -> None:
-        self.hits = 0
+        self.affected = dict.fromkeys(Ability, 0)
         """The number of times that data was held up or a connection was reset."""
         self.is_cut = False
         self.delay_s = 0.0
@@ -70,7 +71,7 @@ class Link:
     async def wait_open(self) -> None:
         """Wait until the link is not cut. Call this only with data to send, as it counts a hit."""
         if self.is_cut:
-            self.hits += 1
+            self.affected[Ability.CUT] += 1
         while self.is_cut:
             await self._has_healed.wait()
 
@@ -90,7 +91,10 @@ class Port:
         *,
         forward: Link,
         backward: Link,
+        probes: bool = True,
     ) -> None:
+        """Without `probes`, another holder of `listener` makes it listen while the target does."""
+        self._probes = probes
         self._mover = mover
         self._listener = listener
         """A bound socket, which listens only while a server is listening at `target`."""
@@ -107,8 +111,11 @@ class Port:
         try:
             async with trio.open_nursery() as connections:
                 while True:
-                    await self._wait_target()
-                    self._listener.listen(_BACKLOG)
+                    if self._probes:
+                        await self._wait_target()
+                        self._listener.listen(_BACKLOG)
+                    while not is_listening(self._listener):  # noqa: ASYNC110 - there is no event
+                        await trio.sleep(_LOOK_AGAIN_S_MAX)
                     await self._accept(connections)
         finally:
             self._listener.close()
@@ -151,7 +158,7 @@ class Port:
         # socket that does not listen, Linux fails with ENOTCONN and still marks the socket as shut
         # down. The mark survives listen(), and every connection that is accepted afterwards
         # inherits it and ends at once.
-        if self._listener.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
+        if self._probes and is_listening(self._listener):
             self._listener.shutdown(socket.SHUT_RDWR)
 
     async def _carry(self, accepted: socket.socket) -> None:
@@ -201,7 +208,7 @@ class _Connection:
 
     def break_off(self) -> None:
         """Reset the connection, as if a middlebox had dropped its state."""
-        self._forward.hits += 1
+        self._forward.affected[Ability.BREAK] += 1
         self._fail()
 
     async def run(self) -> None:
@@ -289,7 +296,7 @@ class _Direction:
         self._has_ended = not data
         due = trio.current_time()
         if self._link.is_slow:
-            self._link.hits += 1
+            self._link.affected[Ability.SLOW] += 1
             due += self._link.draw_delay_s()
         if self._held:
             due = max(due, self._held[-1][0])  # jitter must not reorder the stream
@@ -310,6 +317,11 @@ class _Direction:
             except BlockingIOError:
                 await trio.lowlevel.wait_writable(self._target)
                 await self._link.wait_open()
+
+
+def is_listening(listener: socket.socket) -> bool:
+    """Return whether the socket accepts connections."""
+    return bool(listener.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN))
 
 
 async def _connect(end: socket.socket, address: tuple[str, int]) -> int:

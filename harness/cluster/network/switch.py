@@ -16,9 +16,13 @@ from math import inf
 from random import Random
 from typing import Final
 
+from gong.harness.cluster.network.interface import Ability
+
 CLIENTS_OCTET: Final = 254
 """The last octet of the clients' address. The last octet of a node's address is its number."""
 NODES_MAX: Final = 250
+COUNTERS: Final = struct.Struct(f"={len(Ability)}Q")
+"""The layout of `Switch.affected` in shared memory."""
 
 _TCP: Final = 6
 _FIN: Final = 0x01
@@ -67,8 +71,8 @@ class Switch:
     """Routes packets between numbered ends: 0 for the clients, and 1 to n for the nodes."""
 
     def __init__(self, nodes: int, seed: int, deliver: Callable[[int, bytes], None]) -> None:
-        self.hits = 0
-        """The number of packets that faults have affected."""
+        self.affected = dict.fromkeys(Ability, 0)
+        """The number of packets that each kind of fault has affected."""
         self._deliver = deliver
         octets = {end: end or CLIENTS_OCTET for end in range(nodes + 1)}
         self._lines = {
@@ -89,6 +93,11 @@ class Switch:
         """The directions whose sender has sent FIN."""
         self._broken: dict[Flow, None] = {}
 
+    @property
+    def hits(self) -> int:
+        """The number of packets that faults have affected."""
+        return sum(self.affected.values())
+
     def take(self, source: int, packet: bytes, now: float) -> None:
         """Process a packet that `source` has sent."""
         way = self._ways.get((source, packet[19])) if packet[0] == 0x45 else None
@@ -98,7 +107,7 @@ class Switch:
         if packet[9] == _TCP:
             flow = packet[12:24]
             if self._broken and flow in self._broken and not self._begins(packet, flow):
-                self.hits += 1
+                self.affected[Ability.BREAK] += 1
                 self._reset(source, target, packet, now)
                 return
             self._flows[flow] = (source, target, packet)
@@ -141,7 +150,7 @@ class Switch:
         for flow in [each for each in self._flows if not self._has_ended(each)]:
             sender, receiver, packet = self._flows[flow]
             if {sender, receiver} == ends:
-                self.hits += 1
+                self.affected[Ability.BREAK] += 1
                 del self._flows[flow]
                 self._broken[flow] = None
                 self._reset(sender, receiver, packet, now)
@@ -168,19 +177,19 @@ class Switch:
         """Forward a packet over a link that has a fault."""
         random = line.random
         if line.is_cut or (line.lose and random.random() < line.lose):
-            self.hits += 1
+            self.affected[Ability.CUT if line.is_cut else Ability.LOSE] += 1
             return
         copies = 1
         if line.duplicate and random.random() < line.duplicate:
-            self.hits += 1
+            self.affected[Ability.DUPLICATE] += 1
             copies = 2
         due = now
         if line.delay_s or line.jitter_s:
-            self.hits += 1
+            self.affected[Ability.SLOW] += 1
             due = max(line.last_due, now + line.delay_s + random.uniform(0, line.jitter_s))
             line.last_due = due
         if line.reorder and random.random() < line.reorder:
-            self.hits += 1
+            self.affected[Ability.REORDER] += 1
             due += random.uniform(*_OVERTAKEN_S)
         for _ in range(copies):
             if due <= now:

@@ -9,7 +9,8 @@ the socket CONTROL is closed, which also happens if gong is killed.
 
 The first message on CONTROL is either `{"cannot": reason}` or `{"namespaces": [the clients', node
 1's, …], "user": …}`, which gives descriptors of this process and says whether a user namespace is
-used. After that, each message from gong names a method of `Switch` and its arguments.
+used. It carries a socket from `listeners.open_table` for each node. After that, each message from
+gong names a method of `Switch` and its arguments.
 
 COUNTER is the descriptor of the shared memory from which gong reads `hits`.
 """
@@ -30,7 +31,8 @@ from mmap import mmap
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from gong.harness.cluster.network.switch import CLIENTS_OCTET, Switch
+from gong.harness.cluster.network.listeners import open_table
+from gong.harness.cluster.network.switch import CLIENTS_OCTET, COUNTERS, Switch
 
 _CLONE_NEWUSER: Final = 0x10000000
 _CLONE_NEWNET: Final = 0x40000000
@@ -73,11 +75,12 @@ class _Namespace(NamedTuple):
     tun: int
     """The TUN device, which yields the namespace's outgoing packets and accepts incoming ones."""
     itself: int
+    table: socket.socket
 
 
 def main(control: int, counter: int, network: str, nodes: int, seed: int) -> None:
     """Create the namespaces, and switch packets until gong closes the control socket."""
-    with socket.socket(fileno=control) as gong, mmap(counter, 8) as memory:
+    with socket.socket(fileno=control) as gong, mmap(counter, COUNTERS.size) as memory:
         try:
             has_user = _become_able()
             made = [
@@ -87,7 +90,7 @@ def main(control: int, counter: int, network: str, nodes: int, seed: int) -> Non
             gong.send(json.dumps({"cannot": str(error)}).encode())
             return
         ready = {"namespaces": [each.itself for each in made], "user": has_user}
-        gong.send(json.dumps(ready).encode())
+        socket.send_fds(gong, [json.dumps(ready).encode()], [n.table.fileno() for n in made[1:]])
         _serve(gong, memory, [each.tun for each in made], seed)
 
 
@@ -101,7 +104,7 @@ def _serve(gong: socket.socket, memory: mmap, tuns: list[int], seed: int) -> Non
     ready = select.epoll()
     for descriptor in (gong.fileno(), *tuns):
         ready.register(descriptor, select.EPOLLIN)
-    due, told = inf, 0
+    due, published = inf, 0
     while True:
         wait_s = -1.0 if due == inf else max(0.0, due - time.monotonic())
         for descriptor, _ in ready.poll(wait_s):
@@ -111,9 +114,9 @@ def _serve(gong: socket.socket, memory: mmap, tuns: list[int], seed: int) -> Non
             elif not _execute(switch, gong.recv(4096)):
                 return
         due = switch.deliver_due(time.monotonic())
-        if switch.hits != told:
-            told = switch.hits
-            memory[:] = struct.pack("=Q", told)
+        if switch.hits != published:
+            published = switch.hits
+            memory[:] = COUNTERS.pack(*switch.affected.values())
 
 
 def _execute(switch: Switch, message: bytes) -> bool:
@@ -165,6 +168,7 @@ def _make_namespace(address: str) -> _Namespace:
         _setting_up("the interfaces of a namespace"),
         socket.socket(type=socket.SOCK_DGRAM) as any_,
     ):
+        table = open_table()
         ioctl(any_, _SIOCSIFFLAGS, struct.pack("16sH14x", b"lo", _UP))
         # By default, all of 127.0.0.0/8 is local. Here only 127.0.0.1 is local and the rest is
         # routed normally, so a server has the same address inside as clients use outside.
@@ -173,7 +177,7 @@ def _make_namespace(address: str) -> _Namespace:
         ioctl(any_, _SIOCSIFFLAGS, struct.pack("16sH14x", _INTERFACE, _UP))
         ioctl(any_, _SIOCSIFADDR, struct.pack("16s", _INTERFACE) + _address(address))
         ioctl(any_, _SIOCSIFNETMASK, struct.pack("16s", _INTERFACE) + _address("255.255.255.0"))
-    return _Namespace(tun, os.open("/proc/self/ns/net", os.O_RDONLY | os.O_CLOEXEC))
+    return _Namespace(tun, os.open("/proc/self/ns/net", os.O_RDONLY | os.O_CLOEXEC), table)
 
 
 def _set_link(index: int) -> None:

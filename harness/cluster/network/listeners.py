@@ -1,0 +1,46 @@
+"""List the TCP ports on which the processes of a network namespace listen.
+
+This uses netlink, as sock_diag(7) describes. Reading /proc/net/tcp would take milliseconds, because
+the kernel then visits the connections of the whole machine.
+"""
+
+import socket
+import struct
+from collections.abc import Iterator
+from typing import Final
+
+_NETLINK_SOCK_DIAG: Final = 4
+_SOCK_DIAG_BY_FAMILY: Final = 20
+_REQUEST_DUMP: Final = 0x301
+_LISTENING: Final = 1 << 10
+
+
+def open_table() -> socket.socket:
+    """Return a socket that describes the current namespace, whichever process holds it later."""
+    return socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG)
+
+
+def listening_ports(table: socket.socket, host: str) -> set[int]:
+    """Return the ports that accept connections to the IPv4 address `host`."""
+    own = socket.inet_aton(host)
+    accepting = {bytes(16), own + bytes(12), bytes(10) + b"\xff\xff" + own}
+    return {
+        port
+        for family in (socket.AF_INET, socket.AF_INET6)
+        for port, address in _listeners(table, family)
+        if address in accepting
+    }
+
+
+def _listeners(table: socket.socket, family: int) -> Iterator[tuple[int, bytes]]:
+    request = struct.pack("=BB2xI48x", family, socket.IPPROTO_TCP, _LISTENING)
+    head = struct.pack("=IHH8x", 16 + len(request), _SOCK_DIAG_BY_FAMILY, _REQUEST_DUMP)
+    table.send(head + request)
+    data = b""
+    while True:
+        data = data or table.recv(64 * 1024)
+        length, kind = struct.unpack_from("=IH", data)
+        if kind != _SOCK_DIAG_BY_FAMILY:  # the end of the list, or a kernel without tcp_diag
+            return
+        yield struct.unpack_from(">H2x16s", data, 20)
+        data = data[length:]
