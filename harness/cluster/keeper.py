@@ -1,6 +1,6 @@
 """Supervise one server, and kill all of its processes however gong exits.
 
-    python keeper.py LOG STREAMS COMMAND…        exits with the server's exit status
+    python keeper.py LOG STREAMS COMMAND…        ends with the server's exit status or signal
 
 STREAMS is a pair of descriptors, such as `5,6`, that become the server's standard input and output.
 If STREAMS is empty, the input is empty and the output goes to the log.
@@ -23,6 +23,7 @@ import time
 from contextlib import suppress
 
 _PR_SET_PDEATHSIG = 1
+_PR_SET_DUMPABLE = 4
 _PR_SET_CHILD_SUBREAPER = 36
 _ALL = -1
 
@@ -102,6 +103,10 @@ def main(log: str, streams: str, *command: str) -> int:
     signal_all(os.getpid(), signal.SIGKILL)
     if status is None:
         return 0
+    if os.WIFSIGNALED(status):
+        libc.prctl(_PR_SET_DUMPABLE, 0, 0, 0, 0)  # so that the server's core file is the only one
+        libc.signal(os.WTERMSIG(status), None)
+        os.kill(os.getpid(), os.WTERMSIG(status))
     return os.waitstatus_to_exitcode(status) % 256
 
 

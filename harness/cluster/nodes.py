@@ -5,14 +5,14 @@
         cluster.kill(2)                       ends the node's server, as a crash would
         await cluster.start(2)                restarts it with its data directory unchanged
 
-The cluster knows which nodes are up, paused, healthy and leading. It leaves starting and signalling
-to a `gong.harness.cluster.servers.Server` for each node.
+The cluster is a `Supervisor` that asks an adapter how to start nodes, and which are healthy or lead.
 """
 
 import socket
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from random import Random
 from typing import Any, Final
@@ -21,7 +21,6 @@ import trio
 
 from gong.harness.cluster.calling import ask
 from gong.harness.cluster.clients import DEFECTS
-from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.hooks import HookedNetwork, HookedServer, Hooks, missing_hooks
 from gong.harness.cluster.hosts.network import HostNetwork
 from gong.harness.cluster.hosts.server import RemoteServer
@@ -32,35 +31,19 @@ from gong.harness.cluster.network.interface import CLIENTS, Network
 from gong.harness.cluster.network.namespaces import Namespaces
 from gong.harness.cluster.network.ports import free_ports
 from gong.harness.cluster.run_keys import new_run_id
-from gong.harness.cluster.servers import LocalServer, Server, prepare
+from gong.harness.cluster.servers import LocalServer, Server, launch_of, prepare
 from gong.harness.cluster.session import Session
+from gong.harness.cluster.supervisor import LOOK_AGAIN_S, Member, Supervisor
 from gong.harness.errors import StartError
 from gong.node.runtime.nursery import bare_errors
 
-_LOOK_AGAIN_S: Final = 0.05
 _ANSWER_TIMEOUT_S: Final = 3.0
 """The time limit for one call of `is_healthy` or `leads`."""
 _RESET_TIMEOUT_S: Final = 0.5
 """How long a relay may take to find out that its port is closed."""
 
 
-@dataclass(slots=True)
-class _Member:
-    """One node, its server, and the state that gong has put it in."""
-
-    node: Node
-    server: Server
-    is_up: bool = False
-    is_paused: bool = False
-    was_launched: bool = False
-    may_exit: bool = False
-    has_orphans: bool = False
-    """Whether children of an earlier main process may still be running."""
-    last_error: str = ""
-    """The error that the adapter raised when it was last asked about the node, if any."""
-
-
-class SystemCluster:
+class SystemCluster(Supervisor):
     """Nodes 1 to n of a system, as a target for faults. Created by `open_system`."""
 
     def __init__(
@@ -83,7 +66,12 @@ class SystemCluster:
                 for n in nodes
             ]
         elif system.implements("command"):
-            servers = [LocalServer(system, n, logs / f"{n.name}.log", network) for n in nodes]
+            servers = [
+                LocalServer(
+                    partial(launch_of, system, n), logs / f"{n.name}.log", network.inside(n.number)
+                )
+                for n in nodes
+            ]
         else:
             self._hooks = [Hooks(system, node, nursery) for node in nodes]
             servers = [HookedServer(hooks) for hooks in self._hooks]
@@ -100,13 +88,14 @@ class SystemCluster:
         self.has_leaders = system.implements("leads")
         self._leaders: list[int] = []
         """The nodes that were leaders at the last poll, the most recent one first."""
-        self.unexpected_ends: list[str] = []
-        """Descriptions of servers that exited without being told to."""
         self.defects: list[str] = []
         """Adapter bugs that `is_healthy` or `leads` raised."""
-        self._members = {
-            node.number: _Member(node, server) for node, server in zip(nodes, servers, strict=True)
-        }
+        self._last_errors: dict[int, str] = {}
+        """The error that the adapter raised when it was last asked about each node, if any."""
+        self._with_orphans: set[int] = set()
+        """The nodes on which children of an earlier main process may still be running."""
+        members = {n.number: Member(n.name, each) for n, each in zip(nodes, servers, strict=True)}
+        super().__init__(members, start_timeout_s=system.start_timeout_s)
 
     @property
     def nodes(self) -> Sequence[int]:
@@ -125,20 +114,12 @@ class SystemCluster:
 
     def named(self, node: int) -> Mapping[str, object]:
         """Return the fields that identify a node in annotations."""
-        return {"node": self._members[node].node.name}
-
-    def processes(self, node: int) -> Sequence[int]:
-        """Return the process IDs of the node's server and all its descendants."""
-        return self._members[node].server.processes() if self.is_up(node) else ()
+        return {"node": self._members[node].name}
 
     def data(self, node: Node) -> str:
         """Return where a user finds the node's data, which may be on another host."""
         server = self._members[node.number].server
         return server.data if isinstance(server, RemoteServer) else str(node.data)
-
-    def is_up(self, node: int) -> bool:
-        """Return whether the node's server is running. It may still be starting, or be paused."""
-        return self._members[node].is_up
 
     async def start_all(self) -> None:
         """Prepare and start all nodes, and wait until each is healthy; raises StartError."""
@@ -150,51 +131,36 @@ class SystemCluster:
             await self.start(*(node.number for node in nodes))
         await prepare(system, system.begin, self.places)
 
-    async def start(self, *nodes: int, grace_s: float = 0.0) -> None:
-        """Start nodes that are down, and wait until each is healthy; raises StartError.
+    async def _launch_all(self, nodes: Sequence[int]) -> None:
+        async with trio.open_nursery() as starting:
+            for node in nodes:
+                if self._hooks:  # a hook may return only when its node has found the others
+                    starting.start_soon(self.launch, node)
+                else:
+                    await self.launch(node)
 
-        `grace_s` is added to the adapter's `start_timeout_s`.
-        """
-        limit_s = self.system.start_timeout_s + grace_s
-        with bare_errors(StartError):
-            async with trio.open_nursery() as starting:
-                for number in nodes:
-                    member = self._members[number]
-                    if self._hooks:  # a hook may return only when its node has found the others
-                        starting.start_soon(self._launch, member)
-                    else:
-                        await self._launch(member)
-            async with trio.open_nursery() as waiting:
-                for number in nodes:
-                    waiting.start_soon(self._wait_healthy, self._members[number], limit_s)
-
-    async def _launch(self, member: _Member) -> None:
-        assert not member.is_up, f"{member.node.name} is already running"
-        if member.was_launched:
-            await self.close_stale_relays(member.node.number)
-        if member.has_orphans and await ask(self._listens, member.node):
-            self._end_orphans(member)  # the main process was only a wrapper around the server
-        await member.server.launch(is_first=not member.was_launched)
-        member.is_up = member.was_launched = True
+    async def launch(self, node: int) -> None:
+        """Start a node that is down, once its earlier processes no longer hold its ports."""
+        if self._members[node].was_launched:
+            await self.close_stale_relays(node)
+        if node in self._with_orphans and await ask(self._listens, self.places[node - 1]):
+            self._end_orphans(node)  # the main process was only a wrapper around the server
+        await super().launch(node)
 
     def kill(self, node: int) -> None:
         """End all processes of the node, as a crash would. See `settle`."""
-        member = self._members[node]
-        assert member.is_up, f"{member.node.name} is not running"
-        self._check_alive(member)
-        member.server.kill()
-        member.is_up = member.is_paused = member.has_orphans = False
+        super().kill(node)
+        self._with_orphans.discard(node)
 
     def kill_main(self, node: int) -> None:
         """Kill only the process that the adapter's command started, and leave its children.
 
         They live on until the node is killed again, unless they keep it from restarting.
         """
-        member = self._members[node]
-        assert member.is_up, f"{member.node.name} is not running"
-        assert isinstance(member.server, LocalServer | RemoteServer), "gong did not start it"
-        member.server.kill_main()
-        member.is_up, member.has_orphans = False, True
+        server = self._mark_down(node)
+        assert isinstance(server, LocalServer | RemoteServer), "gong did not start it"
+        server.kill_main()
+        self._with_orphans.add(node)
 
     def _ports_of(self, node: Node) -> list[int]:
         return [port for (number, _), port in self.ports.items() if number == node.number]
@@ -209,7 +175,7 @@ class SystemCluster:
         has refused one. The relay then stops listening, and resets that connection.
         """
         if isinstance(self.network, Namespaces):
-            await ask(self._probe_relays, self._members[node].node)
+            await ask(self._probe_relays, self.places[node - 1])
 
     def _probe_relays(self, node: Node) -> None:
         for port in self._ports_of(node):
@@ -219,24 +185,10 @@ class SystemCluster:
             ):
                 probe.recv(1)
 
-    @staticmethod
-    def _end_orphans(member: _Member) -> None:
-        member.server.kill()
-        member.has_orphans = False
-
-    def pause(self, node: int) -> None:
-        """Freeze all processes of the node. See `settle`."""
-        member = self._members[node]
-        assert member.is_up, f"{member.node.name} is not running"
-        member.server.pause()
-        member.is_paused = True
-
-    def resume(self, node: int) -> None:
-        """Let the node continue, if it is paused. See `settle`."""
-        member = self._members[node]
-        if member.is_paused:
-            member.server.resume()
-            member.is_paused = False
+    def _end_orphans(self, node: int) -> None:
+        self._members[node].is_up = False
+        self._members[node].server.kill()
+        self._with_orphans.remove(node)
 
     async def settle(self) -> None:
         """Wait until the kills, pauses, resumes, cuts and heals so far have taken effect.
@@ -298,18 +250,17 @@ class SystemCluster:
 
     async def _says(self, question: Callable[[Node], Any], node: int) -> bool:
         """Call `is_healthy` or `leads`. A timeout or an error means False."""
-        member = self._members[node]
         with trio.move_on_after(_ANSWER_TIMEOUT_S):
             try:
-                answer = bool(await ask(question, member.node))
+                answer = bool(await ask(question, self.places[node - 1]))
             except Exception as error:  # for example, the node exited during the request
                 name = "client" if question == self._can_connect else question.__name__
                 said = f"the adapter's {name}() raised {type(error).__name__}: {error}"
-                member.last_error = said
+                self._last_errors[node] = said
                 if isinstance(error, DEFECTS) and said not in self.defects:
                     self.defects.append(said)
             else:
-                member.last_error = ""
+                self._last_errors[node] = ""
                 return answer
         return False
 
@@ -322,7 +273,7 @@ class SystemCluster:
             self._leaders = [n for n in found if n not in earlier] + earlier
             if found:
                 return min(found, key=self._leaders.index)
-            await trio.sleep(_LOOK_AGAIN_S)
+            await trio.sleep(LOOK_AGAIN_S)
 
     def leads(self, node: int) -> bool:
         """Return whether the node appeared to lead at the last poll."""
@@ -338,68 +289,39 @@ class SystemCluster:
             while not self.has_leaders or len(nodes) == len(self.nodes):
                 if len(await self.healthy()) == sum(map(self.is_up, self.nodes)):
                     return
-                await trio.sleep(_LOOK_AGAIN_S)
+                await trio.sleep(LOOK_AGAIN_S)
             while set(await self.leaders()) <= set(nodes):  # noqa: ASYNC110 - must be polled
-                await trio.sleep(_LOOK_AGAIN_S)
+                await trio.sleep(LOOK_AGAIN_S)
 
         return Leadership(wait_successors=wait_successors)
 
-    def use_clock(self, node: int, clock: Clock) -> None:
-        """Start the node's server with this wall clock from now on."""
-        server = self._members[node].server
-        assert isinstance(server, LocalServer), "the server does not run on this machine"
-        server.clock = clock
+    async def _wait_ready(self, node: int, grace_s: float = 0.0) -> None:
+        try:
+            await super()._wait_ready(node, grace_s)
+        except StartError:
+            if node not in self._with_orphans or self._members[node].server.exit_status() is None:
+                raise
+            self._end_orphans(node)  # they may hold a lock that the server needs
+            await self.start(node, grace_s=grace_s)
 
-    def allow_exit(self, node: int, *, is_allowed: bool) -> None:
-        """Say whether a fault, such as a failing disk, may make the node's server exit."""
-        member = self._members[node]
-        self._check_alive(member)  # an earlier exit falls under the earlier setting
-        member.may_exit = is_allowed
+    async def _is_ready(self, node: int) -> bool:
+        if await self.is_healthy(node) and await ask(self._is_in_reach, self.places[node - 1]):
+            return True
+        if complaints := (*self.defects, *self.system.complaints()):
+            raise StartError("; ".join(complaints))
+        return False
 
-    def check_alive(self) -> None:
-        """Detect servers that exited unexpectedly."""
-        for member in self._members.values():
-            self._check_alive(member)
-
-    def _check_alive(self, member: _Member) -> None:
-        if member.is_up and (status := member.server.exit_status()) is not None:
-            member.is_up = member.is_paused = False
-            if member.may_exit:
-                return
-            self.unexpected_ends.append(
-                f"{member.node.name} exited unexpectedly with status {status}: "
-                f"{member.server.last_words()}"
-            )
-
-    async def _wait_healthy(self, member: _Member, limit_s: float) -> None:
-        node, server = member.node, member.server
-        with trio.move_on_after(limit_s):
-            while member.is_up and server.exit_status() is None:
-                if await self.is_healthy(node.number) and await ask(self._is_in_reach, node):
-                    return None
-                if complaints := (*self.defects, *self.system.complaints()):
-                    raise StartError("; ".join(complaints))
-                await trio.sleep(_LOOK_AGAIN_S)
-            if member.has_orphans:  # they may hold a lock that the server needs
-                self._end_orphans(member)
-                await server.launch(is_first=False)
-                return await self._wait_healthy(member, limit_s)
-            raise StartError(f"{node.name} did not start: {server.last_words()}")
-        why = f" ({member.last_error})" if member.last_error else ""
-        if isinstance(server, RemoteServer) and not await ask(listens, node.host, node.port()):
-            why = f" ({reason})" if (reason := await server.why_unreachable()) else why
-        within = f"within {limit_s:.0f} s"
-        raise StartError(f"{node.name} was not healthy {within}{why}: {server.last_words()}")
+    async def _why_not_ready(self, node: int) -> str:
+        place, server, why = self.places[node - 1], self._members[node].server, ""
+        if isinstance(server, RemoteServer) and not await ask(listens, place.host, place.port()):
+            why = await server.why_unreachable()
+        return why or self._last_errors.get(node, "")
 
     async def stop(self) -> None:
         """End the servers that gong started, and undo the faults on those that it did not."""
-        self.check_alive()
         if isinstance(self.network, HookedNetwork):
             self.network.forget()  # closing a server heals its partitions
-        async with trio.open_nursery() as closing:
-            for member in self._members.values():
-                member.is_up = member.is_paused = False
-                closing.start_soon(member.server.close)
+        await super().stop()
 
 
 @asynccontextmanager

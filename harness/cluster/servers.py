@@ -1,7 +1,7 @@
 """How the server of one node is started, signalled and stopped.
 
-`Server` is all that a cluster knows about this. `LocalServer` runs the adapter's command under a
-supervisor process, its keeper (see `gong.harness.cluster.keeper`). `gong.harness.cluster.hooks` has
+`Server` is all that a cluster knows about this. `LocalServer` runs a command under a parent
+process, its keeper (see `gong.harness.cluster.keeper`). `gong.harness.cluster.hooks` has
 the implementation for servers that gong did not start, and `gong.harness.cluster.hosts` has the one
 for servers on other machines.
 """
@@ -13,8 +13,9 @@ import shlex
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM
 from typing import Any, Final, Protocol
@@ -26,7 +27,6 @@ from gong.harness.cluster.calling import ask
 from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.interface import Node, System
 from gong.harness.cluster.log_excerpt import excerpt
-from gong.harness.cluster.network.interface import Network
 from gong.harness.errors import StartError
 
 STOP_TIMEOUT_S: Final = 5.0
@@ -103,48 +103,66 @@ def server_program(path: str) -> str:
     return "" if _RUNS_OTHERS.fullmatch(Path(path).name) else path
 
 
+@dataclass(frozen=True, slots=True)
+class Launch:
+    """How to start a server once."""
+
+    command: Sequence[str]
+    environment: Mapping[str, str]
+    directory: Path | None = None
+    streams: Sequence[int] = ()
+    """The descriptors for the standard input and output, which the launch closes."""
+
+
+async def launch_of(system: System, node: Node, *, is_first: bool) -> Launch:
+    """Ask the adapter how to start the node's server; raises StartError."""
+    command = await command_of(system, node, is_first=is_first)
+    given = await prepare(system, system.environment, node)
+    environment = {**_environment(), **{str(k): str(v) for k, v in given.items()}}
+    return Launch(command, environment, node.data, await ask(system.streams, node) or ())
+
+
 class LocalServer:
     """A server whose processes are descendants of gong, and which signals reach at once."""
 
-    def __init__(self, system: System, node: Node, log: Path, network: Network) -> None:
+    def __init__(
+        self, describe: Callable[..., Awaitable[Launch]], log: Path, inside: Sequence[str]
+    ) -> None:
+        """`describe` takes the arguments of `launch`. `inside` is the network's command prefix."""
         self.program = ""
         self.clock: Clock | None = None
         """The wall clock with which the server is launched, if it is not the machine's."""
-        self._system = system
-        self._node = node
+        self._describe = describe
         self._log = log
         self._logged_before = 0
         """The size of the log when the server was last launched."""
-        self._network = network
+        self._inside = inside
         self._keeper: trio.Process | None = None
         """The keeper of the last launch, until it is reaped."""
         self._of_orphans: list[trio.Process] = []
         """The keepers of earlier launches whose main process alone was killed."""
 
     async def launch(self, *, is_first: bool) -> None:
-        """Run the adapter's command in the node's directory and network."""
+        """Run the server's command under a new keeper."""
         if platform.system() != "Linux":  # the keeper uses /proc and prctl
             raise StartError(f"starting servers needs Linux, and this is {platform.system()}")
         await self._reap()
-        system, node = self._system, self._node
-        command = await command_of(system, node, is_first=is_first)
+        launch = await self._describe(is_first=is_first)
+        command, environment, streams = launch.command, dict(launch.environment), launch.streams
         self.program = server_program(shutil.which(command[0]) or command[0])
-        given = await prepare(system, system.environment, node)
-        environment = {**_environment(), **{str(k): str(v) for k, v in given.items()}}
         if self.clock is not None:
             environment |= self.clock.environment(environment.get("LD_PRELOAD", ""))
         self._logged_before = self._log.stat().st_size if self._log.exists() else 0
-        streams = await ask(system.streams, node) or ()
         try:
             self._keeper = await trio.lowlevel.open_process(
                 [
-                    *self._network.inside(node.number),
+                    *self._inside,
                     *(sys.executable, "-I", "-S", keeper.__file__, str(self._log)),
                     ",".join(map(str, streams)),
                     *command,
                 ],
                 stdin=subprocess.PIPE,
-                cwd=node.data,
+                cwd=launch.directory,
                 env=environment,
                 pass_fds=streams,
                 # Ctrl-C in the terminal is for gong to handle.
@@ -157,6 +175,8 @@ class LocalServer:
     def kill(self) -> None:
         """Send SIGKILL to all processes of the server. They are gone when this returns."""
         self._signal(SIGKILL)
+        if self._keeper is not None and isinstance(self._keeper.stdin, trio.lowlevel.FdStream):
+            self._keeper.stdin.close()  # the keeper may not have started the server yet
 
     def kill_main(self) -> None:
         """Have the keeper send SIGKILL to the main process alone."""

@@ -7,20 +7,15 @@
 
 With several shards, each process runs one replica of every shard. Starting or killing a replica
 then starts or kills the whole process.
-
-Each process has a pipe as its stdin and stops when the pipe closes, so the servers end even if
-the harness is killed.
 """
 
 import os
-import subprocess
 import sys
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AbstractContextManager, asynccontextmanager, nullcontext
-from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from random import Random
-from signal import SIGCONT
 from typing import Final
 
 import msgspec
@@ -30,6 +25,8 @@ from gong.clients.connection import CannotConnect, ask_status
 from gong.clients.trust import speaking_tls
 from gong.harness.cluster.network.interface import CLIENTS, Network
 from gong.harness.cluster.network.ports import free_ports
+from gong.harness.cluster.servers import Launch, LocalServer
+from gong.harness.cluster.supervisor import Member, Supervisor
 from gong.harness.errors import StartError as StartError  # noqa: PLC0414 - adapters import it here
 from gong.harness.own_store.certificates import make_certificates
 from gong.node.config import ClusterConfig, load_config
@@ -39,7 +36,8 @@ from gong.node.types import Address, ReplicaId
 
 START_TIMEOUT_S: Final = 60.0
 """Enough for a Python process on a busy machine. A start usually takes well under a second."""
-STOP_TIMEOUT_S: Final = 5.0
+MASTER_NODE: Final = 0
+"""The number under which the cluster supervises its master."""
 _DEFAULTS: Final = Timing()
 
 _TLS: Final = """
@@ -50,23 +48,7 @@ authority = "tls/authority.pem"
 """
 
 
-@dataclass(slots=True)
-class Server:
-    """One server process, running or not."""
-
-    name: str
-    arguments: list[str]
-    log: Path
-    inside: tuple[str, ...] = ()
-    """The command prefix that runs the process in its own network namespace."""
-    process: trio.Process | None = None
-    ended: list[trio.Process] = field(default_factory=list)
-    """Processes that have ended or been killed, but have not been reaped yet."""
-    may_exit: bool = False
-    environment: Mapping[str, str] = field(default_factory=dict)
-
-
-class LocalCluster:
+class LocalCluster(Supervisor):
     """A master and the replicas of all shards on this machine. Create it with `open_cluster`."""
 
     def __init__(
@@ -87,21 +69,31 @@ class LocalCluster:
         seen_by = seen_by or {}
         self._for_clients = load_config(seen_by[CLIENTS]) if seen_by else config
         self.replicas = tuple(member.id for member in config.replicas)
-        self.processes = tuple(dict.fromkeys(member.host for member in config.replicas))
-        self._processes = {
-            number: _process(config, seen_by.get(number, config_path), logs, number)
-            for number in self.processes
-        }
-        for number, server in self._processes.items():
-            server.inside = () if network is None else network.inside(number)
-        self._servers = {member.id: self._processes[member.host] for member in config.replicas}
-        self._master = Server(
-            "master",
-            ["master", "--config", str(seen_by.get(CLIENTS, config_path))],
-            logs / "master.log",
-        )
-        self.unexpected_ends: list[str] = []
-        """A message for each server that exited unexpectedly."""
+        self._logs = logs
+        self._arguments: dict[int, Sequence[str]] = {}
+        """The arguments of `gong` for the master and for each process."""
+        self._options: dict[int, Sequence[str]] = {}
+        """More arguments for the next start of a process."""
+        members: dict[int, Member] = {}
+        for process in (MASTER_NODE, *dict.fromkeys(each.host for each in config.replicas)):
+            path, hosted = (
+                str(seen_by.get(process, config_path)),
+                config.hosted(process) if process else (),
+            )
+            if hosted:
+                name = f"replica-{hosted[0]}" if len(hosted) == 1 else f"process-{process}"
+                self._arguments[process] = ("node", "--config", path, "--id", str(process))
+            else:
+                name, self._arguments[process] = "master", ("master", "--config", path)
+            inside = network.inside(process) if network and hosted else ()
+            server = LocalServer(partial(self._describe, process), logs / f"{name}.log", inside)
+            members |= dict.fromkeys(hosted or [MASTER_NODE], Member(name, server))
+        super().__init__(members, start_timeout_s=START_TIMEOUT_S)
+
+    async def _describe(self, process: int, **_: bool) -> Launch:
+        arguments = (*self._arguments[process], *self._options.pop(process, ()))
+        environment = {**os.environ, "PYTHONHASHSEED": "random"}
+        return Launch([sys.executable, "-P", "-m", "gong", *arguments], environment)
 
     @property
     def client_addresses(self) -> tuple[Address, ...]:
@@ -127,129 +119,41 @@ class LocalCluster:
 
     def log_of(self, replica: ReplicaId) -> Path:
         """Return the log file of the replica's process."""
-        return self._servers[replica].log
-
-    def is_up(self, replica: ReplicaId) -> bool:
-        """Whether the replica's process is running. It may still be starting."""
-        return self._servers[replica].process is not None
+        return self._logs / f"{self._members[replica].name}.log"
 
     async def start_all(self) -> None:
-        """Start master and replicas, and wait until each answers; raises StartError."""
-        await self._launch(self._master)
+        """Start master and replicas, and wait until each replica responds; raises StartError."""
+        await self.launch(MASTER_NODE)
         await self.start(*self.replicas)
 
-    async def start(self, *replicas: ReplicaId, options: Sequence[str] = ()) -> None:
+    async def start(self, *nodes: int, grace_s: float = 0.0, options: Sequence[str] = ()) -> None:
         """Start replicas that are down, and wait until each responds. Raises StartError.
 
         `options` are extra arguments for `gong node`, and apply to this incarnation only.
         """
-        for process in dict.fromkeys(map(self.process_of, replicas)):
-            await self._launch(self._processes[process], options)
-        for replica in replicas:
-            await self._wait_up(replica)
+        self._options |= {self.process_of(ReplicaId(node)): options for node in nodes}
+        await super().start(*nodes, grace_s=grace_s)
+
+    async def _is_ready(self, node: int) -> bool:
+        address = self.config.replica(ReplicaId(node)).client_address
+        try:
+            await ask_status(address, self.config.cluster, timeout_s=1.0)
+        except CannotConnect:
+            return False
+        return True
 
     def pid(self, replica: ReplicaId) -> int:
-        """Return the process id of a running replica."""
-        process = self._servers[replica].process
-        assert process is not None, f"replica {replica} is not running"
-        return process.pid
+        """Return the process ID of a running replica."""
+        return self.processes(replica)[0]
 
     @property
     def pids(self) -> dict[int, int]:
-        """The ids of all running processes, by process number."""
-        return {
-            number: server.process.pid
-            for number, server in self._processes.items()
-            if server.process is not None
-        }
-
-    def kill(self, replica: ReplicaId) -> None:
-        """Send SIGKILL to the replica's process, without waiting for it to exit."""
-        self._kill(self._servers[replica])
+        """The IDs of all running processes, by process number."""
+        return {self.process_of(r): pid for r in self.replicas for pid in self.processes(r)[:1]}
 
     async def kill_master(self) -> None:
         """Send SIGKILL to the master. The replicas must keep working without it."""
-        self._kill(self._master)
-
-    def _kill(self, server: Server) -> None:
-        process = server.process
-        assert process is not None, f"{server.name} is not running"
-        if process.poll() is not None:
-            self._note_unexpected_end(server, process)
-        process.kill()
-        server.ended.append(process)
-        server.process = None
-
-    def set_environment(self, replica: ReplicaId, variables: Mapping[str, str]) -> None:
-        """Add these environment variables whenever the replica's process is started."""
-        self._servers[replica].environment = variables
-
-    def allow_exit(self, replica: ReplicaId, *, is_allowed: bool) -> None:
-        """Set whether an exit of the replica's process is expected."""
-        self._servers[replica].may_exit = is_allowed
-
-    def check_alive(self) -> None:
-        """Record the servers that have exited unexpectedly."""
-        for server in (self._master, *self._processes.values()):
-            if server.process is not None and server.process.poll() is not None:
-                self._note_unexpected_end(server, server.process)
-                server.ended.append(server.process)
-                server.process = None
-
-    def _note_unexpected_end(self, server: Server, process: trio.Process) -> None:
-        if server.may_exit:
-            return
-        self.unexpected_ends.append(
-            f"{server.name} exited unexpectedly with status {process.returncode}: "
-            f"{_last_line(server.log)}"
-        )
-
-    async def _launch(self, server: Server, options: Sequence[str] = ()) -> None:
-        assert server.process is None, f"{server.name} is already running"
-        await _reap(server)  # the previous process holds the journal's lock until it has exited
-        options = (*server.arguments, *options, "--until-stdin-closes")
-        command = [*server.inside, sys.executable, "-P", "-m", "gong", *options]
-        with server.log.open("ab") as log:
-            # Use a new session, so that only the harness receives Ctrl-C from the terminal.
-            server.process = await trio.lowlevel.open_process(
-                command,
-                stdin=subprocess.PIPE,
-                stdout=log,
-                stderr=log,
-                start_new_session=True,
-                env={**os.environ, "PYTHONHASHSEED": "random", **server.environment},
-            )
-
-    async def _wait_up(self, replica: ReplicaId) -> None:
-        server = self._servers[replica]
-        address = self.config.replica(replica).client_address
-        with trio.move_on_after(START_TIMEOUT_S):
-            while server.process is not None and server.process.poll() is None:
-                try:
-                    await ask_status(address, self.config.cluster, timeout_s=1.0)
-                except CannotConnect:
-                    await trio.sleep(0.02)
-                else:
-                    return
-        raise StartError(f"{server.name} did not start: {_last_line(server.log)}")
-
-    async def stop(self) -> None:
-        """Terminate all servers, kill any that do not exit in time, and reap them."""
-        self.check_alive()
-        servers = (self._master, *self._processes.values())
-        running = [server.process for server in servers if server.process is not None]
-        for process in running:
-            process.send_signal(SIGCONT)  # a paused process cannot handle SIGTERM
-            process.terminate()
-        with trio.move_on_after(STOP_TIMEOUT_S):
-            for process in running:
-                await process.wait()
-        for server in servers:
-            if server.process is not None:
-                server.process.kill()  # no effect if it has already exited
-                server.ended.append(server.process)
-                server.process = None
-            await _reap(server)
+        self.kill(MASTER_NODE)
 
 
 @asynccontextmanager
@@ -309,24 +213,8 @@ async def open_cluster(
         with own:
             yield local
     finally:
-        with trio.CancelScope(shield=True):  # bounded: stop() kills after STOP_TIMEOUT_S
+        with trio.CancelScope(shield=True):  # each server's close is bounded
             await local.stop()
-
-
-async def _reap(server: Server) -> None:
-    """Wait for killed processes, so that no zombie, lock or pipe of theirs is left."""
-    while server.ended:
-        process = server.ended.pop()
-        await process.wait()
-        if process.stdin is not None:
-            await process.stdin.aclose()
-
-
-def _process(config: ClusterConfig, config_path: Path, logs: Path, number: int) -> Server:
-    hosted = config.hosted(number)
-    name = f"replica-{hosted[0]}" if len(hosted) == 1 else f"process-{number}"
-    arguments = ["node", "--config", str(config_path), "--id", str(number)]
-    return Server(name, arguments, logs / f"{name}.log")
 
 
 class _Parts:
@@ -383,8 +271,3 @@ class _Parts:
                 lines += [f"shard = {place // self._replicas}", f"process = {process}"]
             lines += [f'metrics_address = "{host}:{port}"' for port in metrics]
         return "\n".join(lines) + "\n"
-
-
-def _last_line(log: Path) -> str:
-    lines = log.read_text(errors="replace").strip().splitlines()
-    return lines[-1] if lines else "its log is empty"

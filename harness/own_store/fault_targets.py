@@ -4,13 +4,8 @@ With several shards, killing a replica also kills the other replicas in its proc
 shard's leader is targeted in turn.
 """
 
-import os
-import subprocess
-import sys
 from collections.abc import Mapping, Sequence
 from itertools import cycle
-from signal import SIGCONT, SIGSTOP
-from typing import Final
 
 import trio
 
@@ -20,19 +15,6 @@ from gong.harness.cluster.network.interface import Network
 from gong.harness.own_store.cluster import LocalCluster
 from gong.harness.own_store.leader_observer import Observer
 from gong.node.types import ReplicaId
-
-_GUARD: Final = "import os, sys; sys.stdin.read(); os.kill(int(sys.argv[1]), int(sys.argv[2]))"
-
-
-def guard(pid: int) -> "subprocess.Popen[bytes]":
-    """Start a process that sends SIGCONT to `pid` when its stdin closes, even if gong is killed."""
-    command = [sys.executable, "-I", "-S", "-c", _GUARD, str(pid), str(int(SIGCONT))]
-    return subprocess.Popen(  # noqa: S603
-        command,
-        stdin=subprocess.PIPE,
-        stderr=subprocess.DEVNULL,  # the paused process may have exited, which is fine
-        start_new_session=True,
-    )
 
 
 class Replicas:
@@ -44,8 +26,6 @@ class Replicas:
         self._cluster = cluster
         self._observer = observer
         self._shards = cycle(range(len(observer.shards)))
-        self._guards: dict[int, subprocess.Popen[bytes]] = {}
-        """The guard process of each paused node."""
         self.network = network
 
     @property
@@ -71,12 +51,11 @@ class Replicas:
 
     def use_clock(self, node: int, clock: Clock) -> None:
         """Start the node's process with this wall clock from now on."""
-        variables = clock.environment(os.environ.get("LD_PRELOAD", ""))
-        self._cluster.set_environment(ReplicaId(node), variables)
+        self._cluster.use_clock(node, clock)
 
     def processes(self, node: int) -> Sequence[int]:
         """Return the ID of the node's process."""
-        return [self._cluster.pid(ReplicaId(node))]
+        return self._cluster.processes(node)
 
     def kill(self, node: int) -> None:
         """Send SIGKILL to the node's process."""
@@ -97,17 +76,12 @@ class Replicas:
         await self._cluster.start(*map(ReplicaId, nodes))
 
     def pause(self, node: int) -> None:
-        """Send SIGSTOP to the process. If gong exits, the guard resumes it so that it can exit."""
-        pid = self._cluster.pid(ReplicaId(node))
-        self._guards[node] = guard(pid)
-        os.kill(pid, SIGSTOP)
+        """Send SIGSTOP to the node's process."""
+        self._cluster.pause(node)
 
     def resume(self, node: int) -> None:
         """Send SIGCONT to the node's process."""
-        if self.is_up(node):
-            os.kill(self._cluster.pid(ReplicaId(node)), SIGCONT)
-        if node in self._guards:
-            self._guards.pop(node).communicate()
+        self._cluster.resume(node)
 
     async def leaders(self) -> list[int]:
         """Return the latest leader of each shard, which the observer keeps polling for."""

@@ -32,14 +32,7 @@ async def test_a_leader_that_is_told_to_stop_hands_over_under_load(tmp_path: Pat
         assert second != first
         assert f"replica {first} asked this replica to take over" in log_of(running, second)
         await load.wait_answers(30)
-        server = running.cluster._servers[first]
-        await wait_until(
-            lambda: server.process is None or server.process.poll() is not None,
-            what="the end of the first leader",
-        )
-        assert server.process is not None
-        assert server.process.returncode == 0
-        running.cluster.check_alive()
+        assert await running.wait_exit(first) == 0
         await running.cluster.start(first)
         load.end()
         await wait_until(lambda: load.recorder.in_flight == 0, what="the last answers")
@@ -72,4 +65,4 @@ async def transfer(running: Running, asked: ReplicaId, to: ReplicaId) -> Transfe
 
 
 def log_of(running: Running, replica: ReplicaId) -> str:
-    return running.cluster._servers[replica].log.read_text()
+    return running.cluster.log_of(replica).read_text()

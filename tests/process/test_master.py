@@ -8,6 +8,7 @@ import trio
 from gong.checker import VerdictKind
 from gong.clients import KvClient, open_client
 from gong.clients.connection import CannotConnect, locate
+from gong.harness.own_store.cluster import MASTER_NODE
 from gong.node.types import Address
 from gong.node.wire.messages import Located
 from tests.process.load import loaded
@@ -60,7 +61,7 @@ async def test_the_cluster_goes_on_without_its_master_and_tells_a_new_one_everyt
         assert told.err.count("\n") == 1
 
         await running.cluster.start(leader)
-        await running.cluster._launch(running.cluster._master)
+        await running.cluster.launch(MASTER_NODE)
         located = await wait_located_from_scratch(running)
         addresses = [Address.parse(info.client_address) for info in located.replicas]
         assert addresses == [*running.cluster.client_addresses]
@@ -88,7 +89,7 @@ async def test_epochs_grow_over_the_deaths_of_masters_and_leaders_while_clients_
             await load.wait_answers(20)
             await running.cluster.kill_master()
             await load.wait_answers(20)
-            await running.cluster._launch(running.cluster._master)
+            await running.cluster.launch(MASTER_NODE)
             again = await wait_located_from_scratch(running)
             assert again.epoch >= seen[-1].epoch
             if again.leader == seen[-1].leader and running.observer.leader_changes == 0:

@@ -41,14 +41,8 @@ async def test_a_member_is_added_and_the_leader_is_removed_under_load(tmp_path: 
             removed = await admin(running, "remove", first)
             assert removed.code == 0, removed.err
             assert f"replica {first} is no longer a member" in removed.out
-            server = running.cluster._servers[ReplicaId(first)]
-            await wait_until(
-                lambda: server.process is None or server.process.poll() is not None,
-                what="the end of the leader that was removed",
-            )
-            assert server.process is not None
-            assert server.process.returncode == 0
-            assert "was removed from the cluster" in server.log.read_text()
+            assert await running.wait_exit(first) == 0
+            assert "was removed from the cluster" in running.cluster.log_of(first).read_text()
             await load.wait_answers(30)
             async with background(
                 "node", "--config", tmp_path / "cluster.toml", "--id", first, log=tmp_path / "again"

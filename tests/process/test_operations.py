@@ -136,21 +136,14 @@ async def test_the_status_says_all_that_an_operator_asks_for(tmp_path: Path) -> 
 async def test_servers_that_are_told_to_stop_under_load_stop_soon_and_well(tmp_path: Path) -> None:
     async with running_cluster(tmp_path) as running, loaded(running.cluster, tmp_path) as load:
         await load.wait_answers(60)
-        servers = [running.cluster._servers[replica] for replica in running.cluster.replicas]
-        processes = [server.process for server in servers]
         assert load.recorder.in_flight > 0
-        for process in processes:
-            assert process is not None
-            process.terminate()
-        with trio.fail_after(TIMEOUT_S):
-            for process in processes:
-                assert process is not None
-                assert await process.wait() == 0
-        for server in servers:
-            said = server.log.read_text()
+        for pid in running.cluster.pids.values():
+            os.kill(pid, signal.SIGTERM)
+        for replica in running.cluster.replicas:
+            assert await running.wait_exit(replica) == 0
+            said = running.cluster.log_of(replica).read_text()
             assert said.rstrip().endswith("stopped")
             assert "Traceback" not in said
-            server.process = None
         await running.cluster.start(*running.cluster.replicas)
         await load.wait_answers(10)
         load.end()

@@ -1,7 +1,9 @@
 """Clusters of several shards as real processes: each runs a replica of every shard."""
 
 import json
+import os
 import shutil
+import signal
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -12,6 +14,7 @@ import trio
 
 from gong.clients import KvClient, open_client, shard_of
 from gong.clients.connection import CannotConnect, locate
+from gong.harness.own_store.cluster import MASTER_NODE
 from gong.node.types import Address, ReplicaId
 from tests.support.processes import (
     PATIENT,
@@ -108,7 +111,7 @@ async def test_the_coordinator_may_die_and_come_back_while_sessions_go_on(tmp_pa
             with trio.fail_after(TIMEOUT_S):
                 await running.observer.wait_leader(above=ballot)
             await more(answered)
-            await running.cluster._launch(running.cluster._master)
+            await running.cluster.launch(MASTER_NODE)
             await wait_registered(running)
             await more(answered)
         assert answered.failures == []
@@ -121,13 +124,11 @@ async def test_a_process_ends_with_the_sentence_of_the_replica_that_failed(tmp_p
         content = bytearray(journal.read_bytes())
         content[5] ^= 1
         journal.write_bytes(content)
-        process = running.cluster._servers[ReplicaId(1)]
-        await running.cluster._launch(process)
-        assert process.process is not None
-        with trio.fail_after(TIMEOUT_S):
-            assert await process.process.wait() == 1
+        await running.cluster.launch(1)
+        assert await running.wait_exit(1) == 1
         assert (
-            process.log.read_text()
+            running.cluster.log_of(1)
+            .read_text()
             .splitlines()[-1]
             .startswith(f"gong: replica 1 stopped: {journal}")
         )
@@ -156,14 +157,10 @@ async def test_a_process_may_be_stopped_while_one_of_its_replicas_waits(tmp_path
         for replica in (1, 2, 3):
             running.kill(ReplicaId(replica))
         shutil.rmtree(tmp_path / "data" / "replica-1")
-        server = running.cluster._servers[ReplicaId(1)]
         await running.cluster.start(ReplicaId(1), ReplicaId(4))
-        process, server.process = server.process, None
-        assert process is not None
-        process.terminate()
-        with trio.fail_after(TIMEOUT_S):
-            assert await process.wait() == 0
-        said = server.log.read_text()
+        os.kill(running.pid(1), signal.SIGTERM)
+        assert await running.wait_exit(1) == 0
+        said = running.cluster.log_of(1).read_text()
         assert said.count(" serves") == 1, "in its first life"
         assert said.rstrip().endswith("stopped")
         assert "Traceback" not in said

@@ -107,7 +107,7 @@ async def test_snapshots_without_their_journal_show_that_it_was_lost(tmp_path: P
 
 
 def log_of(running: Running, replica: ReplicaId) -> str:
-    return running.cluster._servers[replica].log.read_text()
+    return running.cluster.log_of(replica).read_text()
 
 
 def has_one_snapshot(running: Running, replica: ReplicaId) -> bool:

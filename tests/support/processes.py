@@ -159,9 +159,14 @@ class Running:
         return -1 if status is None else status.executed_upto
 
     def pid(self, replica: ReplicaId) -> int:
-        process = self.cluster._servers[replica].process
-        assert process is not None, f"replica {replica} is down"
-        return process.pid
+        return self.cluster.pid(replica)
+
+    async def wait_exit(self, replica: ReplicaId) -> int | None:
+        """Wait until the replica's process has ended by itself, and return its exit status."""
+        server = self.cluster._members[replica].server
+        await wait_until(lambda: server.exit_status() is not None, what=f"replica {replica} ends")
+        self.cluster.check_alive()
+        return server.exit_status()
 
     def followers(self) -> list[ReplicaId]:
         """Everyone but the leader."""

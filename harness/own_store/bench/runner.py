@@ -272,7 +272,7 @@ async def _load(options: BenchOptions, cluster: LocalCluster, samples: Samples) 
         samples.is_open = False
         after, client_after = _cpu_s(cluster), time.process_time()
         seconds = time.perf_counter() - began
-    by_process = {process: after[process] - before[process] for process in before}
+    by_process = {process: after[process] - before[process] for process in after}
     return _Spent(seconds, by_process, client_after - client_before)
 
 

@@ -1,22 +1,24 @@
 """How a local cluster is laid out, and what becomes of its servers; scripts stand in for gong."""
 
+import os
+import signal
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 import trio
 
 from gong.harness.errors import StartError
-from gong.harness.own_store.cluster import LocalCluster, open_cluster
+from gong.harness.own_store.cluster import MASTER_NODE, LocalCluster, open_cluster
 from gong.node.types import ReplicaId
 from tests.support.processes import processes_naming, wait_until
 
 ONE = ReplicaId(1)
 
-SERVES = "cat > /dev/null"
-"""Until its stdin closes, like the real one."""
+SERVES = "echo up; sleep 600"
 IGNORES_SIGTERM = "trap '' TERM; echo up >&2; while true; do sleep 0.05; done"
 FAILS = "echo first line >&2; echo last line >&2; exit 3"
 
@@ -29,7 +31,9 @@ async def servers(
     program = directory / "program"
     program.write_text(f"#!/bin/sh\n{script}\n")
     program.chmod(0o755)
-    monkeypatch.setattr("gong.harness.own_store.cluster.sys.executable", str(program))
+    monkeypatch.setattr(
+        "gong.harness.own_store.cluster.sys", SimpleNamespace(executable=str(program))
+    )
     async with open_cluster(
         replicas=3, directory=directory, cluster="test", random=Random()
     ) as cluster:
@@ -56,7 +60,7 @@ async def test_a_server_that_ends_at_once_is_reported_with_its_last_line(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with servers(tmp_path, monkeypatch, FAILS) as cluster:
-        with pytest.raises(StartError, match="replica-1 did not start: last line"):
+        with pytest.raises(StartError, match=r"(?s)replica-1 did not start: .*last line"):
             await cluster.start(ONE)
 
 
@@ -65,7 +69,7 @@ async def test_a_server_that_never_answers_is_given_up(
 ) -> None:
     monkeypatch.setattr("gong.harness.own_store.cluster.START_TIMEOUT_S", 0.05)
     async with servers(tmp_path, monkeypatch, SERVES) as cluster:
-        with pytest.raises(StartError, match="replica-1 did not start: its log is empty"):
+        with pytest.raises(StartError, match="replica-1 was not healthy within"):
             await cluster.start(ONE)
         assert processes_naming(tmp_path)
     assert processes_naming(tmp_path) == {}
@@ -74,36 +78,38 @@ async def test_a_server_that_never_answers_is_given_up(
 async def test_a_server_that_ends_by_itself_is_noticed_and_one_that_was_killed_is_not(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async with servers(tmp_path, monkeypatch, "read line; exit 7") as cluster:
-        server = cluster._servers[ONE]
-        await cluster._launch(server)
+    async with servers(tmp_path, monkeypatch, SERVES) as cluster:
+        await cluster.launch(ONE)
+        cluster.kill(ONE)  # before the keeper has started the server
+        await wait_exit(cluster)
         cluster.check_alive()
-        assert cluster.is_up(ONE)
-        cluster.kill(ONE)
-        cluster.check_alive()
-        assert not cluster.is_up(ONE)
         assert cluster.unexpected_ends == []
-        await cluster._launch(server)
-        process = server.process
-        assert process is not None
-        assert process.stdin is not None
-        await process.stdin.aclose()
-        await process.wait()
+        cluster.log_of(ONE).unlink()
+        await launch(cluster)
+        os.kill(cluster.pid(ONE), signal.SIGTERM)
+        await wait_exit(cluster)
         cluster.check_alive()
         assert not cluster.is_up(ONE)
-    assert cluster.unexpected_ends == [
-        "replica-1 exited unexpectedly with status 7: its log is empty"
-    ]
+    assert cluster.unexpected_ends == ["replica-1 exited unexpectedly with status -15: up"]
 
 
-async def test_killing_a_server_that_had_already_ended_tells_of_it(
+async def launch(cluster: LocalCluster) -> None:
+    await cluster.launch(ONE)
+    log = cluster.log_of(ONE)
+    await wait_until(lambda: log.exists() and "up" in log.read_text(), what="the script runs")
+
+
+async def wait_exit(cluster: LocalCluster) -> None:
+    server = cluster._members[ONE].server
+    await wait_until(lambda: server.exit_status() is not None, what="the script ends")
+
+
+async def test_a_kill_does_not_hide_an_earlier_crash(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with servers(tmp_path, monkeypatch, FAILS) as cluster:
-        server = cluster._servers[ONE]
-        await cluster._launch(server)
-        assert server.process is not None
-        await server.process.wait()
+        await cluster.launch(ONE)
+        await wait_exit(cluster)
         cluster.kill(ONE)
         assert len(cluster.unexpected_ends) == 1
 
@@ -111,24 +117,20 @@ async def test_killing_a_server_that_had_already_ended_tells_of_it(
 async def test_a_server_that_ignores_the_request_to_stop_is_killed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("gong.harness.own_store.cluster.STOP_TIMEOUT_S", 0.05)
+    monkeypatch.setattr("gong.harness.cluster.servers.STOP_TIMEOUT_S", 0.05)
     async with servers(tmp_path, monkeypatch, IGNORES_SIGTERM) as cluster:
-        server = cluster._servers[ONE]
-        await cluster._launch(server)
-        await wait_until(lambda: "up" in server.log.read_text(), what="it traps SIGTERM")
+        await launch(cluster)
     assert processes_naming(tmp_path) == {}
 
 
 @pytest.mark.parametrize("how", ["error", "cancellation"])
-async def test_however_the_block_is_left_no_server_is(
+async def test_no_server_outlives_the_block(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, how: str
 ) -> None:
     async def leave() -> None:
         async with servers(tmp_path, monkeypatch, SERVES) as cluster:
-            await cluster._launch(cluster._master)
-            await cluster._launch(cluster._servers[ONE])
-            # A process that is just becoming another program has no name for a moment.
-            await wait_until(lambda: len(processes_naming(tmp_path)) == 2, what="both run")
+            await cluster.launch(MASTER_NODE)
+            await launch(cluster)
             if how == "error":
                 raise ZeroDivisionError
             await trio.sleep_forever()

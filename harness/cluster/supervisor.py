@@ -1,0 +1,155 @@
+"""Start, signal and stop the servers of a cluster, and notice those that exit by themselves.
+
+The supervisor knows which nodes are up or paused. A `gong.harness.cluster.servers.Server` carries
+out its requests for one node. The subclasses, for adapters and for gong's own store, decide when a
+node is ready.
+"""
+
+from abc import ABC, abstractmethod
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+import trio
+
+from gong.harness.cluster.clocks import Clock
+from gong.harness.cluster.servers import LocalServer, Server
+from gong.harness.errors import StartError
+from gong.node.runtime.nursery import bare_errors
+
+LOOK_AGAIN_S: Final = 0.05
+
+
+@dataclass(slots=True, eq=False)
+class Member:
+    """A server, and the state that gong has put it in."""
+
+    name: str
+    server: Server
+    is_up: bool = False
+    is_paused: bool = False
+    was_launched: bool = False
+    may_exit: bool = False
+
+
+class Supervisor(ABC):
+    """The servers of a cluster, by node number. Its owner must call `stop`."""
+
+    def __init__(self, members: Mapping[int, Member], *, start_timeout_s: float) -> None:
+        """Nodes that run in one process share a member."""
+        self._members = members
+        self._start_timeout_s = start_timeout_s
+        self.unexpected_ends: list[str] = []
+        """Descriptions of servers that exited without being told to."""
+
+    def is_up(self, node: int) -> bool:
+        """Return whether the node's server is running. It may still be starting, or be paused."""
+        return self._members[node].is_up
+
+    def processes(self, node: int) -> Sequence[int]:
+        """Return the process IDs of the node's server and then of all its descendants."""
+        return self._members[node].server.processes() if self.is_up(node) else ()
+
+    async def start(self, *nodes: int, grace_s: float = 0.0) -> None:
+        """Start nodes that are down, and wait until each is ready; raises StartError.
+
+        `grace_s` extends the time limit.
+        """
+        with bare_errors(StartError):
+            await self._launch_all(nodes)
+            async with trio.open_nursery() as waiting:
+                for node in nodes:
+                    waiting.start_soon(self._wait_ready, node, grace_s)
+
+    async def _launch_all(self, nodes: Sequence[int]) -> None:
+        for node in {self._members[node]: node for node in nodes}.values():
+            await self.launch(node)
+
+    async def launch(self, node: int) -> None:
+        """Start a node that is down, without waiting until it is ready; raises StartError."""
+        member = self._members[node]
+        assert not member.is_up, f"{member.name} is already running"
+        await member.server.launch(is_first=not member.was_launched)
+        member.is_up = member.was_launched = True
+
+    async def _wait_ready(self, node: int, grace_s: float = 0.0) -> None:
+        member, limit_s = self._members[node], self._start_timeout_s + grace_s
+        with trio.move_on_after(limit_s):
+            while member.is_up and member.server.exit_status() is None:
+                if await self._is_ready(node):
+                    return
+                await trio.sleep(LOOK_AGAIN_S)
+            raise StartError(f"{member.name} did not start: {member.server.last_words()}")
+        why = f" ({reason})" if (reason := await self._why_not_ready(node)) else ""
+        raise StartError(
+            f"{member.name} was not healthy within {limit_s:.0f} s{why}: "
+            f"{member.server.last_words()}"
+        )
+
+    @abstractmethod
+    async def _is_ready(self, node: int) -> bool:
+        """Return whether a starting node serves. Raise StartError if it never will."""
+
+    async def _why_not_ready(self, node: int) -> str:
+        del node
+        return ""
+
+    def kill(self, node: int) -> None:
+        """End all processes of the node, as a crash would."""
+        self._mark_down(node).kill()
+
+    def _mark_down(self, node: int) -> Server:
+        """Return the server of a node that is about to be ended, after noting an earlier crash."""
+        member = self._members[node]
+        assert member.is_up, f"{member.name} is not running"
+        self._check_alive(member)
+        member.is_up = member.is_paused = False
+        return member.server
+
+    def pause(self, node: int) -> None:
+        """Freeze all processes of the node."""
+        member = self._members[node]
+        assert member.is_up, f"{member.name} is not running"
+        member.server.pause()
+        member.is_paused = True
+
+    def resume(self, node: int) -> None:
+        """Let the node continue, if it is paused."""
+        member = self._members[node]
+        if member.is_paused:
+            member.server.resume()
+            member.is_paused = False
+
+    def use_clock(self, node: int, clock: Clock) -> None:
+        """Start the node's server with this wall clock from now on."""
+        server = self._members[node].server
+        assert isinstance(server, LocalServer), "the server does not run on this machine"
+        server.clock = clock
+
+    def allow_exit(self, node: int, *, is_allowed: bool) -> None:
+        """Say whether a fault, such as a failing disk, may make the node's server exit."""
+        member = self._members[node]
+        self._check_alive(member)  # an earlier exit falls under the earlier setting
+        member.may_exit = is_allowed
+
+    def check_alive(self) -> None:
+        """Detect servers that exited unexpectedly."""
+        for member in self._members.values():
+            self._check_alive(member)
+
+    def _check_alive(self, member: Member) -> None:
+        if member.is_up and (status := member.server.exit_status()) is not None:
+            member.is_up = member.is_paused = False
+            if not member.may_exit:
+                self.unexpected_ends.append(
+                    f"{member.name} exited unexpectedly with status {status}: "
+                    f"{member.server.last_words()}"
+                )
+
+    async def stop(self) -> None:
+        """End the servers that gong started, and undo the faults on those that it did not."""
+        self.check_alive()
+        async with trio.open_nursery() as closing:
+            for member in dict.fromkeys(self._members.values()):
+                member.is_up = member.is_paused = False
+                closing.start_soon(member.server.close)
