@@ -4,6 +4,8 @@ import shutil
 import sys
 from pathlib import Path
 
+from gong.harness.cluster.interface import search_path
+
 
 def find_program(name: str, *places: str) -> str | None:
     """Return the path of the first matching executable, or None.
@@ -12,6 +14,8 @@ def find_program(name: str, *places: str) -> str | None:
     wheel installs its programs next to the Python executable, which need not be on PATH.
     """
     if found := shutil.which(name) or shutil.which(name, path=str(Path(sys.executable).parent)):
+        return found
+    if found := shutil.which(name, path=search_path()):
         return found
     for place in places:
         for folder in sorted(Path("/").glob(place.lstrip("/")), reverse=True):

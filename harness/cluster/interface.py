@@ -13,6 +13,7 @@ gong manages everything else: processes, signals, restarts, ports, data director
 clean-up. An adapter without `command` tests servers that are already running.
 """
 
+import os
 import socket
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
@@ -28,6 +29,13 @@ MAIN: Final = "main"
 """The name of a node's default port."""
 
 _CONNECT_TIMEOUT_S: Final = 1.0
+
+
+def search_path() -> str:
+    """Return PATH, followed by the directories of servers, which ordinary users do not search."""
+    return os.pathsep.join(
+        dict.fromkeys([*os.get_exec_path(), "/usr/local/sbin", "/usr/sbin", "/sbin"])
+    )
 
 
 def listens(host: str, port: int) -> bool:

@@ -26,6 +26,7 @@ from gong.harness.cluster.hosts.network import HostNetwork
 from gong.harness.cluster.hosts.server import RemoteServer
 from gong.harness.cluster.interface import MAIN, Node, System, listens
 from gong.harness.cluster.leadership import Leadership
+from gong.harness.cluster.listening import wrong_address
 from gong.harness.cluster.network.direct import Direct
 from gong.harness.cluster.network.interface import CLIENTS, Network
 from gong.harness.cluster.network.namespaces import Namespaces
@@ -312,10 +313,13 @@ class SystemCluster(Supervisor):
         return False
 
     async def _why_not_ready(self, node: int) -> str:
-        place, server, why = self.places[node - 1], self._members[node].server, ""
+        place, server = self.places[node - 1], self._members[node].server
+        why = wrong_address(server.processes(), place.host, self._ports_of(place))
         if isinstance(server, RemoteServer) and not await ask(listens, place.host, place.port()):
             why = await server.why_unreachable()
-        return why or self._last_errors.get(node, "")
+        if not why and not self._hooks and not self.system.implements("is_healthy"):
+            why = f"gong cannot connect to {place.address()}"
+        return "; ".join(filter(None, (why, self._last_errors.get(node))))
 
     async def stop(self) -> None:
         """End the servers that gong started, and undo the faults on those that it did not."""

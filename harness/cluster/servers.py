@@ -25,7 +25,7 @@ import trio
 from gong.harness.cluster import keeper
 from gong.harness.cluster.calling import ask
 from gong.harness.cluster.clocks import Clock
-from gong.harness.cluster.interface import Node, System
+from gong.harness.cluster.interface import Node, System, search_path
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.errors import StartError
 
@@ -149,7 +149,8 @@ class LocalServer:
         await self._reap()
         launch = await self._describe(is_first=is_first)
         command, environment, streams = launch.command, dict(launch.environment), launch.streams
-        self.program = server_program(shutil.which(command[0]) or command[0])
+        found = shutil.which(command[0], path=environment.get("PATH"))
+        self.program = server_program(found or command[0])
         if self.clock is not None:
             environment |= self.clock.environment(environment.get("LD_PRELOAD", ""))
         self._logged_before = self._log.stat().st_size if self._log.exists() else 0
@@ -241,4 +242,5 @@ class LocalServer:
 
 def _environment() -> dict[str, str]:
     """Return the environment that servers inherit, without this interpreter's PYTHON* settings."""
-    return {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
+    return inherited | {"PATH": search_path()}

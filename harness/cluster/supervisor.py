@@ -8,6 +8,7 @@ node is ready.
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from signal import Signals
 from typing import Final
 
 import trio
@@ -18,6 +19,7 @@ from gong.harness.errors import StartError
 from gong.node.runtime.nursery import bare_errors
 
 LOOK_AGAIN_S: Final = 0.05
+_SIGNALS: Final = {-each: f" ({each.name})" for each in Signals}
 
 
 @dataclass(slots=True, eq=False)
@@ -142,8 +144,8 @@ class Supervisor(ABC):
             member.is_up = member.is_paused = False
             if not member.may_exit:
                 self.unexpected_ends.append(
-                    f"{member.name} exited unexpectedly with status {status}: "
-                    f"{member.server.last_words()}"
+                    f"{member.name} exited unexpectedly with status {status}"
+                    f"{_SIGNALS.get(status, '')}: {member.server.last_words()}"
                 )
 
     async def stop(self) -> None:

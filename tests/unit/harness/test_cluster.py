@@ -90,7 +90,9 @@ async def test_a_server_that_ends_by_itself_is_noticed_and_one_that_was_killed_i
         await wait_exit(cluster)
         cluster.check_alive()
         assert not cluster.is_up(ONE)
-    assert cluster.unexpected_ends == ["replica-1 exited unexpectedly with status -15: up"]
+    assert cluster.unexpected_ends == [
+        "replica-1 exited unexpectedly with status -15 (SIGTERM): up"
+    ]
 
 
 async def launch(cluster: LocalCluster) -> None:

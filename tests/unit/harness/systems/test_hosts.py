@@ -150,8 +150,10 @@ async def test_a_missing_program_is_named(tmp_path, scratch):
 
 
 @pytest.mark.process
-async def test_the_tutorials_server_is_told_to_listen_on_the_hosts_address(tmp_path, scratch):
+async def test_a_server_on_loopback_is_told_to_listen_on_the_hosts_address(tmp_path, scratch):
     system = find_system(str(Path(__file__).parents[4] / "docs/examples/own_server/adapter.py"))
+    command = system.command
+    system.command = lambda node: [*command(node)[:2], "127.0.0.1", node.port()]
     async with on_one_host(system, tmp_path) as cluster:
         await cluster.start_all()
         reason = await cluster._members[1].server.why_unreachable()
