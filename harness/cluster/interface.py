@@ -70,6 +70,8 @@ class Node:
     """The name that histories, reports and the log file use for this node: `n1`, `n2`, …"""
     run_id: str = "gong0"
     """An identifier that is unique to the run, for naming tables or queues on a shared server."""
+    versions: Callable[[], str] = field(default=str, repr=False)
+    """Returns the current value of `version`."""
 
     def __post_init__(self) -> None:
         if not self.name:
@@ -84,6 +86,11 @@ class Node:
     def others(self) -> "tuple[Node, ...]":
         """All nodes of the cluster except this one."""
         return tuple(node for node in self.group() if node.number != self.number)
+
+    @property
+    def version(self) -> str:
+        """The entry of `System.versions` that the node must run now, or "" if there are none."""
+        return self.versions()
 
     def port(self, name: str = MAIN) -> int:
         """Return a port on `host` that is reserved for this node. Each name gets its own port."""
@@ -122,6 +129,8 @@ class System(ABC):
     start_in_order: ClassVar[bool] = False
     """Whether each node is set up and started for the first time only when the node before it is
     healthy. Restarts are always concurrent, because a node may need a quorum to become healthy."""
+    start_before_add: ClassVar[bool] = False
+    """Whether a node that rejoins the cluster is started before `add_node`, instead of after it."""
     peer_ports: ClassVar[Collection[str]] = ()
     """The names of ports that only the nodes use. gong routes clients to all other ports, and
     connects to each of those once to find out whether it is open."""
@@ -161,6 +170,15 @@ class System(ABC):
         """
         return ()
 
+    @property
+    def versions(self) -> Sequence[str]:
+        """The old and the new version of the server, such as the paths of two programs.
+
+        `command` finds the one to run in `node.version`. Nodes begin with the old version, and the
+        `upgrade` fault restarts them with the new one. A class attribute may override this.
+        """
+        return ()
+
     def command(self, node: Node) -> Sequence[str]:
         """Return the command that runs the node's server in the foreground.
 
@@ -170,6 +188,10 @@ class System(ABC):
 
     def first_command(self, node: Node) -> Sequence[str]:
         """Return the command for the node's first start, if it differs from that for restarts."""
+        return self.command(node)
+
+    def join_command(self, node: Node) -> Sequence[str]:
+        """Return the command with which a node that was removed and erased rejoins the cluster."""
         return self.command(node)
 
     @abstractmethod
@@ -210,6 +232,18 @@ class System(ABC):
 
         Faults that target leaders are available only if the adapter implements this method.
         """
+        raise NotImplementedError
+
+    def remove_node(self, node: Node, members: Sequence[Node]) -> Awaitable[None] | None:
+        """Ask the other `members` to remove the node from the cluster. Its server may then exit.
+
+        With this method and `add_node`, the `membership` fault is available. gong retries both
+        after an error, so they must succeed if the change has already been made.
+        """
+        raise NotImplementedError
+
+    def add_node(self, node: Node, members: Sequence[Node]) -> Awaitable[None] | None:
+        """Ask the `members` to add a removed node, which gong has erased and set up again."""
         raise NotImplementedError
 
     def kill(self, node: Node) -> Awaitable[None] | None:

@@ -5,7 +5,7 @@
         cluster.kill(2)                       ends the node's server, as a crash would
         await cluster.start(2)                restarts it with its data directory unchanged
 
-The cluster is a `Supervisor` that asks an adapter how to start nodes, and which are healthy or lead.
+The cluster is a `Supervisor` that asks an adapter how to start each node, and about its state.
 """
 
 import socket
@@ -32,9 +32,9 @@ from gong.harness.cluster.network.interface import CLIENTS, Network
 from gong.harness.cluster.network.namespaces import Namespaces
 from gong.harness.cluster.network.ports import free_ports
 from gong.harness.cluster.run_keys import new_run_id
-from gong.harness.cluster.servers import LocalServer, Server, launch_of, prepare
+from gong.harness.cluster.servers import Launch, LocalServer, Server, launch_of, prepare
 from gong.harness.cluster.session import Session
-from gong.harness.cluster.supervisor import LOOK_AGAIN_S, Member, Supervisor
+from gong.harness.cluster.supervisor import LOOK_AGAIN_S, ChangeRefused, Member, Supervisor
 from gong.harness.errors import StartError
 from gong.node.runtime.nursery import bare_errors
 
@@ -59,6 +59,7 @@ class SystemCluster(Supervisor):
         self.logs = logs
         self.ports: Mapping[tuple[int, str], int] = {}
         """The ports allocated so far, by node number and port name."""
+        self._upgraded: set[int] = set()
         self._hooks: list[Hooks] = []
         servers: list[Server]
         if isinstance(network, HostNetwork):
@@ -69,7 +70,7 @@ class SystemCluster(Supervisor):
         elif system.implements("command"):
             servers = [
                 LocalServer(
-                    partial(launch_of, system, n), logs / f"{n.name}.log", network.inside(n.number)
+                    partial(self._describe, n), logs / f"{n.name}.log", network.inside(n.number)
                 )
                 for n in nodes
             ]
@@ -132,6 +133,10 @@ class SystemCluster(Supervisor):
             await self.start(*(node.number for node in nodes))
         await prepare(system, system.begin, self.places)
 
+    async def _describe(self, node: Node, *, is_first: bool) -> Launch:
+        joins = self._members[node.number].is_joining
+        return await launch_of(self.system, node, is_first=is_first, joins=joins)
+
     async def _launch_all(self, nodes: Sequence[int]) -> None:
         async with trio.open_nursery() as starting:
             for node in nodes:
@@ -162,6 +167,52 @@ class SystemCluster(Supervisor):
         assert isinstance(server, LocalServer | RemoteServer), "gong did not start it"
         server.kill_main()
         self._with_orphans.add(node)
+
+    async def remove_node(self, node: int) -> None:
+        """Have the node removed from the cluster, and let it exit; raises ChangeRefused."""
+        self._expect_removal(node)
+        await self._change(self.system.remove_node, node)
+
+    async def add_node(self, node: int) -> None:
+        """Erase a removed node, have it added, and wait until it is healthy; raises StartError.
+
+        After ChangeRefused or a cancellation, another call continues the change.
+        """
+        system, member, place = self.system, self._members[node], self.places[node - 1]
+        assert isinstance(member.server, LocalServer), "the server does not run on this machine"
+        if not member.is_joining:
+            await self._erase(node, place.data)
+            await prepare(system, system.set_up, place)
+            member.is_joining = True
+        if system.start_before_add and not member.is_up:
+            await self.launch(node)
+        await self._change(system.add_node, node)
+        if not member.is_up:
+            await self.launch(node)
+        await self._wait_ready(node)
+        member.is_joining = False
+
+    async def _change(self, method: Callable[..., Any], node: int) -> None:
+        place = self.places[node - 1]
+        try:
+            await prepare(self.system, method, place, place.others)
+        except StartError as error:
+            if isinstance(error.__cause__, DEFECTS) and str(error) not in self.defects:
+                self.defects.append(str(error))
+            raise ChangeRefused(str(error)) from error
+
+    def version(self, node: int) -> str:
+        """Return the entry of the adapter's `versions` that the node runs, or "" if it has none."""
+        versions = self.system.versions
+        return str(versions[-1 if node in self._upgraded else 0]) if versions else ""
+
+    async def upgrade(self, node: int) -> None:
+        """Stop the node with SIGTERM, and start its new version; raises StartError."""
+        if self.is_up(node):
+            with trio.CancelScope(shield=True):  # a server's close is bounded
+                await self._mark_down(node).close()
+        self._upgraded.add(node)
+        await self.start(node)
 
     def _ports_of(self, node: Node) -> list[int]:
         return [port for (number, _), port in self.ports.items() if number == node.number]
@@ -364,6 +415,9 @@ async def open_system(
     def link(source: Node, target: Node, name: str) -> str:
         return network.way(source.number, target.number, target.port(name))
 
+    def version(number: int) -> str:
+        return cluster.version(number)
+
     run_id = new_run_id()
     for number in range(1, (nodes or system.nodes) + 1):
         node_name = names[number - 1] if names else f"n{number}"
@@ -376,6 +430,7 @@ async def open_system(
                 run_id=run_id,
                 ports=lambda name, number=number: port(number, name),  # type: ignore[misc]
                 links=link,
+                versions=partial(version, number),
                 group=lambda: places,
             )
         )

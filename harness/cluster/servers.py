@@ -88,10 +88,14 @@ async def prepare(system: System, method: Callable[..., Any], *arguments: object
     raise StartError(f"the adapter's {name}() took more than {limit_s:.0f} s")
 
 
-async def command_of(system: System, node: Node, *, is_first: bool) -> list[str]:
+async def command_of(
+    system: System, node: Node, *, is_first: bool, joins: bool = False
+) -> list[str]:
     """Return the words of the command that starts the node's server; raises StartError."""
     is_special = is_first and system.implements("first_command")
     method = system.first_command if is_special else system.command
+    if joins and system.implements("join_command"):
+        method = system.join_command
     command = await prepare(system, method, node)
     if not command:
         raise StartError(f"the adapter's {method.__name__}() returned an empty command")
@@ -114,9 +118,9 @@ class Launch:
     """The descriptors for the standard input and output, which the launch closes."""
 
 
-async def launch_of(system: System, node: Node, *, is_first: bool) -> Launch:
+async def launch_of(system: System, node: Node, *, is_first: bool, joins: bool = False) -> Launch:
     """Ask the adapter how to start the node's server; raises StartError."""
-    command = await command_of(system, node, is_first=is_first)
+    command = await command_of(system, node, is_first=is_first, joins=joins)
     given = await prepare(system, system.environment, node)
     environment = {**_environment(), **{str(k): str(v) for k, v in given.items()}}
     return Launch(command, environment, node.data, await ask(system.streams, node) or ())

@@ -5,9 +5,11 @@ out its requests for one node. The subclasses, for adapters and for gong's own s
 node is ready.
 """
 
+import shutil
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from signal import Signals
 from typing import Final
 
@@ -20,6 +22,12 @@ from gong.node.runtime.nursery import bare_errors
 
 LOOK_AGAIN_S: Final = 0.05
 _SIGNALS: Final = {-each: f" ({each.name})" for each in Signals}
+_CRASHES: Final = {-Signals[name] for name in ("SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV")}
+"""Exit statuses that a removal does not excuse."""
+
+
+class ChangeRefused(Exception):
+    """A membership change was not confirmed. It may have taken effect, and may be tried again."""
 
 
 @dataclass(slots=True, eq=False)
@@ -32,6 +40,10 @@ class Member:
     is_paused: bool = False
     was_launched: bool = False
     may_exit: bool = False
+    is_removed: bool = False
+    """Whether the cluster was asked to remove the node, which allows its server to exit."""
+    is_joining: bool = False
+    """Whether the node was erased, and has not finished rejoining the cluster."""
 
 
 class Supervisor(ABC):
@@ -134,6 +146,22 @@ class Supervisor(ABC):
         self._check_alive(member)  # an earlier exit falls under the earlier setting
         member.may_exit = is_allowed
 
+    def _expect_removal(self, node: int) -> None:
+        self.check_alive()  # an earlier exit is a crash
+        self._members[node].is_removed = True
+
+    async def _erase(self, node: int, data: Path) -> None:
+        """End a removed node, and empty its data directory, which may be a mount point."""
+        member = self._members[node]
+        if member.is_up:
+            self.kill(node)
+        await member.server.close()
+        member.is_removed = False
+        try:
+            await trio.to_thread.run_sync(_empty, data)
+        except OSError as error:  # for example, during a disk fault
+            raise ChangeRefused(f"the data of {member.name} was not erased: {error}") from error
+
     def check_alive(self) -> None:
         """Detect servers that exited unexpectedly."""
         for member in self._members.values():
@@ -142,7 +170,7 @@ class Supervisor(ABC):
     def _check_alive(self, member: Member) -> None:
         if member.is_up and (status := member.server.exit_status()) is not None:
             member.is_up = member.is_paused = False
-            if not member.may_exit:
+            if not member.may_exit and not (member.is_removed and status not in _CRASHES):
                 self.unexpected_ends.append(
                     f"{member.name} exited unexpectedly with status {status}"
                     f"{_SIGNALS.get(status, '')}: {member.server.last_words()}"
@@ -155,3 +183,11 @@ class Supervisor(ABC):
             for member in dict.fromkeys(self._members.values()):
                 member.is_up = member.is_paused = False
                 closing.start_soon(member.server.close)
+
+
+def _empty(directory: Path) -> None:
+    for entry in directory.iterdir():
+        if entry.is_dir() and not entry.is_symlink():
+            shutil.rmtree(entry)
+        else:
+            entry.unlink()

@@ -1,4 +1,4 @@
-"""The supervisor explains why a server did not start, and reports every crash."""
+"""The supervisor explains failed starts, reports crashes, and changes members and versions."""
 
 import os
 import signal
@@ -11,6 +11,7 @@ import pytest
 import gong
 from gong.harness.adapters.programs import find_program
 from gong.harness.cluster.nodes import open_system
+from gong.harness.cluster.supervisor import ChangeRefused
 from gong.harness.errors import StartError
 from tests.support.processes import wait_until
 
@@ -96,3 +97,56 @@ async def test_programs_in_sbin_are_found_without_it_on_the_path(tmp_path, monke
     with pytest.raises(StartError, match="no-such-option"):
         async with started(FromSbin(), tmp_path):
             pass
+
+
+@pytest.mark.parametrize("starts_first", [False, True])
+async def test_a_removed_node_may_exit_and_rejoins_without_its_data(tmp_path, starts_first):
+    calls = []
+
+    class Changing(Listener):
+        nodes = 2
+        start_before_add = starts_first
+
+        def set_up(self, node):
+            (node.data / "settings").mkdir()  # fails unless the directory was erased
+
+        def join_command(self, node):
+            return [*self.command(node), "to join"]
+
+        def remove_node(self, node, members):
+            calls.append((node.name, [each.name for each in members]))
+
+        def add_node(self, node, members):
+            calls.append(cluster.is_up(node.number))
+            if len(calls) == 2:
+                raise OSError(f"{members[0].name} is busy")
+
+    async with started(Changing(), tmp_path) as cluster:
+        await cluster.remove_node(1)
+        await crash(cluster)
+        with pytest.raises(ChangeRefused, match="n2 is busy"):
+            await cluster.add_node(1)
+        await cluster.add_node(1)
+        await wait_starts(cluster, 2)
+        assert calls == [("n1", ["n2"]), starts_first, starts_first]
+        assert cluster.unexpected_ends == []
+        await crash(cluster)
+        cluster.check_alive()
+        assert len(cluster.unexpected_ends) == 1
+        await cluster.start(1)
+        assert await wait_starts(cluster, 3) == ["started", "started to join", "started"]
+
+
+async def test_an_upgrade_stops_one_node_gracefully_and_starts_its_new_version(tmp_path):
+    class Versioned(Listener):
+        nodes = 2
+        versions = ("old", "new")
+
+        def command(self, node):
+            return listen(node.host, node.port(), node.version)
+
+    async with started(Versioned(), tmp_path) as cluster:
+        await cluster.upgrade(1)
+        assert await wait_starts(cluster, 2) == ["started old", "terminated", "started new"]
+        assert [node.version for node in cluster.client_places] == ["new", "old"]
+    assert cluster.unexpected_ends == []
