@@ -12,7 +12,7 @@ from gong.harness.adapters.maelstrom.adapter import Program
 from gong.harness.adapters.maelstrom.journal import is_client
 from gong.harness.adapters.maelstrom.services import SERVICES
 from gong.harness.adapters.maelstrom.settings import DEFAULT_NODES, NODES_MAX, Settings
-from gong.harness.adapters.maelstrom.workloads import WORKLOADS, Workload
+from gong.harness.adapters.maelstrom.workloads import WORKLOADS, Binding
 from gong.harness.errors import InputError
 from gong.harness.run.maelstrom.planning import FAULTS, kinds_of
 
@@ -50,20 +50,20 @@ def read_settings(
     settings = Settings(**fields, **parsed)
     if missing := Program(settings.command).missing():
         raise InputError(f"--bin: {missing.removeprefix('maelstrom: ')}")
-    workload = WORKLOADS[settings.workload](settings)
-    if "consistency_models" in workload.settings:
-        levels = _levels(options["consistency_models"], workload.model)
+    binding = WORKLOADS[settings.workload](settings)
+    if "consistency_models" in binding.settings:
+        levels = _levels(options["consistency_models"], binding.workload.model)
         settings = replace(settings, consistency_models=levels)
-    return settings, [*_notes(settings, workload, given)]
+    return settings, [*_notes(settings, binding, given)]
 
 
-def _notes(settings: Settings, workload: Workload, given: Mapping[str, str]) -> Iterator[str]:
+def _notes(settings: Settings, binding: Binding, given: Mapping[str, str]) -> Iterator[str]:
     for name, flag in given.items():
         if name in _OF_SSH:
             yield f"{flag} has no effect, because all nodes run on this machine"
         elif name == "logging_json":
             yield f"{flag} has no effect; pass --json to get the result as JSON"
-        elif name in _OF_SOME_WORKLOADS and name not in workload.settings:
+        elif name in _OF_SOME_WORKLOADS and name not in binding.settings:
             yield f"{flag} has no effect on the workload {settings.workload}"
         elif name in {"nodes", "node", "nodes_file"} and "node_count" in given:
             yield f"{flag} has no effect, because --node-count overrides it"

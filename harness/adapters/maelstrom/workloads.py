@@ -16,7 +16,7 @@ from gong.harness.adapters.maelstrom.kafka import (
 from gong.harness.adapters.maelstrom.services import Body
 from gong.harness.adapters.maelstrom.settings import Settings
 from gong.harness.adapters.maelstrom.topologies import topology
-from gong.harness.workloads import Load, Request, all_ok
+from gong.harness.workloads import Load, Request, Workload
 from gong.harness.workloads.keys import uniform, zipf
 from gong.harness.workloads.objects import Habit, Registers, ask_objects
 from gong.harness.workloads.places import empty_places
@@ -45,15 +45,12 @@ class Call:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Workload:
-    """One workload, made for the settings of a test."""
+class Binding:
+    """A workload, and the messages in which its operations travel."""
 
-    model: str
-    load: Load
+    workload: Workload
     calls: Mapping[str, Call]
     """The messages for each operation of the load and of the final reads."""
-    final: Callable[[Iterable[Any]], Load] | None = None
-    """Returns the final reads of one client, given the keys that were used."""
     setup: Body | None = None
     """A request that every node receives before the load starts."""
     timeout_s: float = TIMEOUT_S
@@ -99,49 +96,47 @@ def _value_as(field: str) -> Callable[[Any, Any], Body]:
     return lambda _, value: {field: value}
 
 
-def _echo(settings: Settings) -> Workload:
-    return Workload(
-        model="echo",
-        load=_mix(["echo"], lambda number, _: f"Please echo {number}"),
+def _echo(settings: Settings) -> Binding:
+    return Binding(
+        workload=Workload(_mix(["echo"], lambda number, _: f"Please echo {number}"), model="echo"),
         calls={"echo": Call("echo", _value_as("echo"), "echo")},
         availability=None if settings.kills_nodes else 1.0,
     )
 
 
-def _unique_ids(settings: Settings) -> Workload:
+def _unique_ids(settings: Settings) -> Binding:
     del settings
-    return Workload(
-        model="unique-ids",
-        load=_mix(["generate"], lambda *_: None),
+    return Binding(
+        workload=Workload(_mix(["generate"], lambda *_: None), model="unique-ids"),
         calls={"generate": Call("generate", result="id")},
     )
 
 
 def _converging(
     model: str, update: Call, read: Call, make: Callable[[int, Random], Any]
-) -> Workload:
+) -> Binding:
     """Return a workload of updates and reads, whose final reads must reflect all updates."""
-    return Workload(
-        model=model,
-        load=_mix([update.type, "read"], make),
+    return Binding(
+        workload=Workload(
+            _mix([update.type, "read"], make), model=model, final=Request(FINAL_READ), settles=True
+        ),
         calls={update.type: update, "read": read, FINAL_READ: read},
-        final=lambda _: all_ok(Request(FINAL_READ)),
         settings=("recovery_s",),
     )
 
 
-def _broadcast(settings: Settings) -> Workload:
-    workload = _converging(
+def _broadcast(settings: Settings) -> Binding:
+    binding = _converging(
         "eventual-set",
         Call("broadcast", _value_as("message")),
         Call("read", result="messages", shape=list, if_null=list),
         lambda number, _: number,
     )
     setup = {"type": "topology", "topology": topology(settings.topology, settings.nodes)}
-    return replace(workload, setup=setup, settings=(*workload.settings, "topology"))
+    return replace(binding, setup=setup, settings=(*binding.settings, "topology"))
 
 
-def _g_set(settings: Settings) -> Workload:
+def _g_set(settings: Settings) -> Binding:
     del settings
     return _converging(
         "eventual-set",
@@ -151,7 +146,7 @@ def _g_set(settings: Settings) -> Workload:
     )
 
 
-def _counter(least: int, settings: Settings) -> Workload:
+def _counter(least: int, settings: Settings) -> Binding:
     del settings
     return _converging(
         "eventual-counter",
@@ -161,12 +156,16 @@ def _counter(least: int, settings: Settings) -> Workload:
     )
 
 
-def _kafka(settings: Settings) -> Workload:
+def _kafka(settings: Settings) -> Binding:
     messages = dict[str, list[tuple[int, Any]] | None]
     poll = Call("poll", _value_as("offsets"), "msgs", messages, if_null=dict)
-    return Workload(
-        model="kafka-log",
-        load=KafkaLoad(key_count=settings.key_count, sends_per_key=settings.max_writes_per_key),
+    return Binding(
+        workload=Workload(
+            KafkaLoad(key_count=settings.key_count, sends_per_key=settings.max_writes_per_key),
+            model="kafka-log",
+            final=poll_to_end,
+            settles=True,
+        ),
         calls={
             "send": Call("send", lambda key, message: {"key": key, "msg": message}, "offset", int),
             "poll": poll,
@@ -176,19 +175,20 @@ def _kafka(settings: Settings) -> Workload:
             ),
             FINAL_POLL: poll,
         },
-        final=poll_to_end,
         follow_ups=(COMMIT,),
         settings=("recovery_s", "key_count", "max_writes_per_key"),
     )
 
 
-def _lin_kv(settings: Settings) -> Workload:
+def _lin_kv(settings: Settings) -> Binding:
     keys = uniform(max(1, settings.clients // (2 * len(settings.nodes))))
     shares = {"read": 0.5, "write": 0.2, "cas": 0.3}
-    return Workload(
-        model="kv",
-        load=ask_objects(
-            _IntegerRegisters(), shares, keys=keys, requests_a_key=_REQUESTS_PER_REGISTER
+    return Binding(
+        workload=Workload(
+            ask_objects(
+                _IntegerRegisters(), shares, keys=keys, requests_a_key=_REQUESTS_PER_REGISTER
+            ),
+            model="kv",
         ),
         calls={
             "read": Call("read", lambda key, _: {"key": _index(key)}, "value"),
@@ -206,25 +206,27 @@ def _index(key: str) -> int:
     return int(key[1:])
 
 
-def _transactions(model: str, settings: Settings) -> Workload:
+def _transactions(model: str, settings: Settings) -> Binding:
     is_list = model == "txn-list-append"
     value = list[int] | int | None if is_list else int | None
-    return Workload(
-        model=model,
-        load=TransactionsLoad(
-            write="append" if is_list else "w",
-            reads_before_writing=False,
-            keys=zipf(settings.key_count),
-            writes=empty_places(settings.key_count),
-            steps_max=settings.max_txn_length,
-            writes_per_key=settings.max_writes_per_key,
+    return Binding(
+        workload=Workload(
+            TransactionsLoad(
+                write="append" if is_list else "w",
+                reads_before_writing=False,
+                keys=zipf(settings.key_count),
+                writes=empty_places(settings.key_count),
+                steps_max=settings.max_txn_length,
+                writes_per_key=settings.max_writes_per_key,
+            ),
+            model=model,
         ),
         calls={"txn": Call("txn", _value_as("txn"), "txn", list[tuple[str, int, value]])},  # type: ignore[valid-type]
         settings=("consistency_models", "key_count", "max_txn_length", "max_writes_per_key"),
     )
 
 
-WORKLOADS: Final[dict[str, Callable[[Settings], Workload]]] = {
+WORKLOADS: Final[dict[str, Callable[[Settings], Binding]]] = {
     "echo": _echo,
     "unique-ids": _unique_ids,
     "broadcast": _broadcast,

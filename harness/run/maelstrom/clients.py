@@ -20,7 +20,7 @@ from gong.harness.adapters.maelstrom.errors import (
 )
 from gong.harness.adapters.maelstrom.network import Messages
 from gong.harness.adapters.maelstrom.services import Body
-from gong.harness.adapters.maelstrom.workloads import Call, Workload
+from gong.harness.adapters.maelstrom.workloads import Binding, Call
 from gong.harness.report.text import value_text
 from gong.harness.workloads import Request
 from gong.history import MISMATCH, Info, Invocation, Recorder, Response
@@ -87,7 +87,7 @@ class Shared:
     """What all clients of a test have in common."""
 
     messages: Messages
-    workload: Workload
+    binding: Binding
     recorder: Recorder
     concurrency: int
     """The number of clients. Process numbers grow by it, so they never collide."""
@@ -107,7 +107,7 @@ class Client:
     async def perform(self, request: Request) -> Response:
         """Send one request, and record it and its outcome."""
         shared = self._shared
-        call = shared.workload.calls[request.f]
+        call = shared.binding.calls[request.f]
         invocation = shared.recorder.invoke(
             self._process,
             request.f,
@@ -117,7 +117,7 @@ class Client:
         )
         body = {"type": call.type, **call.arguments(request.key, request.value)}
         try:
-            with trio.fail_after(shared.workload.timeout_s):
+            with trio.fail_after(shared.binding.timeout_s):
                 answer = await self._asker.ask(self._node, body)
         except ConnectionRefusedError as error:
             response: Response = shared.recorder.fail(invocation, str(error))
@@ -138,7 +138,7 @@ class Client:
         self, invocation: Invocation, request: Request, body: Body, answer: Body
     ) -> Response:
         shared = self._shared
-        call, reactions = shared.workload.calls[request.f], shared.reactions
+        call, reactions = shared.binding.calls[request.f], shared.reactions
         if answer.get("type") == "error":
             error = ErrorReply(self._name, answer)
             if error.code in {NOT_SUPPORTED, MALFORMED_REQUEST}:

@@ -35,7 +35,8 @@ class Exercise:
     def __init__(self, settings: Settings, log: Callable[[str], None]) -> None:
         """`log` receives the lines that the settings ask to be shown during the test."""
         self.settings: Final = settings
-        self.workload: Final = WORKLOADS[settings.workload](settings)
+        self.binding: Final = WORKLOADS[settings.workload](settings)
+        self.workload: Final = self.binding.workload
         self.reactions: Final = Reactions(expects_exits=settings.kills_nodes)
         self.operations = 0
         """The number of operations so far, counted as Maelstrom counts them."""
@@ -90,12 +91,12 @@ class _Running:
     def __init__(self, exercise: Exercise, cluster: SystemCluster, context: RunContext) -> None:
         self._exercise = exercise
         self._settings = settings = exercise.settings
-        self._workload = exercise.workload
+        self._workload, self._binding = exercise.workload, exercise.binding
         self._context = context
         self._final_clients = max(settings.clients, len(settings.nodes))
         self._shared = Shared(
             messages=exercise.program.messages,
-            workload=exercise.workload,
+            binding=exercise.binding,
             recorder=context.recorder,
             concurrency=settings.clients + self._final_clients,
             reactions=exercise.reactions,
@@ -105,7 +106,7 @@ class _Running:
         self.cluster = cluster
         self.barrier = Gate()
         context.observed.is_exercise = True
-        context.observed.asked = self._workload.operations
+        context.observed.asked = self._binding.operations
         context.progress.leader = ""
 
     async def start(self) -> None:
@@ -120,13 +121,13 @@ class _Running:
 
     async def wait_ready(self) -> str | None:
         """Send the workload's setup request to every node. Return the problem if one refuses it."""
-        setup, messages = self._workload.setup, self._shared.messages
+        setup, messages = self._binding.setup, self._shared.messages
         if setup is None:
             return None
         for node in self.cluster.nodes:
             answer: Body = {}
             try:
-                with trio.move_on_after(self._workload.timeout_s):
+                with trio.move_on_after(self._binding.timeout_s):
                     answer = await messages.asker().ask(node, setup)
             except ConnectionError:  # the test fails because of the exit
                 self._exercise.reactions.note_exit(messages.name(node), setup)
@@ -164,7 +165,7 @@ class _Running:
 
     async def wait_serving(self) -> str | None:
         """Give the nodes time to converge, if there are final reads."""
-        if self._workload.final is not None and not self._exercise.reactions.crash:
+        if self._workload.settles and not self._exercise.reactions.crash:
             self._context.progress.phase = "recovering"
             await trio.sleep(self._settings.recovery_s)
         return None
@@ -179,7 +180,7 @@ class _Running:
             if played.failed + played.unknown and not played.ok:
                 silent.append(self._settings.nodes[number % len(self._settings.nodes)])
 
-        if final is not None and not self._exercise.reactions.crash:
+        if self._workload.settles and not self._exercise.reactions.crash:
             async with trio.open_nursery() as reading:
                 for number in range(self._final_clients):
                     reading.start_soon(read, final(self._keys), number)
@@ -202,7 +203,7 @@ class _Running:
         )
 
         async def perform(request: Request) -> Response:
-            self._exercise.operations += request.f not in self._workload.follow_ups
+            self._exercise.operations += request.f not in self._binding.follow_ups
             response = await client.perform(request)
             self._context.progress.count(isinstance(response, Ok), isinstance(response, Info))
             if reactions.is_hopeless and not self._stop.is_set():

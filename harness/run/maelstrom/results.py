@@ -42,7 +42,7 @@ def conclude(
         key=lambda judged: _WORST_FIRST.index(judged[1]),
     )
     required = settings.availability
-    required = exercise.workload.availability if required is None else required
+    required = exercise.binding.availability if required is None else required
     succeeded, operations = result["ok"], result["operations"]
     result |= {
         "messages": exercise.journal.statistics(exercise.operations),
