@@ -41,6 +41,13 @@ _IN_HUGE_PAGES: Final = ("node", "simplesvr", "bench")
 Huge pages must be requested before their modules are imported.
 """
 
+_PORTABLE: Final = ("check", "verify", "convert")
+_UNIX_MODULES: Final = ("fcntl", "pwd", "resource", "termios")
+
+
+def _needs_linux(command: str) -> InputError:
+    return InputError(f"`gong {command}` needs Linux; on Windows, run it in WSL")
+
 
 def _tune_memory() -> None:
     from gong.node.errors import ConfigError  # noqa: PLC0415 - most commands need neither
@@ -61,9 +68,16 @@ class _LazyGroup(click.Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         if cmd_name not in _COMMANDS:
             return None
+        if os.name != "posix" and cmd_name not in _PORTABLE:
+            raise _needs_linux(cmd_name)
         if cmd_name in _IN_HUGE_PAGES:
             _tune_memory()
-        module = importlib.import_module(f"gong.harness.cli.{cmd_name}")
+        try:
+            module = importlib.import_module(f"gong.harness.cli.{cmd_name}")
+        except ModuleNotFoundError as error:
+            if error.name not in _UNIX_MODULES:
+                raise
+            raise _needs_linux(cmd_name) from error
         command = module.command
         assert isinstance(command, click.Command)
         return command
