@@ -14,7 +14,7 @@ set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_UNITY_BUILD ON)
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
 
-find_package(Python 3.11 REQUIRED COMPONENTS Interpreter Development.Module)
+find_package(Python 3.11 REQUIRED COMPONENTS Interpreter Development.Module ${SKBUILD_SABI_COMPONENT})
 find_package(nanobind CONFIG REQUIRED)
 find_package(Threads REQUIRED)
 
@@ -33,9 +33,10 @@ function(gong_options target)
   endif()
 endfunction()
 
-# Builds gong.<package>._native from the remaining arguments.
+# Builds gong.<package>._native from the remaining arguments. STABLE_ABI takes effect only in release wheels, which set
+# `wheel.py-api`, and only from Python 3.12.
 function(gong_module package)
-  nanobind_add_module(${package}_native NB_STATIC NOMINSIZE ${ARGN})
+  nanobind_add_module(${package}_native STABLE_ABI NB_STATIC NOMINSIZE ${ARGN})
   set_target_properties(${package}_native PROPERTIES
     OUTPUT_NAME _native LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/${package})
   install(TARGETS ${package}_native LIBRARY DESTINATION gong/${package})

@@ -12,6 +12,7 @@ GONG := $(VENV)/.installed
 TEST := $(VENV)/.group-test
 LINT := $(VENV)/.group-lint
 PACKAGE := $(VENV)/.group-package
+DOCS := $(VENV)/.group-docs
 
 # The first seed comes from the commit's hash, so each commit runs different seeds, reproducibly.
 FIRST_SEED ?= $(shell printf '%d' "0x$$(git rev-parse HEAD 2>/dev/null | cut -c1-8 | grep . || echo 0)")
@@ -24,7 +25,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:  # two runs of pip must not share an environment
-.PHONY: help install demo test test-slow test-all simulate check format clean
+.PHONY: help install demo test test-slow test-all simulate check format docs dist clean
 
 help:
 	@echo "make demo      run five replicas, kill their leader repeatedly, and check the history"
@@ -34,9 +35,11 @@ help:
 	@echo "make simulate  run new simulator seeds: SEEDS=$(SEEDS) RUNTIME_SEEDS=$(RUNTIME_SEEDS) from FIRST_SEED, PROTOCOLS"
 	@echo "make check     check formatting, lint, types and import layers"
 	@echo "make format    rewrite files in the project's format"
+	@echo "make docs      build the manual into build/site"
+	@echo "make dist      build an sdist and a manylinux wheel into dist"
 	@echo "make install   install gong and all development tools into $(VENV)"
 
-install: $(GONG) $(TEST) $(LINT) $(PACKAGE)
+install: $(GONG) $(TEST) $(LINT) $(PACKAGE) $(DOCS)
 
 demo: $(GONG)
 	@$(BIN)/gong run --replicas 5 --clients 20 --rate 400 --time-limit 25 --nemesis kill-leader --nemesis-interval 3
@@ -60,8 +63,8 @@ simulate: $(GONG)
 	    --seeds $(FIRST_SEED):$$(($(FIRST_SEED) + $(RUNTIME_SEEDS))) || exit; \
 	done
 
-# mypy reads the test group too, because gong has a pytest plugin.
-check: $(GONG) $(LINT) $(TEST)
+# mypy reads the test and docs groups too, because gong has plugins for pytest and MkDocs.
+check: $(GONG) $(LINT) $(TEST) $(DOCS)
 	@$(BIN)/clang-format --dry-run --Werror $(CXX_FILES)
 	@$(BIN)/ruff format --check .
 	@$(BIN)/ruff check .
@@ -75,6 +78,17 @@ format: $(LINT)
 	@$(BIN)/clang-format -i $(CXX_FILES)
 	@$(BIN)/ruff format .
 	@$(BIN)/ruff check --fix .
+
+docs: $(DOCS)
+	@NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
+
+# The wheel is built from the sdist, which shows that the sdist is complete. auditwheel rejects a wheel without C++ modules.
+dist: $(PACKAGE)
+	@rm -rf dist build/dist && mkdir -p dist build
+	@$(BIN)/python -m build --outdir build/dist -Cwheel.py-api=cp312 >build/dist.log 2>&1 && \
+	  PATH="$(abspath $(BIN)):$$PATH" auditwheel repair --wheel-dir dist build/dist/*.whl >>build/dist.log 2>&1 || \
+	  { tail -n 50 build/dist.log; exit 1; }
+	@mv build/dist/*.tar.gz dist && ls dist/*
 
 clean:
 	rm -rf $(VENV) build dist .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .hypothesis

@@ -81,7 +81,8 @@ def _paragraphs(text: str | None) -> Iterator[str]:
 
 
 def _cell(text: str) -> str:
-    return re.sub(r"\s+", " ", text).replace("|", "\\|")
+    # Markdown would read "[default: 1] [x>0]" as a link.
+    return re.sub(r"\s+", " ", text).replace("|", "\\|").replace("] [", "; ")
 
 
 if __name__ == "__main__":

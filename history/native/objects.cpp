@@ -9,6 +9,7 @@
 #include <memory>
 #include <span>
 #include <string_view>
+#include <vector>
 
 namespace nb = nanobind;
 
@@ -17,15 +18,17 @@ namespace gong {
 namespace {
 
 constexpr std::int64_t kNumberEnd = 1'000'000'000'000'000'000;  // the 18-digit limit of json.cpp
-constexpr std::size_t kAhead = 4;                               // the prefetch distance, in operations
-constexpr std::size_t kOperationBytes = 192;
+[[maybe_unused]] constexpr std::size_t kAhead = 4;              // the prefetch distance, in operations
+[[maybe_unused]] constexpr std::size_t kOperationBytes = 192;
 constexpr Word kMisfit = 16;  // an unused word that marks a value without an encoding
 
 // Converts a Python int, or returns kNoNumber if it exceeds 64 bits. This does not return std::optional: an operation
 // has nine integers, and passing optionals took a third of the time.
 inline std::int64_t time_of(nb::handle object) {
-  auto* const number = reinterpret_cast<PyLongObject*>(object.ptr());
-#if PY_VERSION_HEX >= 0x030C0000
+  [[maybe_unused]] auto* const number = reinterpret_cast<PyLongObject*>(object.ptr());
+#if defined(Py_LIMITED_API)
+  // The stable ABI hides the layout of objects, here and below.
+#elif PY_VERSION_HEX >= 0x030C0000
   if (PyUnstable_Long_IsCompact(number)) return PyUnstable_Long_CompactValue(number);
 #else
   if (Py_SIZE(number) == 0) return 0;
@@ -45,9 +48,11 @@ inline std::int32_t place_of(nb::handle object) {
 }
 
 std::string_view utf8_of(nb::handle object) {
+#ifndef Py_LIMITED_API
   if (PyUnicode_IS_COMPACT_ASCII(object.ptr()))
     return {static_cast<const char*>(PyUnicode_DATA(object.ptr())),
             static_cast<std::size_t>(PyUnicode_GET_LENGTH(object.ptr()))};
+#endif
   Py_ssize_t size = 0;
   const char* bytes = PyUnicode_AsUTF8AndSize(object.ptr(), &size);
   if (bytes == nullptr) {  // a lone surrogate, which no UTF-8 file holds
@@ -64,20 +69,30 @@ bool needs_escape(std::string_view text) {
 }
 
 // Returns the items of a list or a tuple.
+#ifdef Py_LIMITED_API
+std::vector<PyObject*> items_of(nb::handle object) {
+  const auto item = PyList_Check(object.ptr()) ? PyList_GetItem : PyTuple_GetItem;
+  std::vector<PyObject*> items(Py_SIZE(object.ptr()));
+  for (std::size_t i = 0; i < items.size(); ++i) items[i] = item(object.ptr(), static_cast<Py_ssize_t>(i));
+  return items;
+}
+#else
 std::span<PyObject*> items_of(nb::handle object) {
   return {PySequence_Fast_ITEMS(object.ptr()), static_cast<std::size_t>(PySequence_Fast_GET_SIZE(object.ptr()))};
 }
+#endif
 
 // The offset of a field in an Operation. Looking fields up by name would take longer than all other work.
 class Field {
  public:
   Field(nb::handle type, const char* name) {
-    const nb::object descriptor = type.attr(name);
-    if (!Py_IS_TYPE(descriptor.ptr(), &PyMemberDescr_Type))
+    auto* member =
+        static_cast<const PyMemberDef*>(PyType_GetSlot(reinterpret_cast<PyTypeObject*>(type.ptr()), Py_tp_members));
+    while (member != nullptr && member->name != nullptr && std::string_view(member->name) != name) ++member;
+    if (member == nullptr || member->name == nullptr)
       throw nb::type_error("the fields of an Operation are expected in slots");
-    const PyMemberDef& member = *reinterpret_cast<PyMemberDescrObject*>(descriptor.ptr())->d_member;
-    if (member.type != T_OBJECT_EX) throw nb::type_error("the slots of an Operation are expected to hold objects");
-    offset_ = member.offset;
+    if (member->type != T_OBJECT_EX) throw nb::type_error("the slots of an Operation are expected to hold objects");
+    offset_ = member->offset;
   }
   // Returns a borrowed reference, which the operation keeps alive.
   nb::handle operator()(nb::handle operation) const {
@@ -124,6 +139,7 @@ class Builder {
     end_ = std::max<std::int64_t>(end_, call + 1);
     return values(operation, i) && outcome(operation) && times(operation) && rare(operation, i);
   }
+#ifndef Py_LIMITED_API
   // Python objects are scattered in memory, so cache misses dominate. Prefetch in three stages: an operation, then its
   // fields, then the items of its output list.
   void prefetch(std::span<PyObject*> coming) const {
@@ -138,6 +154,7 @@ class Builder {
     if (const nb::handle output = fields_.output(coming[kAhead]); PyList_CheckExact(output.ptr()))
       gong::prefetch(items_of(output).data(), items_of(output).size_bytes());
   }
+#endif
   Columns* take() {
     // Arrays are indexed by rank, so the caller must renumber sparse ranks first (`with_distinct_ranks`).
     if (end_ > 8 * static_cast<std::int64_t>(found_->size()) + 1024) return nullptr;
@@ -199,8 +216,9 @@ class Builder {
   // Encodes a list of integers. Usually it extends the previous list of the same key, whose JSON is then reused.
   Word numbers_of(nb::handle list) {
     auto& [last, word] = lists_.at(key_, {});
-    std::span<PyObject*> items = items_of(list);
-    const std::span<PyObject*> known = last ? items_of(last) : items.first(0);
+    auto all = items_of(list);
+    std::span<PyObject*> items = all;
+    const auto known = last ? items_of(last) : decltype(all){};
     std::string_view begun = "[";
     if (!known.empty() && known.size() <= items.size() && std::equal(known.begin(), known.end(), items.begin())) {
       if (known.size() == items.size()) return word;
@@ -330,7 +348,9 @@ Columns* columns_of(const nb::list& operations, const nb::callable& encode, cons
   std::size_t count = 0;
   for (const nb::handle operation : operations) {
     if (count++ % kBetweenLooks == 0 && nb::cast<bool>(is_over())) return nullptr;
+#ifndef Py_LIMITED_API
     builder.prefetch(items_of(operations).subspan(std::min(count, operations.size())));
+#endif
     if (!builder.add(operation)) return nullptr;
   }
   return builder.take();

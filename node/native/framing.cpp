@@ -37,7 +37,7 @@ nb::bytes frame(nb::handle payload, std::int64_t limit) {
     refuse("a payload of " + std::to_string(length) + " bytes; a frame may hold " + std::to_string(limit));
   }
   nb::bytes framed(nullptr, kHeaderBytes + length);
-  char* next = PyBytes_AS_STRING(framed.ptr());
+  char* next = PyBytes_AsString(framed.ptr());
   for (const int shift : {24, 16, 8, 0}) {
     *next++ = static_cast<char>(length >> shift);
   }

@@ -47,7 +47,7 @@ char* map_huge_page() {
 // works for the arenas that Python mapped earlier.
 char* other_half = nullptr;  // protected by the GIL
 
-void* allocate_arena(void*, std::size_t bytes) {
+[[maybe_unused]] void* allocate_arena(void*, std::size_t bytes) {
   if (bytes != kHugePageBytes / 2) return map(bytes);
   if (other_half != nullptr) return std::exchange(other_half, nullptr);
   char* page = map_huge_page();
@@ -55,13 +55,15 @@ void* allocate_arena(void*, std::size_t bytes) {
   return page;
 }
 
-void free_arena(void*, void* arena, std::size_t bytes) { munmap(arena, bytes); }
+[[maybe_unused]] void free_arena(void*, void* arena, std::size_t bytes) { munmap(arena, bytes); }
 
 }  // namespace
 
 void place_arenas() {
+#ifndef Py_LIMITED_API  // the stable ABI cannot replace the allocator
   PyObjectArenaAllocator allocator{nullptr, allocate_arena, free_arena};
   PyObject_SetArenaAllocator(&allocator);
+#endif
 }
 
 // Larger objects come from malloc, whose heap grows in steps that are too small for a huge page. This grows the heap

@@ -1,0 +1,111 @@
+# The manual. `make docs` builds it into build/site, and fails on a broken link or a page that is missing below.
+site_name: gong
+site_description: A linearizability checker and Jepsen-style test harness
+site_dir: build/site
+strict: true
+validation:
+  omitted_files: warn
+  unrecognized_links: warn
+  anchors: warn
+exclude_docs: |
+  tools/
+  __pycache__/
+hooks: [docs/tools/site_links.py]
+
+theme:
+  name: material
+  font: false
+  features: [content.code.copy, navigation.footer, search.highlight]
+
+markdown_extensions:
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc: { permalink: true, toc_depth: 3 }
+
+plugins:
+  - search
+  - mkdocstrings:
+      handlers:
+        python:
+          paths: [src]
+          options:
+            docstring_options: { warnings: false }
+            docstring_section_style: list
+            extensions: [docs/tools/site_exports.py]
+            filters: ["!^_"]
+            heading_level: 3
+            merge_init_into_class: true
+            show_bases: false
+            show_source: false
+
+nav:
+  - index.md
+  - tutorial.md
+  - Testing a system:
+      - your-own-server.md
+      - run-results.md
+      - faults.md
+      - disk-faults.md
+      - clock-faults.md
+      - remote-hosts.md
+      - debugging.md
+      - suites.md
+      - dask.md
+      - systems.md
+      - adapters.md
+      - workloads.md
+      - transactions.md
+      - maelstrom.md
+      - testing-your-own-objects.md
+      - simulating-your-own-program.md
+  - Checking a history:
+      - recording.md
+      - checking.md
+      - history-files.md
+      - jepsen.md
+      - models.md
+      - weaker-guarantees.md
+  - Running gong's replicas:
+      - protocols.md
+      - kv.md
+      - multi-dispatch.md
+      - replicated-log.md
+      - operating.md
+      - cluster-id.md
+      - tls.md
+      - backup.md
+  - Reference:
+      - commands.md
+      - api.md
+      - glossary.md
+      - upgrading.md
+  - Internals:
+      - architecture.md
+      - internals/checker.md
+      - internals/engines.md
+      - internals/columns.md
+      - internals/sweeps.md
+      - internals/native-search.md
+      - internals/evidence.md
+      - internals/orders.md
+      - internals/transactions.md
+      - internals/streaming.md
+      - internals/harness.md
+      - internals/network-faults.md
+      - internals/report.md
+      - internals/simulation.md
+      - internals/simulation-shards.md
+      - internals/multipaxos.md
+      - internals/reads.md
+      - internals/membership.md
+      - internals/epaxos.md
+      - internals/spaxos.md
+      - internals/shards.md
+      - internals/mdl.md
+      - internals/a-new-protocol.md
+      - internals/storage.md
+      - internals/snapshots.md
+      - internals/comparing.md
+      - internals/wire.md
+      - internals/runtime.md
+      - internals/performance.md
