@@ -13,7 +13,6 @@ from collections.abc import Awaitable, Callable, Sequence
 import trio
 
 from gong.harness.cluster.clients import Client
-from gong.harness.cluster.load_runner import is_answered
 from gong.harness.workloads import Played
 
 
@@ -58,7 +57,8 @@ async def _read(
             refusals = client.refusals
             played = await read_all(client)
             await trio.lowlevel.checkpoint()
-            if is_answered(played):
+            # A cluster that is healthy again may still be electing a leader, and fail for a while.
+            if played.ok >= played.failed + played.unknown:
                 return True
             if may_refuse and client.refusals - refusals == played.failed + played.unknown:
                 return False

@@ -17,7 +17,7 @@ from gong.harness.cluster.network.interface import Network
 from gong.harness.cluster.network.opening import open_network
 from gong.harness.cluster.nodes import SystemCluster, open_system
 from gong.harness.run.loading import Loading
-from gong.harness.run.options import UNNAMED, RunOptions
+from gong.harness.run.options import PYTEST, UNNAMED, RunOptions
 from gong.harness.run.references import model_name
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.user_code import with_place
@@ -106,14 +106,16 @@ class Adapted:
                 ) as network,
                 trio.open_nursery() as watching,
             ):
-                if self._wants_cuts and network.why_no_cuts:
+                is_manual = context.options.test == PYTEST  # its calls raise these errors
+                if self._wants_cuts and network.why_no_cuts and not is_manual:
                     raise HostError(network.why_no_cuts)
 
                 async def end_run_on_trouble() -> None:
                     await network.troubled.wait()
                     watching.cancel_scope.cancel()
 
-                watching.start_soon(end_run_on_trouble)
+                if not is_manual:
+                    watching.start_soon(end_run_on_trouble)
                 yield network
                 watching.cancel_scope.cancel()
         finally:
@@ -146,7 +148,8 @@ class AdapterRun(Loading):
         """Several loads on one cluster share `served`, and start their `processes` apart."""
         super().__init__(context)
         self.cluster = cluster
-        self.workload = context.observed.workload or find_workload(context.options.workload)
+        self.workload: Workload
+        """The workload as the client runs it. `fit` sets it."""
         self._system = cluster.system
         self._processes = processes or range(concurrency_of(context.options))
         self._clients: list[Client] = []
@@ -185,15 +188,18 @@ class AdapterRun(Loading):
                 context.recorder.annotate("nemesis", "leader", dict(named))
             await trio.sleep(_LOOK_AGAIN_S)
 
-    async def wait_ready(self, node: int = 1) -> str | None:
+    async def wait_ready(self) -> str | None:
+        """Prepare the workload of the run. Return the reason if that fails."""
+        options, custom = self._context.options, self._context.observed.workload
+        return await self.fit(custom or options.workload, keys=options.keys)
+
+    async def fit(self, workload: Workload | str, *, keys: int | None, node: int = 1) -> str | None:
         """Fit the workload to the methods of a node's client. Return the reason if that fails."""
-        options = self._context.options
         probe = self._client(0, self.cluster.client_places[node - 1])
         try:
             with trio.fail_after(self._system.start_timeout_s):
                 methods = await probe.methods()
-            workload = self._context.observed.workload or options.workload
-            self.workload = fitted(workload, methods, keys=options.keys)
+            self.workload = fitted(workload, methods, keys=keys)
             self._context.observed.asked = self.workload.operations
         except WorkloadError as error:
             return str(error)

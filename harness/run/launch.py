@@ -5,6 +5,7 @@
 
 import shlex
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import nullcontext
 from copy import copy
 from dataclasses import asdict, dataclass, replace
 from functools import partial
@@ -21,7 +22,7 @@ from gong.harness.exit_codes import ExitCode
 from gong.harness.report import write_run_report
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
-from gong.harness.run.display import show_progress, summary
+from gong.harness.run.display import show_progress, showing_phase, summary
 from gong.harness.run.options import UNNAMED
 from gong.harness.run.preparation import PreparedRun, prepare, prepare_replay
 from gong.harness.run.references import is_loading_a_file, reference_to
@@ -109,7 +110,8 @@ def run(
 def launch(run: PreparedRun, *, shows_progress: bool = False) -> FinishedRun:
     """Perform the run, check its history, and store the result and the report."""
     directory, observed = perform(run, shows_progress=shows_progress)
-    return save(directory, *judge(run.options, directory, observed))
+    with showing_phase("checking") if shows_progress else nullcontext():
+        return save(directory, *judge(run.options, directory, observed))
 
 
 def launch_and_keep(run: PreparedRun, announce: Callable[[FinishedRun], None]) -> FinishedRun:

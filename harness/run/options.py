@@ -17,6 +17,8 @@ OWN_OPTIONS: Final = ("protocol", "shards", "coordination", "tls")
 """The options that only gong's own store has."""
 UNNAMED: Final = "<unnamed>"
 """Stands for a test or a model that is not a global variable of a file, so it cannot be loaded."""
+PYTEST: Final = "<pytest>"
+"""Stands for a test function that uses the fixture `system`."""
 
 COUNTS_MAX: Final = {"replicas": 15, "shards": 20, "clients": 1000, "keys": 1_000_000}
 COORDINATIONS: Final = ("fast", "durable")

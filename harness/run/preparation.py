@@ -31,7 +31,7 @@ from gong.harness.run.adapter_run import Adapted, checked_as
 from gong.harness.run.database_options import configure, with_adapter_for_transactions
 from gong.harness.run.definition import Test, adapter_of, system_name
 from gong.harness.run.host_requirements import count_nodes, lacks_of_hosts
-from gong.harness.run.options import ALL, OWN, OWN_OPTIONS, UNNAMED, RunOptions, validate
+from gong.harness.run.options import ALL, OWN, OWN_OPTIONS, PYTEST, UNNAMED, RunOptions, validate
 from gong.harness.run.own_store import OPERATION_TIMEOUT_S, OwnReplicas
 from gong.harness.run.references import is_reference, load_reference
 from gong.harness.run.replay import replayed_options, replayed_plan
@@ -125,6 +125,8 @@ def prepare_replay(
 
 
 def _named_test(reference: str | None) -> Test:
+    if reference == PYTEST:
+        raise InputError("pytest made this run; use the command under `replay` in its result.json")
     if reference == UNNAMED:
         raise InputError(
             "the test was not a global variable of a file, so gong cannot load it; name it with "

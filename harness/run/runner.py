@@ -11,7 +11,7 @@ The history is written as the run proceeds. This module only reports what it did
 
 import signal
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from random import Random
 from threading import current_thread, main_thread  # noqa: TID251 - no thread is started
@@ -19,16 +19,15 @@ from typing import Final, TypeAlias
 
 import trio
 
-from gong.harness.cluster.clocks import Clock, why_clock_faults_are_unavailable
-from gong.harness.cluster.disk.mount import Disk, DiskError
+from gong.harness.cluster.disk.mount import DiskError
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.errors import StartError, UserCodeError
 from gong.harness.faults import Target
+from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.planning import Settings, make_plan
 from gong.harness.faults.schedule import Schedule
 from gong.harness.log_times import timing_logs
-from gong.harness.run.devices import clocks_for, disks_for
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fail_fast import Watch, open_watch
 from gong.harness.run.options import ALL, RunOptions
@@ -40,8 +39,8 @@ from gong.harness.run.system_under_test import (
     Progress,
     RunContext,
     SystemFactory,
-    SystemUnderTest,
 )
+from gong.harness.run.testbed import Testbed, open_testbed
 from gong.harness.workloads import LoadError
 from gong.history import Recorder
 from gong.node.runtime.nursery import bare_errors
@@ -148,17 +147,11 @@ async def _open_and_run(
     system: SystemFactory, context: RunContext, plan: Plan, watch: Watch, keep: Keep | None
 ) -> None:
     try:
-        with (
-            bare_errors(*_PROBLEMS),
-            clocks_for(plan, context.options, context.directory) as clocks,
-        ):
-            async with (
-                disks_for(plan, context.options, context.directory) as disks,
-                system.open(context) as tested,
-            ):
-                run = _Run(
-                    tested, context, plan, disks, clocks, watch=watch, keeps=keep is not None
-                )
+        with bare_errors(*_PROBLEMS):
+            needs = {need for fault in plan for need in KINDS[fault.kind].needs}
+            async with open_testbed(system, context, needs) as testbed:
+                tested = testbed.tested
+                run = _Run(testbed, context, plan, watch=watch, keeps=keep is not None)
                 try:
                     await run.all_phases()
                     watch.end()
@@ -177,22 +170,13 @@ class _Run:
     """The phases of one run against one system."""
 
     def __init__(
-        self,
-        tested: SystemUnderTest,
-        context: RunContext,
-        plan: Plan,
-        disks: Mapping[int, Disk],
-        clocks: Mapping[int, Clock],
-        *,
-        watch: Watch,
-        keeps: bool,
+        self, testbed: Testbed, context: RunContext, plan: Plan, *, watch: Watch, keeps: bool
     ) -> None:
         self._plan = plan
         self._watch = watch
         self._keeps = keeps
-        self._tested = tested
-        self._disks = disks
-        self._clocks = clocks
+        self._testbed = testbed
+        self._tested = tested = testbed.tested
         self._context = context
         self._options = context.options
         self._observed = context.observed
@@ -206,8 +190,8 @@ class _Run:
             random=context.random,
             fault_stats=context.observed.fault_stats,
             processes=context.options.replicas,
-            disks=disks,
-            clocks=clocks,
+            disks=testbed.disks,
+            clocks=testbed.clocks,
         )
         self._schedule = Schedule(
             target,
@@ -219,21 +203,13 @@ class _Run:
 
     async def all_phases(self) -> None:
         """Start the system, run the workload with faults, heal, and perform the final reads."""
-        cluster = self._tested.cluster
-        for node, clock in self._clocks.items():
-            cluster.use_clock(node, clock)
         try:
-            await self._tested.start()
+            problem = await self._testbed.start()
         except StartError as error:
             self._observed.problem = str(error)
             return
         async with self._tested.watched():
-            self._observed.problem = (
-                why_clock_faults_are_unavailable(
-                    pid for node in self._clocks for pid in cluster.processes(node)
-                )
-                or await self._tested.wait_ready()
-            )
+            self._observed.problem = problem or await self._tested.wait_ready()
             if self._observed.problem is None:
                 await self._load_with_faults()
                 await self._watch.catch_up()
@@ -251,8 +227,7 @@ class _Run:
             self._tested.halt()
 
     async def _load_with_faults(self) -> None:
-        for disk in self._disks.values():
-            await disk.sync()  # as if the system had been installed long ago
+        await self._testbed.sync_disks()
         self._progress.phase = "loading"
         self._progress.started_at = trio.current_time()
         try:

@@ -52,6 +52,9 @@ def pytest_addoption(parser: "pytest.Parser") -> None:
         "--simulation-seeds", type=int, help="number of seeds that `simulate_seeds` runs"
     )
     group.addoption("--simulation-seed", type=int, help="run only this seed in `simulate_seeds`")
+    parser.getgroup("gong").addoption(
+        "--gong-seed", type=int, help="seed for the requests and power cuts of the fixture `system`"
+    )
     parser.addini(
         "gong_system",
         "the system that `system()` starts by default, written as for `gong run --system`",
@@ -82,7 +85,12 @@ def system(
     from gong.harness.testing.systems import Systems  # noqa: PLC0415 - see above
 
     configured = request.config.getini("gong_system")
-    with Systems(_evidence(request.node), tmp_path_factory.mktemp, default=configured) as systems:
+    with Systems(
+        _evidence(request.node),
+        tmp_path_factory.mktemp,
+        default=configured,
+        seed=request.config.getoption("--gong-seed"),
+    ) as systems:
         yield systems
 
 
@@ -117,7 +125,7 @@ def pytest_runtest_call(item: pytest.Item) -> None:
 
 def _judge(evidence: "Evidence") -> None:
     from gong.checker.assertion import ConsistencyError  # noqa: PLC0415 - see above
-    from gong.harness.testing.errors import NotJudged  # noqa: PLC0415
+    from gong.harness.testing.errors import NotJudged, RunFailed  # noqa: PLC0415
     from gong.harness.testing.failures import shown  # noqa: PLC0415
 
     try:
@@ -125,7 +133,7 @@ def _judge(evidence: "Evidence") -> None:
     except ConsistencyError as error:
         (report,) = evidence.explain(error)
         said = f"{error}\nreport: {shown(report)}"
-    except NotJudged as why:
+    except (NotJudged, RunFailed) as why:
         said = str(why)
     else:
         return
@@ -151,6 +159,7 @@ def pytest_runtest_makereport(
         report = outcome.get_result()
         try:
             said = _EVIDENCE[item].finish(has_failed=report.failed)
+            said = f"{said}\n{_EVIDENCE[item].describe_runs(has_failed=report.failed)}".strip()
         except Exception as why:  # the test's own failure is more important
             said = f"could not save the test's recordings: {type(why).__name__}: {why}"
         if said:
@@ -160,7 +169,11 @@ def pytest_runtest_makereport(
 def pytest_terminal_summary(
     terminalreporter: "pytest.TerminalReporter", config: "pytest.Config"
 ) -> None:
-    """List the tests that passed but have failed before, because races are intermittent."""
+    """Show the warnings of the tests that passed, and which of them have failed before."""
+    for report in terminalreporter.getreports("passed"):
+        for title, text in report.sections:
+            if title == "gong":
+                terminalreporter.line(f"gong: {report.nodeid}: {text}")
     folder = Path(config.rootpath, config.getini("gong_failures"))
     if not folder.is_dir():
         return

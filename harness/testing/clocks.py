@@ -1,15 +1,12 @@
 """Clock faults that a test injects by hand."""
 
-from collections.abc import AsyncIterator, Mapping
-from contextlib import asynccontextmanager
-from pathlib import Path
+from collections.abc import Mapping
 
 import trio
 
-from gong.harness.cluster.clocks import Clock, Skew, open_clocks
+from gong.harness.cluster.clocks import Clock, Skew
 from gong.harness.testing.errors import Misuse
 from gong.harness.testing.recording import SharedRecording
-from gong.node.runtime.nursery import bare_errors
 
 
 class SkewedClocks:
@@ -45,15 +42,3 @@ async def _follow(clock: Clock, skew: Skew, scope: trio.CancelScope) -> None:
     with scope:
         await trio.lowlevel.checkpoint()  # another skew may have replaced this one already
         await clock.follow(skew)
-
-
-@asynccontextmanager
-async def open_skewed_clocks(directory: Path, count: int) -> AsyncIterator[SkewedClocks]:
-    """Create the clocks of `count` nodes, which may be none."""
-    if not count:
-        yield SkewedClocks({}, None)
-        return
-    with open_clocks(directory, range(1, count + 1)) as clocks, bare_errors():
-        async with trio.open_nursery() as nursery:
-            yield SkewedClocks(clocks, nursery)
-            nursery.cancel_scope.cancel()

@@ -17,5 +17,9 @@ class ServerEnded(AssertionError):
     """A server exited unexpectedly."""
 
 
+class RunFailed(AssertionError):
+    """The model accepts a system's history, but `gong run` would not let the run pass."""
+
+
 class UncheckedCall(UserWarning):
     """A test called a method of a recorded client that no model checks."""

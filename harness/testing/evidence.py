@@ -8,15 +8,28 @@ finish()      the outcome is final: save the evidence, or remove evidence that i
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from gong.checker import Budget, CheckerError, Invalid, Linearizable, NotLinearizable, Valid, check
+from gong.checker import (
+    Budget,
+    CheckerError,
+    Invalid,
+    Linearizable,
+    NotLinearizable,
+    Valid,
+    Verdict,
+    check,
+)
 from gong.checker.assertion import ConsistencyError, assert_consistent, failure_text
 from gong.harness.report.fault_context import faults_in_words, with_faults
-from gong.harness.testing.errors import NotJudged
+from gong.harness.report.remarks import remarks_of
+from gong.harness.testing.errors import NotJudged, RunFailed
 from gong.harness.testing.failures import Failures, report_of, shown
 from gong.harness.testing.recording import SharedRecording
 from gong.history import History, HistoryError, load
+
+if TYPE_CHECKING:  # the fixture `recording` must not import the runner
+    from gong.harness.testing.verdict import ManualRun
 
 JUDGE: Final = Budget(time_limit_s=60)
 """The limit for checking a test's history. When it is reached, the verdict is undecided."""
@@ -38,6 +51,9 @@ class Evidence:
     """The recording of each system."""
     logs: list[Path] = field(default_factory=list)
     """The directories that hold server logs."""
+    runs: "list[ManualRun]" = field(default_factory=list)
+    _verdicts: dict[int, Verdict] = field(default_factory=dict)
+    """The verdict of each recording that has been checked, by its `id`."""
     seeds_failed: list[int] = field(default_factory=list)
     seeds_passed: set[int] = field(default_factory=set)
     _found: dict[int, tuple[Path, ConsistencyError]] = field(default_factory=dict)
@@ -65,6 +81,7 @@ class Evidence:
         Raises:
             ConsistencyError: a history violates its model, or the verdict is undecided.
             NotJudged: no model was specified, or a history does not fit its model.
+            RunFailed: a system fails by another rule of `gong run`.
         """
         not_judged: NotJudged | None = None
         for recording in self._used:
@@ -74,9 +91,27 @@ class Evidence:
                 not_judged = not_judged or why
         if not_judged is not None:
             raise not_judged
+        for run in self.runs:
+            verdict = self._verdicts.get(id(run.recording))
+            finished = run.conclude(self.test, verdict)
+            is_checked = verdict is not None or run.invariants
+            if finished.outcome == "failed" or (is_checked and finished.outcome != "passed"):
+                raise RunFailed(str(finished))
 
-    @staticmethod
-    def _judge(recording: SharedRecording) -> None:
+    def describe_runs(self, *, has_failed: bool) -> str:
+        """Store the runs that are not stored yet, and return their remarks and locations."""
+        lines: list[str] = []
+        for run in self.runs:
+            verdict = self._verdicts.get(id(run.recording))
+            finished = run.finished or run.conclude(self.test, verdict, has_failed=True)
+            lines += (
+                str(r) for r in remarks_of(finished.result) if has_failed or r.label != "note"
+            )
+            if has_failed:
+                lines += [f"run directory: {finished.path}", f"rerun: {finished.result['replay']}"]
+        return "\n".join(lines)
+
+    def _judge(self, recording: SharedRecording) -> None:
         if recording.model is None:
             if recording.was_read:
                 return  # the test has checked the history itself
@@ -86,9 +121,12 @@ class Evidence:
                 "model) in the test"
             )
         try:
-            assert_consistent(
+            self._verdicts[id(recording)] = assert_consistent(
                 recording, recording.model, budget=JUDGE, consistency=recording.consistency
             )
+        except ConsistencyError as error:
+            self._verdicts[id(recording)] = error.verdict
+            raise
         except (CheckerError, HistoryError) as why:
             raise NotJudged(
                 f"cannot be checked against model {recording.model.name}: {why}"
@@ -148,6 +186,7 @@ class Evidence:
         if model is not None:
             try:
                 verdict = check(history, model, budget=LOOK_AGAIN, consistency=consistency)
+                self._verdicts[id(recording)] = verdict
             except (CheckerError, HistoryError) as why:
                 said = f"\ncannot be checked against model {model.name}: {why}"
         if isinstance(verdict, NotLinearizable | Invalid):

@@ -10,13 +10,13 @@ from typing import Final, Generic, ParamSpec, Self, TypeVar
 import trio
 
 from gong.harness.adapters.catalogue import UnknownSystem
-from gong.harness.errors import StartError
+from gong.harness.errors import StartError, UserCodeError
 from gong.harness.testing.errors import Misuse, NotJudged, ServerEnded
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
-PLAIN: Final = (NotJudged, Misuse, ServerEnded, StartError, UnknownSystem)
+PLAIN: Final = (NotJudged, Misuse, ServerEnded, StartError, UnknownSystem, UserCodeError)
 """Errors that are shown without gong's part of the traceback, which would add nothing."""
 
 _NAME: Final = "gong's loop"

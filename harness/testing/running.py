@@ -9,52 +9,50 @@ from contextlib import (
 from dataclasses import fields, replace
 from functools import partial
 from itertools import count
-from random import Random, SystemRandom
+from pathlib import Path
 from typing import Any, Final
 
+import msgspec
 import trio
 
 from gong.checker import find_model
 from gong.harness.adapters.database import Database
 from gong.harness.cluster.calling import ask
-from gong.harness.cluster.clients import Client
 from gong.harness.cluster.clocks import Skew
 from gong.harness.cluster.disk.mount import Disk
-from gong.harness.cluster.final_reads import read_each_node
 from gong.harness.cluster.hooks import missing_hooks
 from gong.harness.cluster.hosts.network import NO_CLIENT_LINKS, HostNetwork
 from gong.harness.cluster.interface import Node, System
-from gong.harness.cluster.load_runner import play_with
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.network.partitions import apart
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.session import Session
-from gong.harness.run.adapter_run import HEAL_TIMEOUT_S, checked_as
+from gong.harness.run.adapter_run import AdapterRun, checked_as, concurrency_of
+from gong.harness.run.system_under_test import Observed
 from gong.harness.testing.by_hand import CheckedClient, SessionClient
 from gong.harness.testing.clocks import SkewedClocks
 from gong.harness.testing.disks import DiskFailure, FailingDisks
 from gong.harness.testing.errors import Misuse, NoAnswer, NotJudged, ServerEnded
 from gong.harness.testing.loop import LoopThread
 from gong.harness.testing.recording import SharedRecording
-from gong.harness.workloads import Load, Played, Workload, WorkloadError, find_workload
+from gong.harness.testing.verdict import ManualRun
+from gong.harness.workloads import Load, Played, Workload
+from gong.harness.workloads.custom import CustomLoad
 from gong.harness.workloads.load import TXN
 from gong.harness.workloads.objects import ObjectsLoad
-from gong.harness.workloads.pace import stagger
 from gong.harness.workloads.transactions import TransactionsLoad, too_little_contention
 from gong.history import MISMATCH, Event, Fail, Info, Ok, pair
+from gong.node.runtime.nursery import bare_errors
 
 ASKING: Final = 10
 """The default number of clients of a load."""
-ANSWER_TIMEOUT_S: Final = HEAL_TIMEOUT_S
-"""Each node must answer the final reads within this time after a load, as in `gong run`."""
-_READ_S: Final = 0.1
-"""The additional time for each final read. It is a guess; most reads take about 1 ms."""
 _REACHABLE_TIMEOUT_S: Final = 5.0
 """Bounds `wait_reachable`, because a node is never reachable if the test has cut its links."""
 _WARM_UP_TIMEOUT_S: Final = 10.0
 """How long a load may run before its block begins, if some kind of operation gets no response."""
 _LOOK_AGAIN_S: Final = 0.02
-_CLIENTS_MAX: Final = 1000
+_VALUES_PER_LOAD: Final = 10_000_000
+_CLIENTS_MAX: Final = 100_000
 """The limit for all loads of a test together. After an unknown outcome, a client's process number
 increases by this amount."""
 
@@ -68,7 +66,7 @@ class RunningSystem:
     def __init__(
         self,
         cluster: SystemCluster,
-        recording: SharedRecording,
+        run: ManualRun,
         new_recording: Callable[[], SharedRecording] = SharedRecording,
         disks: Mapping[int, Disk] | None = None,
         clocks: SkewedClocks | None = None,
@@ -76,22 +74,30 @@ class RunningSystem:
         """`new_recording` returns a further recording that is checked when the test ends."""
         self.cluster = cluster
         """The underlying cluster, for anything that this class does not offer."""
-        self.recording = recording
+        self.run = run
+        self._observed = run.context.observed
+        self.recording = recording = run.recording
         """The history of this system's clients. The first system of a test shares it with the
         fixture `recording`."""
         self._clocks = clocks or SkewedClocks({}, None)
         self._disks = FailingDisks(disks or {}, cluster, recording)
-        self._numbers = count()
+        self._processes = range(_CLIENTS_MAX)
+        """The process numbers that no load has used."""
+        self._first_values = count(0, _VALUES_PER_LOAD)
         self._new_recording = new_recording
         self._other_recordings: dict[str, SharedRecording] = {}
         """The histories of individual requests that belong to other models, by model."""
         self._sessions: list[Session] = []
         self._served: set[int] = set()
         """The nodes whose clients had a request of a load served before the first fault."""
-        self._has_had_fault = False
         self._paused: set[int] = set()
         self._is_cut = False
         """Whether any link is cut."""
+
+    @property
+    def path(self) -> Path:
+        """The run directory. It receives the history and the report when the test ends."""
+        return self.run.context.directory.path
 
     @property
     def nodes(self) -> Sequence[int]:
@@ -161,14 +167,14 @@ class RunningSystem:
         This needs `system(Adapter, disks=True)`, as the other disk faults do.
         """
         disks = {node: self._disks.of(node) for node in nodes or self.nodes}
-        self._begin_fault("kill")
+        self._begin_fault("kill", "power-cut")
         self.cluster.check_alive()
         for node in filter(self.cluster.is_up, disks):
             self.cluster.kill(node)
             self._paused.discard(node)
             self.recording.mark("kill", {"nemesis": "power-cut"}, node=self.node(node).name)
         for disk in disks.values():
-            await disk.cut_power(SystemRandom().getrandbits(32))
+            await disk.cut_power(self.run.context.random.getrandbits(32))
 
     async def fail_disk(self, node: int, failure: DiskFailure, *, delay_s: float = 0.5) -> None:
         """Make a node's disk fail until `repair_disk`. The server may exit meanwhile.
@@ -179,8 +185,8 @@ class RunningSystem:
                 delays every sync. "corrupt" flips one bit on a node that is down.
             delay_s: the delay of a slow disk.
         """
-        self._has_had_fault = True
         await self._disks.fail(node, failure, delay_s)
+        self._observed.fault_stats.count(f"disk-{failure}")
 
     async def repair_disk(self, node: int = 1) -> None:
         """End the fault of a node's disk. Call `start` afterwards, in case the server has exited.
@@ -207,7 +213,8 @@ class RunningSystem:
             rate: how many seconds the clock advances in one true second.
             strobe_s: if given, the offset is switched on and off at this interval.
         """
-        self._has_had_fault = True
+        if (offset_s, rate) != (0, 1):
+            self._observed.fault_stats.count("clock-skew")
         self._clocks.skew(node, Skew(offset_s, rate, strobe_s), self.recording)
 
     async def settle(self) -> None:
@@ -225,10 +232,10 @@ class RunningSystem:
         if isinstance(network, HostNetwork) and network.problems:
             raise NotJudged("; ".join(network.problems))
 
-    def _begin_fault(self, hook: str) -> None:
+    def _begin_fault(self, hook: str, name: str = "") -> None:
         if problem := missing_hooks(self.cluster.system, hook):
             raise Misuse(f"cannot {hook} a node: {problem}")
-        self._has_had_fault = True
+        self._observed.fault_stats.count(name or hook)
 
     async def start(self, *nodes: int) -> None:
         """Start the given nodes, by default all that are down, and wait until they are healthy.
@@ -299,7 +306,7 @@ class RunningSystem:
     @asynccontextmanager
     async def load(
         self,
-        workload: str = "kv",
+        workload: Workload | str = "kv",
         *,
         clients: int = ASKING,
         keys: int | None = None,
@@ -313,8 +320,7 @@ class RunningSystem:
         down, only the healthy nodes are read.
 
         Args:
-            workload: the name of the workload, as for `gong run --workload`. It also determines the
-                model.
+            workload: a `gong.Workload`, or the name of a built-in one. It determines the model.
             clients: the number of clients, each of which performs one operation at a time.
             keys: the number of keys. The default depends on the workload.
             rate: the maximum number of operations per second. By default there is no limit.
@@ -326,134 +332,108 @@ class RunningSystem:
             NoAnswer: a node did not answer the final reads, although no fault was active.
             ServerEnded: a server exited unexpectedly.
         """
-        asking = [self._loader(number) for number in range(clients)]
-        try:
-            methods = await self._methods(asking)
-            found = find_workload(workload, methods=methods, keys=keys)
-        except (OSError, WorkloadError) as why:
-            raise NotJudged(f"cannot run the workload: {why}") from why
-        system = self.cluster.system
-        is_first = self.recording.model is None
-        if is_first and isinstance(system, Database) and TXN in found.operations:
-            consistency = consistency or system.guarantee
-        self.recording.judge_by(checked_as(workload), consistency)
-        played, stop = Played(), trio.Event()
-        # Each earlier request used at most one number and recorded at least one event, so the
-        # numbers from here on are unused.
-        earlier_events = len(self.recording.load.events)
-        load = numbered_from(earlier_events, found.load)
-        load = stagger(load, rate=rate) if rate else load
-        async with trio.open_nursery() as loading:
-            loading.start_soon(self._play, load, asking, stop, played)
-            if not self._has_active_fault():
-                await self._warm_up(found, earlier_events)
-            yield played
-            stop.set()
+        tested, observed = await self._prepare(workload, clients=clients, keys=keys, rate=rate)
+        self._check_with(workload, tested.workload, consistency)
+        began, seen = trio.current_time(), len(self.recording.load.events)
+        with bare_errors():
+            async with trio.open_nursery() as loading:
+                loading.start_soon(tested.load)
+                if not self._has_active_fault():
+                    await self._warm_up(tested.workload, seen)
+                yield tested.played
+                tested.stop_loading()
+        self._observed.load_s += trio.current_time() - began
         await self.settle()
-        self._refuse_ends()
-        _refuse_defects(asking)
-        if found.settles:
-            await trio.sleep(self.cluster.system.settle_s)
-        await self._read_finally(found, tuple(played.keys))
-        self._refuse_silence(found)
+        self._refuse_ends(tested, observed)
+        with bare_errors():
+            stuck = await tested.read_finally(has_faults=self._has_active_fault())
+        self._refuse_ends(tested, observed)
+        if stuck is not None:
+            raise NoAnswer(f"{stuck}{self._last_error()}")
+        self._refuse_silence(observed.asked)
 
-    async def _methods(self, clients: Sequence[Client]) -> set[str]:
-        """Return the methods of the adapter's client, asking a node that is running if possible."""
+    async def _prepare(
+        self, workload: Workload | str, *, clients: int, keys: int | None, rate: float | None
+    ) -> tuple[AdapterRun, Observed]:
+        """Prepare one load as `gong run` does, with processes and values that no other load uses."""
+        shared = self.run.context
+        observed = Observed(
+            workload=None if isinstance(workload, str) else workload,
+            fault_stats=self._observed.fault_stats,
+            tracebacks=self._observed.tracebacks,
+            notes=self._observed.notes,
+        )
+        options = msgspec.structs.replace(
+            shared.options,
+            clients=clients,
+            rate=rate,
+            seed=shared.options.seed + self._processes.start,
+        )
+        context = replace(shared, options=options, observed=observed, recorder=self.recording.load)
+        if len(self._processes) < concurrency_of(options):
+            raise Misuse(f"the loads of a test can have at most {_CLIENTS_MAX:,} clients")
+        tested = AdapterRun(self.cluster, context, served=self._served, processes=self._processes)
+        tested.played.keeps_latencies = True
+        self._processes = self._processes[concurrency_of(options) :]
         running = set(filter(self.cluster.is_up, self.nodes)) - self._paused
-        client = next((each for each in clients if each.node.number in running), clients[0])
-        try:
-            return await client.methods()
-        except Exception as why:
-            await client.close()
-            if not self._has_active_fault():
-                raise
-            raise NotJudged(
-                f"cannot run the workload: creating a client of {client.node.name} during a fault "
-                f"raised {type(why).__name__}: {why}; begin the load before the fault"
-            ) from why
+        if problem := await tested.fit(workload, keys=keys, node=min(running, default=1)):
+            advice = "; begin the load before the fault" * self._has_active_fault()
+            raise NotJudged(f"cannot run the workload: {problem}{advice}")
+        load = numbered_from(next(self._first_values), tested.workload.load)
+        tested.workload = replace(tested.workload, load=load)
+        return tested, observed
+
+    def _check_with(self, given: Workload | str, workload: Workload, level: str | None) -> None:
+        """Set the model and the invariants that check the history when the test ends."""
+        system, is_first = self.cluster.system, self.recording.model is None
+        if is_first and isinstance(system, Database) and TXN in workload.operations:
+            level = level or system.guarantee
+        self.run.invariants |= dict.fromkeys(workload.invariants)
+        if workload.model is None:
+            self.recording.was_read = True
+        else:
+            model = checked_as(given) if isinstance(given, str) else workload.model
+            self.recording.judge_by(model, level)
 
     async def _warm_up(self, workload: Workload, seen: int) -> None:
         """Wait for a response to each kind of operation, among the events after the first `seen`.
 
         The first fault then has data to damage, and a short block is not inconclusive by chance.
         """
-        events, unanswered = self.recording.load.events, set(workload.operations)
+        events, answered = self.recording.load.events, set[str | None]()
         with trio.move_on_after(_WARM_UP_TIMEOUT_S):
-            while unanswered:
+            while not (answered and answered >= set(workload.operations)):
                 await trio.sleep(_LOOK_AGAIN_S)
                 new = events[seen:]
                 seen += len(new)
-                unanswered -= _answered(new)
+                answered |= _answered(new)
 
     def _has_active_fault(self) -> bool:
         is_down = not all(map(self.cluster.is_up, self.nodes))
         return bool(is_down or self._is_cut or self._paused or self._disks.failures)
 
-    async def _read_finally(self, workload: Workload, keys: Sequence[Any]) -> None:
-        """Read every key from each node or, during a fault, once from each healthy node."""
-
-        async def read_all(client: Client) -> Played:
-            played = await self._play(workload.final(keys), [client])
-            _refuse_defects([client])
-            return played
-
-        limit_s = ANSWER_TIMEOUT_S + len(keys) * _READ_S
-        if self._has_active_fault():
-            # A node that cannot reach the others may be right not to respond.
-            nodes = await self.cluster.healthy()
-            for node in (*nodes, *nodes[: len(nodes) > 1]):
-                with trio.move_on_after(limit_s):
-                    await read_all(self._loader(node - 1))
-            return
-        problem = await read_each_node(
-            [self._loader(node - 1) for node in self.nodes],
-            read_all,
-            limit_s=limit_s,
-            has_secondaries=len(self._served) < len(self.nodes),
-        )
-        if problem is not None:
-            self._refuse_ends()
-            raise NoAnswer(f"{problem} within {limit_s:.0f} s{self._last_error()}")
-
-    def _loader(self, number: int) -> Client:
-        process = next(self._numbers)
-        assert process < _CLIENTS_MAX, f"a test can have at most {_CLIENTS_MAX} clients"
-        places = self.cluster.client_places
-        return Client(
-            self.cluster.system,
-            places[number % len(places)],
-            self.recording.load,
-            number=process,
-            concurrency=_CLIENTS_MAX,
-        )
-
-    async def _play(
-        self,
-        load: Load,
-        clients: Sequence[Client],
-        stop: trio.Event | None = None,
-        played: Played | None = None,
-    ) -> Played:
-        random = Random(SystemRandom().getrandbits(64))
-        return await play_with(
-            clients, load, random=random, stop=stop, played=played, served=self._note_served
-        )
-
-    def _note_served(self, client: Client) -> None:
-        if not self._has_had_fault:
-            self._served.add(client.node.number)
-
-    def _refuse_ends(self) -> None:
-        self._refuse_lost_hosts()
+    def observe(self) -> None:
+        """Record the unexpected exits and the protocol violations so far, for the verdict."""
         self.cluster.check_alive()
-        if self.cluster.unexpected_ends:
-            raise ServerEnded("; ".join(self.cluster.unexpected_ends))
+        ends = [*self.cluster.unexpected_ends, *self.cluster.system.complaints()]
+        self._observed.unexpected_ends = ends
 
-    def _refuse_silence(self, workload: Workload) -> None:
+    def _refuse_ends(self, tested: AdapterRun, observed: Observed) -> None:
+        self._refuse_lost_hosts()
+        tested.end()
+        if observed.unexpected_ends:
+            self.run.reported.update(observed.unexpected_ends)
+            raise ServerEnded("; ".join(observed.unexpected_ends))
+        if observed.defects:
+            raise NotJudged(f"the adapter has a bug: {'; '.join(observed.defects)}")
+        if observed.problem:
+            raise NotJudged(observed.problem)
+
+    def _refuse_silence(self, asked: Sequence[str]) -> None:
         """Raise NotJudged if so little happened that the history would pass vacuously."""
         events = self.recording.load.events
         answered = _answered(events)
-        for f in workload.operations:
+        for f in asked:
             if f not in answered:
                 errors = Counter(
                     event.error
@@ -465,7 +445,7 @@ class RunningSystem:
                 else:
                     why = self._last_error()
                 raise NotJudged(f"the load is inconclusive: no {f} was ever answered{why}")
-        if TXN in workload.operations:
+        if TXN in asked:
             operations = pair(enumerate(events, start=1)).operations
             if reason := too_little_contention(operations):
                 raise NotJudged(f"the load is inconclusive: {reason.removeprefix('too quiet: ')}")
@@ -496,7 +476,9 @@ def numbered_from(number: int, load: Load) -> Load:
     A second load on a system uses the same keys. If it wrote the same values as the first load, a
     stale read could not be distinguished from a fresh one.
     """
-    if isinstance(load, ObjectsLoad | TransactionsLoad):
+    if isinstance(load, ObjectsLoad):
+        return replace(load, first=number)
+    if isinstance(load, TransactionsLoad | CustomLoad):
         return replace(load, number=number)
     context: Any = load
     parts = {each.name: getattr(load, each.name) for each in fields(context)}
@@ -522,12 +504,6 @@ def _definite_in(system: System) -> type[BaseException]:
         """Never raised."""
 
     return Definite
-
-
-def _refuse_defects(clients: Sequence[Client]) -> None:
-    defects = dict.fromkeys(defect for client in clients for defect in client.defects)
-    if defects:
-        raise NotJudged(f"the adapter has a bug: {'; '.join(defects)}")
 
 
 def _answered(events: Sequence[Event]) -> set[str | None]:

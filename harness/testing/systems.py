@@ -15,7 +15,6 @@ when the test ends. The first system shares its history with the fixture `record
 further system has its own.
 """
 
-import shutil
 import time
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import (
@@ -27,32 +26,37 @@ from functools import partial
 from pathlib import Path
 from random import SystemRandom
 from types import TracebackType
-from typing import Any, Self
+from typing import Any, Literal, Self
 
 import pytest
 import trio
 
 from gong.harness.adapters.catalogue import UnknownSystem, find_system
-from gong.harness.cluster.clocks import why_clock_faults_are_unavailable, why_not as why_no_clocks
-from gong.harness.cluster.disk.mount import open_disks, why_not as why_no_disks
+from gong.harness.cluster.clocks import why_not as why_no_clocks
+from gong.harness.cluster.disk.mount import why_not as why_no_disks
 from gong.harness.cluster.hooks import NO_NETWORK
-from gong.harness.cluster.hosts.network import HostNetwork, open_hosts
 from gong.harness.cluster.hosts.transport import find_transport, parse_hosts
 from gong.harness.cluster.interface import Node, System
-from gong.harness.cluster.network.interface import Network
-from gong.harness.cluster.network.opening import Kind, open_network
-from gong.harness.cluster.nodes import open_system
+from gong.harness.cluster.network.opening import Kind
 from gong.harness.errors import InputError
+from gong.harness.faults.kinds import Need
 from gong.harness.log_times import timing_logs
+from gong.harness.own_store.adapter import OwnStore
+from gong.harness.run.adapter_run import Adapted, AdapterRun
+from gong.harness.run.definition import system_name
 from gong.harness.run.host_requirements import count_nodes
-from gong.harness.testing.clocks import open_skewed_clocks
+from gong.harness.run.options import OWN, PYTEST, RunOptions
+from gong.harness.run.testbed import open_testbed
+from gong.harness.testing.clocks import SkewedClocks
 from gong.harness.testing.disks import DiskFailure
 from gong.harness.testing.errors import Misuse, NotJudged
 from gong.harness.testing.evidence import Evidence
 from gong.harness.testing.loop import Held, LoopThread
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.running import ASKING, RunningSystem
-from gong.harness.workloads import Played
+from gong.harness.testing.verdict import ManualRun
+from gong.harness.workloads import Played, Workload
+from gong.node.runtime.nursery import bare_errors
 
 
 class BlockingSystem:
@@ -69,6 +73,11 @@ class BlockingSystem:
         The first system of a test shares it with the fixture `recording`.
         """
         return self._running.recording
+
+    @property
+    def path(self) -> Path:
+        """The run directory. It receives the history and the report when the test ends."""
+        return self._running.path
 
     @property
     def nodes(self) -> Sequence[int]:
@@ -157,7 +166,7 @@ class BlockingSystem:
 
     def load(
         self,
-        workload: str = "kv",
+        workload: Workload | str = "kv",
         *,
         clients: int = ASKING,
         keys: int | None = None,
@@ -176,12 +185,20 @@ class Systems:
     """The value of the fixture `system`. The systems that it starts stop when the test ends."""
 
     def __init__(
-        self, evidence: Evidence, new_directory: Callable[[str], Path], *, default: str = ""
+        self,
+        evidence: Evidence,
+        new_directory: Callable[[str], Path],
+        *,
+        default: str = "",
+        seed: int | None = None,
     ) -> None:
+        self.seed = SystemRandom().randrange(1_000_000) if seed is None else seed
+        """The seed of the test's requests and power cuts. `--gong-seed` sets it."""
         self._evidence = evidence
         self._new_directory = new_directory
         self._default = default
         self._running = ExitStack()
+        self._data = self._running.enter_context(ExitStack())
         self._loop: LoopThread | None = None
 
     def __call__(
@@ -190,7 +207,7 @@ class Systems:
         *,
         nodes: int | None = None,
         network: Kind = "direct",
-        disks: bool = False,
+        disks: bool | Literal["ext4", "posix"] = False,
         clocks: bool = False,
         hosts: str | Sequence[str] | None = None,
         transport: str | None = None,
@@ -203,7 +220,7 @@ class Systems:
             nodes: the number of nodes. The default is the adapter's `nodes`.
             network: the kind of network. Pass "proxies" to be able to cut links.
             disks: whether to mount gong's file system on the data directories, for disk faults. The
-                test is skipped if the machine does not allow that.
+                test is skipped if the machine does not allow that. A string names the disk model.
             clocks: whether to start the servers on movable clocks, for clock faults. The test is
                 skipped if it is not installed.
             hosts: the machine of each node, as for `gong run --hosts`.
@@ -230,6 +247,7 @@ class Systems:
         )
         running = held.__enter__()
         self._running.push(held)
+        running.run.observe = partial(self._loop.do, running.observe)
         return BlockingSystem(running, self._loop)
 
     def open(
@@ -238,7 +256,7 @@ class Systems:
         *,
         nodes: int | None = None,
         network: Kind = "direct",
-        disks: bool = False,
+        disks: bool | Literal["ext4", "posix"] = False,
         clocks: bool = False,
         hosts: str | Sequence[str] | None = None,
         transport: str | None = None,
@@ -250,15 +268,14 @@ class Systems:
             if network != "direct" or disks or clocks:
                 raise Misuse("hosts= cannot be combined with network=, disks= or clocks=")
             try:
-                names = parse_hosts(hosts)
-                nodes = count_nodes(found, len(names), nodes)
-                remote = open_hosts(names, find_transport(transport), wants_cuts=True)
+                hosts = tuple(map(str, parse_hosts(hosts)))
+                nodes = count_nodes(found, len(hosts), nodes)
+                find_transport(transport)
             except InputError as why:
                 raise Misuse(f"hosts={hosts!r}: {why}") from why
-            return self._open(found, nodes, remote, has_disks=False, has_clocks=False)
-        if transport is not None:
+        elif transport is not None:
             raise Misuse("transport=: name the machines with hosts=")
-        if missing := found.missing():
+        elif missing := found.missing():
             pytest.skip(missing)
         if network != "direct" and not found.implements("command"):
             raise Misuse(f"network={network!r}: {NO_NETWORK}")
@@ -266,57 +283,57 @@ class Systems:
             raise Misuse("disks= and clocks= need an adapter with `command`")
         if problem := (disks and why_no_disks()) or (clocks and why_no_clocks()):
             pytest.skip(problem)
-        nodes = nodes or found.nodes
-        local = open_network(network, nodes=nodes, random=SystemRandom())
-        return self._open(found, nodes, local, has_disks=disks, has_clocks=clocks)
+        options = RunOptions(
+            test=PYTEST,
+            system=system_name(found),
+            workload="pytest",
+            replicas=nodes or found.nodes,
+            clients=ASKING,
+            network=network,
+            disk_model="posix" if disks == "posix" else "ext4",
+            hosts=tuple(hosts or ()),
+            transport=transport,
+            seed=self.seed,
+            out=self._new_directory("system"),
+        )
+        return self._open(found, options, [Need.DISK] * bool(disks) + [Need.CLOCK] * clocks)
 
     @asynccontextmanager
     async def _open(
-        self,
-        system: System,
-        nodes: int,
-        opening: AbstractAsyncContextManager[Network],
-        *,
-        has_disks: bool,
-        has_clocks: bool,
+        self, system: System, options: RunOptions, needs: Sequence[Need]
     ) -> AsyncIterator[RunningSystem]:
-        directory = self._new_directory("system")
-        self._evidence.logs.append(directory / "logs")
-        timing = ExitStack()
-        try:
-            timing.enter_context(timing_logs(directory / "logs", time.perf_counter_ns))
-            random = SystemRandom()  # chooses ports, which must differ between tests
-            places = {n: directory / "data" / f"n{n}" for n in range(1, nodes + 1) if has_disks}
+        run = ManualRun.create(options, SharedRecording())
+        logs, observed = run.context.directory.path / "logs", run.context.observed
+        self._evidence.logs.append(logs)
+        self._data.callback(run.remove_data_unless_failed)
+        with timing_logs(logs, time.perf_counter_ns), bare_errors():
             async with (
-                open_disks(places, directory / "disks.log") as disks,
-                open_skewed_clocks(directory / "clocks", nodes * has_clocks) as skewed,
-                opening as network,
-                open_system(
-                    system, directory=directory, nodes=nodes, random=random, network=network
-                ) as cluster,
+                open_testbed(Adapted(system, wants_cuts=True), run.context, needs) as testbed,
+                trio.open_nursery() as skewing,
             ):
-                for node, clock in skewed.clocks.items():
-                    cluster.use_clock(node, clock)
-                await cluster.start_all()
-                if why := why_clock_faults_are_unavailable(
-                    pid for n in skewed.clocks for pid in cluster.processes(n)
-                ):
-                    raise NotJudged(why)
-                for disk in disks.values():
-                    await disk.sync()  # as if the system had been installed long ago
-                new_recording = self._evidence.recording_of_system
-                running = RunningSystem(cluster, new_recording(), new_recording, disks, skewed)
+                if problem := await testbed.start():
+                    raise NotJudged(problem)
+                await testbed.sync_disks()
+                assert isinstance(testbed.tested, AdapterRun)
+                run.recording = self._evidence.recording_of_system()
+                running = RunningSystem(
+                    testbed.tested.cluster,
+                    run,
+                    self._evidence.recording_of_system,
+                    testbed.disks,
+                    SkewedClocks(testbed.clocks, skewing),
+                )
                 await running.wait_reachable(*running.nodes)
+                self._evidence.runs.append(run)
                 try:
                     yield running
                 finally:
                     await running.close_clients()
-            lost = network.problems if isinstance(network, HostNetwork) else []
-            if errors := cluster.hook_errors + lost:  # such as a fault that could not be undone
-                raise NotJudged("; ".join(errors))
-        finally:
-            timing.close()
-            self._running.callback(shutil.rmtree, directory, ignore_errors=True)
+                    running.observe()
+                skewing.cancel_scope.cancel()
+        if problem := observed.problem:  # such as a fault that could not be undone
+            observed.problem = None
+            raise NotJudged(problem)
 
     def _found(self, adapter: type[System] | System | str | None) -> System:
         __tracebackhide__ = True
@@ -327,7 +344,7 @@ class Systems:
                 "gong_system = FILE.py:CLASS in the pytest configuration"
             )
         if isinstance(named, str):
-            return find_system(named)
+            return OwnStore() if named == OWN else find_system(named)
         return named if isinstance(named, System) else named()
 
     def __enter__(self) -> Self:

@@ -61,6 +61,8 @@ class ObjectsLoad(Load):
     """The object at each key index, or None if it has had no request."""
     is_keyed: bool
     number: int = 0
+    first: int = 0
+    """An offset for the numbers in values, which keeps those of several loads apart."""
 
     def next(self, context: Context) -> Step:
         """Return a request for any free client."""
@@ -72,7 +74,7 @@ class ObjectsLoad(Load):
         f = self.operations[
             bisect(self.sums, random.random() * self.sums[-1], hi=len(self.sums) - 1)
         ]
-        number = self.number if context.serial is None else context.serial
+        number = self.first + (self.number if context.serial is None else context.serial)
         f, value = self.habit.ask(f, number, subject.seen, random)
         method = self.habit.methods.get(f)
         request = filled_in(Request(f, subject.key, value, method=method), context)
@@ -105,6 +107,7 @@ class ObjectsLoad(Load):
             self.objects.having(place, subject),
             self.is_keyed,
             number,
+            self.first,
         )
 
 

@@ -221,7 +221,7 @@ def test_what_goes_wrong_is_said_beside_the_line_of_the_test(suite: pytest.Pytes
 
 
 def test_a_server_that_never_works_again_fails_the_test(suite: pytest.Pytester) -> None:
-    suite.makeconftest("from gong.harness.testing import running; running.ANSWER_TIMEOUT_S = 1.0")
+    suite.makeconftest("from gong.harness.run import adapter_run; adapter_run.HEAL_TIMEOUT_S = 1.0")
     suite.makepyfile(
         test_it="""
         import time
@@ -260,7 +260,7 @@ def test_a_server_that_never_works_again_fails_the_test(suite: pytest.Pytester) 
     )
     done = suite.runpytest_subprocess(*PLUGIN, "--tb=short", timeout=TIMEOUT_S)
     done.stdout.fnmatch_lines(
-        ["*NoAnswer: n1 did not answer the final reads within * s; *: the database is locked*"]
+        ["*NoAnswer: n1 did not answer the final reads *; *: the database is locked*"]
     )
     done.assert_outcomes(passed=1, failed=1)
 

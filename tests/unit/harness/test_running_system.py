@@ -13,9 +13,10 @@ from gong.harness.adapters import Node, System
 from gong.harness.cluster.nodes import SystemCluster, open_system
 from gong.harness.testing.errors import NotJudged
 from gong.harness.testing.recording import SharedRecording
-from gong.harness.testing.running import RunningSystem, numbered_from
+from gong.harness.testing.running import numbered_from
 from gong.harness.workloads import WORKLOADS, Workload, find_workload, simulate
 from gong.history import Ok, Outcome
+from tests.support.manual_runs import running_system
 
 WITHOUT_VALUES = ("counter", "mutex", "eventual-counter", "unique-ids")
 TAKE_OFFSETS = ("poll", "commit_offset", "log_read")
@@ -43,10 +44,10 @@ class Client:
         raise OSError(value, "no")
 
 
-def test_the_adapter_decides_which_errors_of_a_client_are_definite() -> None:
+def test_the_adapter_decides_which_errors_of_a_client_are_definite(tmp_path):
     recording = SharedRecording()
     cluster = cast("SystemCluster", SimpleNamespace(system=Refusing()))
-    client = RunningSystem(cluster, recording).recorded(Client(), model="kv")
+    client = running_system(cluster, tmp_path, recording).recorded(Client(), model="kv")
     for value, kind in ((1, OSError), (2, OSError), (3, KeyboardInterrupt)):
         with pytest.raises(kind):
             client.put("x", value)
@@ -93,7 +94,7 @@ async def running(system, directory, clock):
     async with open_system(system, directory=directory, random=Random()) as cluster:
         await cluster.start_all()
         clock.autojump_threshold = 0  # not earlier, because starting waits for threads
-        yield RunningSystem(cluster, SharedRecording())
+        yield running_system(cluster, directory)
         clock.autojump_threshold = float("inf")
 
 
@@ -133,7 +134,7 @@ async def test_a_block_begins_at_once_during_a_fault(tmp_path, mock_clock):
 async def test_a_load_that_cannot_create_any_client_says_when_to_begin(tmp_path, mock_clock):
     async with running(InMemory(), tmp_path, mock_clock) as store:
         await pause_all(store)
-        with pytest.raises(NotJudged, match="cannot connect; begin the load before the fault"):
+        with pytest.raises(NotJudged, match=r"cannot connect .*; begin the load before the fault"):
             await store.load().__aenter__()
 
 

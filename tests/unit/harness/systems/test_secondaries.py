@@ -8,9 +8,8 @@ import trio
 from gong.harness.adapters import System
 from gong.harness.cluster.clients import Client
 from gong.harness.cluster.final_reads import read_each_node
-from gong.harness.cluster.load_runner import play_with
 from gong.harness.cluster.nodes import open_system
-from gong.harness.workloads import find_workload
+from gong.harness.workloads import find_workload, play
 from gong.history import Recorder
 
 
@@ -65,22 +64,7 @@ async def test_which_nodes_are_stuck(tmp_path, autojump_clock, gets, has_seconda
         ]
         assert problem == await read_each_node(
             clients,
-            lambda client: play_with([client], final, random=Random(0)),
+            lambda client: play(final, [client.perform], random=Random(0)),
             limit_s=11,
             has_secondaries=has_secondaries,
         )
-
-
-async def test_heard_gets_each_response_and_served_only_the_clients_that_succeed(
-    tmp_path, autojump_clock
-):
-    system, final = Nodes((serves, refuses)), find_workload("kv").final(["k0"])
-    recorder, heard, served = Recorder(None, keep_events=True), [], []
-    async with open_system(system, directory=tmp_path, nodes=2, random=Random()) as cluster:
-        for node in cluster.places:
-            client = Client(system, node, recorder, number=node.number, concurrency=5)
-            await play_with(
-                [client], final, random=Random(0), heard=heard.append, served=served.append
-            )
-    assert {response.node for response in heard} == {"n1", "n2"}
-    assert [client.node.name for client in served] == ["n1"]

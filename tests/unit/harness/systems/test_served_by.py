@@ -11,9 +11,9 @@ from gong.harness.cluster.clients import Client
 from gong.harness.cluster.nodes import open_system
 from gong.harness.testing.errors import NoAnswer
 from gong.harness.testing.recording import SharedRecording
-from gong.harness.testing.running import RunningSystem
 from gong.harness.workloads import Request
 from gong.history import Recorder, pair
+from tests.support.manual_runs import running_system
 from tests.support.places import nodes_below
 
 
@@ -89,7 +89,7 @@ async def test_an_invalid_node_is_a_bug_in_the_adapter_and_keeps_the_outcome(tmp
 async def test_a_client_in_pytest_records_the_node_too(tmp_path):
     recording = SharedRecording()
     async with open_system(Adapter(Routing), directory=tmp_path, random=Random()) as cluster:
-        client = await RunningSystem(cluster, recording).client(1)
+        client = await running_system(cluster, tmp_path, recording).client(1)
         await client.get("k")
         await client.get("name")
     assert [operation.node for operation in recording.operations] == ["n3", "db7"]
@@ -113,7 +113,7 @@ async def test_a_node_that_stops_redirecting_is_stuck(tmp_path, mock_clock):
         await cluster.start_all()
         mock_clock.autojump_threshold = 0  # not earlier, because starting waits for threads
         with pytest.raises(NoAnswer, match="n2 did not answer the final reads"):  # noqa: PT012
-            async with RunningSystem(cluster, SharedRecording()).load("register", clients=2):
+            async with running_system(cluster, tmp_path).load("register", clients=2):
                 await trio.sleep(1)
                 refusing.add("n2")
 

@@ -1,0 +1,49 @@
+"""Set up a system on the disks and clocks that its faults need, for `gong run` and for pytest."""
+
+from collections.abc import AsyncIterator, Collection, Mapping
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+
+from gong.harness.cluster.clocks import Clock, open_clocks, why_clock_faults_are_unavailable
+from gong.harness.cluster.disk.mount import Disk, open_disks
+from gong.harness.faults.kinds import Need
+from gong.harness.run.options import OWN
+from gong.harness.run.system_under_test import RunContext, SystemFactory, SystemUnderTest
+
+
+@dataclass(frozen=True, slots=True)
+class Testbed:
+    """A system, and the disks and clocks that gong controls for its nodes."""
+
+    tested: SystemUnderTest
+    disks: Mapping[int, Disk]
+    clocks: Mapping[int, Clock]
+
+    async def start(self) -> str | None:
+        """Start the nodes, or raise StartError. Return the reason if their clocks cannot be set."""
+        cluster = self.tested.cluster
+        for node, clock in self.clocks.items():
+            cluster.use_clock(node, clock)
+        await self.tested.start()
+        processes = (pid for node in self.clocks for pid in cluster.processes(node))
+        return why_clock_faults_are_unavailable(processes) or None
+
+    async def sync_disks(self) -> None:
+        """Make everything durable, as if the system had been installed long ago."""
+        for disk in self.disks.values():
+            await disk.sync()
+
+
+@asynccontextmanager
+async def open_testbed(
+    system: SystemFactory, context: RunContext, needs: Collection[object]
+) -> AsyncIterator[Testbed]:
+    """Prepare the system without starting it. Leaving the block ends all its processes."""
+    options, run = context.options, context.directory.path.absolute()
+    with_clock = range(1, options.replicas + 1) if Need.CLOCK in needs else ()
+    with_disk = range(1, options.replicas * options.shards + 1) if Need.DISK in needs else ()
+    prefix = "replica-" if options.system == OWN else "n"
+    places = {node: run / "data" / f"{prefix}{node}" for node in with_disk}
+    with open_clocks(run / "clocks", with_clock) as clocks:
+        async with open_disks(places, run / "disks.log") as disks, system.open(context) as tested:
+            yield Testbed(tested, disks, clocks)
