@@ -173,6 +173,7 @@ def perform(
         async def end_display_and_keep(observed: Observed, places: Sequence[NodePlace]) -> None:
             assert keep is not None
             display.cancel()
+            observed.faults_skipped |= run.faults_skipped
             await keep(directory, observed, places)
 
         async with trio.open_nursery() as showing:
@@ -184,9 +185,11 @@ def perform(
                 progress,
                 system=run.system,
                 plan=run.plan,
+                kinds=run.kinds,
                 keep=None if keep is None else end_display_and_keep,
             )
             showing.cancel_scope.cancel()
+        observed.faults_skipped |= run.faults_skipped
         return observed
 
     raise_limit()

@@ -55,6 +55,8 @@ class RunOptions(Struct, frozen=True, kw_only=True):
     """The duration of the load from the first response, without healing, final reads or check."""
     nemesis: tuple[str, ...] = ()
     """The names of the faults to inject. "all" stands for every fault that is supported."""
+    fault_files: tuple[str, ...] = ()
+    """The FILE.py:NAME of each fault that `--nemesis` gave in that form."""
     nemesis_interval_s: float | None = None
     """The time between the starts of faults. With None, their lengths and the gaps vary."""
     overlap: bool | None = None

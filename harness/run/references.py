@@ -22,7 +22,7 @@ def is_reference(text: str) -> bool:
 def load_reference(reference: str, kind: type[_T]) -> _T:
     """Run the file and return its object. NAME defaults to the name of `kind` in lower case.
 
-    Raises InputError.
+    The object is an instance or a subclass of `kind`. Raises InputError.
     """
     file, _, name = (reference, "", "") if reference.endswith(".py") else reference.rpartition(":")
     name = name or kind.__name__.lower()
@@ -34,13 +34,18 @@ def load_reference(reference: str, kind: type[_T]) -> _T:
         members = vars(module_from_file(Path(file)))
     except (Exception, SystemExit) as error:
         raise InputError(f"cannot load {file}: {with_place(error)}") from error
-    defined = {each: value for each, value in members.items() if isinstance(value, kind)}
+    defined = {
+        each: value
+        for each, value in members.items()
+        if issubclass(value if isinstance(value, type) else type(value), kind) and value is not kind
+    }
     if name not in defined:
         raise InputError(
             f"{file} has no gong.{kind.__name__} called {name}; it defines "
             f"{', '.join(defined) or 'none'}"
         )
-    return defined[name]
+    found: _T = defined[name]
+    return found
 
 
 def is_loading_a_file() -> bool:

@@ -60,7 +60,10 @@ def replay_notices(run: Path, given: Mapping[str, Any]) -> list[str]:
     options = replayed_options(run, given)
     stored = {name: value for name, value in options.items() if value and name not in given}
     names = [stored.get(name, "") for name in ("test", "system", "workload_file", "protocol")]
-    actions = [_code_of(name) for name in (*names, *stored.get("nemesis", ()))]
+    actions = [
+        _code_of(name)
+        for name in (*names, *stored.get("nemesis", ()), *stored.get("fault_files", ()))
+    ]
     if "hosts" in stored:
         actions.append(f"run commands on {', '.join(stored['hosts'])}")
     if "transport" in stored:

@@ -11,7 +11,7 @@ The history is written as the run proceeds. This module only reports what it did
 
 import signal
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from random import Random
 from threading import current_thread, main_thread  # noqa: TID251 - no thread is started
@@ -23,14 +23,16 @@ from gong.harness.cluster.disk.mount import DiskError
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.errors import StartError, UserCodeError
 from gong.harness.faults import Target
+from gong.harness.faults.fault import Kind
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan
-from gong.harness.faults.planning import Settings, make_plan
 from gong.harness.faults.schedule import Schedule
+from gong.harness.faults.selection import never_injected
 from gong.harness.log_times import timing_logs
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fail_fast import Watch, open_watch
-from gong.harness.run.options import ALL, RunOptions
+from gong.harness.run.fault_selection import plan_for
+from gong.harness.run.options import RunOptions
 from gong.harness.run.own_store import OwnReplicas
 from gong.harness.run.system_under_test import (
     Debuggable,
@@ -54,22 +56,6 @@ _KEPT: Final = "kept"
 _LOOK_AGAIN_S: Final = 0.01
 
 
-def plan_for(options: RunOptions, kinds: Sequence[str], *, timeout_s: float = 5.0) -> Plan:
-    """Generate the plan for these options and kinds of fault, and for this client timeout."""
-    is_all = ALL in options.nemesis
-    settings = Settings(
-        seed=options.seed,
-        nodes=options.replicas,
-        time_limit_s=options.time_limit_s,
-        interval_s=options.nemesis_interval_s,
-        timeout_s=timeout_s,
-        shuffles=is_all,
-        named=options.named_faults,
-        overlaps=is_all if options.overlap is None else options.overlap,
-    )
-    return make_plan(kinds, settings)
-
-
 async def run_cluster(
     options: RunOptions,
     directory: RunDirectory,
@@ -77,6 +63,7 @@ async def run_cluster(
     *,
     system: SystemFactory | None = None,
     plan: Plan | None = None,
+    kinds: Mapping[str, Kind] | None = None,
     keep: Keep | None = None,
 ) -> Observed:
     """Perform all phases of a run, but do not check the history.
@@ -89,6 +76,7 @@ async def run_cluster(
     system = system or OwnReplicas()
     if plan is None:
         plan = plan_for(options, options.named_faults)
+    kinds = kinds or {fault.kind: KINDS[fault.kind] for fault in plan}
     directory.write_plan(plan)
     header = {
         "workload": options.workload,
@@ -114,7 +102,7 @@ async def run_cluster(
                 progress=progress,
             )
             async with open_watch(options, directory.history, header, observed.streaming) as watch:
-                await _open_and_run(system, context, plan, watch, keep)
+                await _open_and_run(system, context, plan, kinds, watch=watch, keep=keep)
     return observed
 
 
@@ -144,18 +132,26 @@ async def _until_signal(observed: Observed, progress: Progress) -> AsyncIterator
 
 
 async def _open_and_run(
-    system: SystemFactory, context: RunContext, plan: Plan, watch: Watch, keep: Keep | None
+    system: SystemFactory,
+    context: RunContext,
+    plan: Plan,
+    kinds: Mapping[str, Kind],
+    *,
+    watch: Watch,
+    keep: Keep | None,
 ) -> None:
     try:
         with bare_errors(*_PROBLEMS):
-            needs = {need for fault in plan for need in KINDS[fault.kind].needs}
+            needs = {need for fault in plan for need in kinds[fault.kind].needs}
             async with open_testbed(system, context, needs) as testbed:
                 tested = testbed.tested
-                run = _Run(testbed, context, plan, watch=watch, keeps=keep is not None)
+                run = _Run(testbed, context, plan, kinds, watch=watch, keeps=keep is not None)
                 try:
                     await run.all_phases()
                     watch.end()
                     tested.end()
+                    if (observed := context.observed).problem is None and watch.alarm is None:
+                        observed.faults_skipped = never_injected(kinds, observed.fault_stats)
                     if keep is not None:
                         context.progress.phase = _KEPT
                         places = tested.places() if isinstance(tested, Debuggable) else ()
@@ -170,7 +166,14 @@ class _Run:
     """The phases of one run against one system."""
 
     def __init__(
-        self, testbed: Testbed, context: RunContext, plan: Plan, *, watch: Watch, keeps: bool
+        self,
+        testbed: Testbed,
+        context: RunContext,
+        plan: Plan,
+        kinds: Mapping[str, Kind],
+        *,
+        watch: Watch,
+        keeps: bool,
     ) -> None:
         self._plan = plan
         self._watch = watch
@@ -197,6 +200,7 @@ class _Run:
             target,
             plan,
             required=context.options.named_faults,
+            kinds=kinds,
             writes=lambda: context.progress.writes,
             store=context.directory.write_plan,
         )
@@ -214,7 +218,6 @@ class _Run:
                 await self._load_with_faults()
                 await self._watch.catch_up()
             if self._observed.problem is None and self._watch.alarm is None:
-                self._progress.phase = "healing"
                 with self._watch.until_alarm():
                     self._observed.stuck = await self._heal_and_read()
                     await self._watch.catch_up()
@@ -235,17 +238,22 @@ class _Run:
                 loading.start_soon(self._load, loading.cancel_scope)
                 with self._watch.until_alarm():
                     end = await self._time_to_end()
-                    await self._inject_faults(end)
-                    await trio.sleep_until(end)
-                # Let operations in flight finish. If they were cancelled, their outcomes would be
-                # unknown.
-                self._progress.phase = "healing"
-                self._tested.stop_loading()
+                    async with trio.open_nursery() as injecting:
+                        injecting.start_soon(self._inject_faults, end)
+                        await trio.sleep_until(end)
+                        self._stop_loading()  # undoing the last fault counts as healing
                 if self._watch.alarm is not None:
                     loading.cancel_scope.cancel()
                     if not self._keeps:
                         self.halt_after_alarm()  # closing the clients can take a second
         finally:
+            self._stop_loading()
+
+    def _stop_loading(self) -> None:
+        """Send no more requests. Those in flight may finish, or their outcomes would be unknown."""
+        if self._progress.phase == "loading":
+            self._progress.phase = "healing"
+            self._tested.stop_loading()
             self._observed.load_s = trio.current_time() - self._progress.started_at
 
     async def _load(self, loading: trio.CancelScope) -> None:

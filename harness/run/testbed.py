@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from gong.harness.cluster.clocks import Clock, open_clocks, why_clock_faults_are_unavailable
 from gong.harness.cluster.disk.mount import Disk, open_disks
-from gong.harness.faults.kinds import Need
+from gong.harness.faults.fault import Need
 from gong.harness.run.options import OWN
 from gong.harness.run.system_under_test import RunContext, SystemFactory, SystemUnderTest
 

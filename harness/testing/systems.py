@@ -39,7 +39,7 @@ from gong.harness.cluster.hosts.transport import find_transport, parse_hosts
 from gong.harness.cluster.interface import Node, System
 from gong.harness.cluster.network.opening import Kind
 from gong.harness.errors import InputError
-from gong.harness.faults.kinds import Need
+from gong.harness.faults.fault import Need
 from gong.harness.log_times import timing_logs
 from gong.harness.own_store.adapter import OwnStore
 from gong.harness.run.adapter_run import Adapted, AdapterRun

@@ -38,8 +38,10 @@ class FakeRun:
         *,
         system: SystemFactory | None,
         plan: Plan,
+        kinds: dict[str, object],
         keep: None,
     ) -> Observed:
+        assert {fault.kind for fault in plan} <= set(kinds)
         assert keep is None
         assert isinstance(system, OwnReplicas) == (options.system == "gong")
         self.options = options
@@ -196,7 +198,7 @@ def test_a_seed_is_drawn_when_none_is_given_and_kept(
 def test_namespaces_that_the_machine_does_not_allow_are_refused_before_the_run(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr("gong.harness.run.preparation.why_not", lambda: "set the sysctl")
+    monkeypatch.setattr("gong.harness.run.fault_selection.why_not", lambda: "set the sysctl")
     with pytest.raises(InputError, match="--network namespaces: set the sysctl"):
         run(monkeypatch, FakeRun(), "--network", "namespaces", "--out", tmp_path)
     assert list(tmp_path.iterdir()) == []

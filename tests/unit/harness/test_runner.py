@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -13,8 +13,9 @@ from trio.testing import MockClock, memory_stream_one_way_pair
 
 from gong.clients import Client, open_client
 from gong.harness.errors import StartError
+from gong.harness.faults import Fault
 from gong.harness.faults.kinds import KINDS
-from gong.harness.faults.process import CROWD_TRIES, DOWN_MIN_S
+from gong.harness.faults.process import CROWD_TRIES
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fail_fast import Watch
 from gong.harness.run.options import RunOptions
@@ -176,19 +177,16 @@ async def test_a_cluster_that_elects_nobody_is_not_loaded(
     assert load(directory.history).operations == []
 
 
-class Noting:
-    """A nemesis that harms nobody."""
+class Noting(Fault):
+    """A fault that only notes when it is injected."""
 
-    restarts = False
+    name = "kill"
 
     def __init__(self) -> None:
         self.struck_at: list[float] = []
 
-    async def strike(self) -> None:
+    async def inject(self, *_):
         self.struck_at.append(trio.current_time())
-
-    async def heal(self) -> None:
-        pass
 
 
 @pytest.mark.slow
@@ -199,13 +197,13 @@ async def test_time_counts_from_the_first_answer(
 
     @asynccontextmanager
     async def open_late(**named: Any) -> AsyncIterator[Client]:  # noqa: ANN401
-        await trio.sleep(3)
+        await trio.sleep_until(3.5)
         async with open_client(**named) as client:
             yield client
 
     monkeypatch.setattr("gong.harness.run.own_store.open_client", open_late)
     nemesis = Noting()
-    monkeypatch.setitem(KINDS, "kill", replace(KINDS["kill"], nemesis=lambda _: nemesis))
+    monkeypatch.setitem(KINDS, "kill", nemesis)
     observed, _, progress = await run(tmp_path, nemesis=("kill",))
     assert progress.ok > 0
     assert min(nemesis.struck_at) > 3
@@ -269,13 +267,20 @@ async def test_a_replica_that_never_serves_again_makes_the_cluster_stuck(
 
 
 @pytest.mark.slow
-async def test_a_strike_that_outlasts_the_time_limit_counts_as_time_under_load(
-    weather: Weather, autojump_clock: MockClock, tmp_path: Path
-) -> None:
-    """Clients go on until it is over; with less time, the rate would be too good."""
-    observed, _, _ = await run(tmp_path, time_limit_s=1.01, nemesis=("kill-leader",))
-    assert observed.fault_stats.faults == {"kill-leader": 1}
-    assert observed.load_s > 1.0 + DOWN_MIN_S
+async def test_undoing_the_last_fault_counts_as_healing_and_not_as_load(
+    weather, autojump_clock, tmp_path, monkeypatch
+):
+    class SlowToHeal(Noting):
+        name = "kill"
+
+        async def heal(self, _):
+            await trio.sleep(20)
+
+    monkeypatch.setitem(KINDS, "kill", SlowToHeal())
+    observed, _, _ = await run(tmp_path, time_limit_s=2.5, nemesis=("kill",))
+    assert observed.fault_stats.faults == {"kill": 1}
+    assert 2.5 <= observed.load_s < 3
+    assert observed.healing_s > 18
 
 
 @pytest.mark.slow
