@@ -9,7 +9,9 @@ from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.testing.errors import Misuse
 from gong.harness.testing.recording import SharedRecording
 
-DiskFailure: TypeAlias = Literal["full", "write-error", "sync-error", "slow", "corrupt"]
+DiskFailure: TypeAlias = Literal[
+    "full", "write-error", "sync-error", "read-error", "slow", "corrupt"
+]
 
 _NAMES: Final = {"full": "disk-full", "slow": "disk-slow", "corrupt": "corrupt"}
 """The names under which `gong run` injects these faults. The others are `disk-error`."""

@@ -67,6 +67,57 @@ async def test_each_fault_returns_its_error_until_it_is_healed(tmp_path):
         assert (root / "file").read_bytes() == bytes(100), "the failed sync lost the data"
 
 
+async def test_a_transient_fault_ends_by_itself_and_may_cut_a_write_short(tmp_path):
+    async with open_disks({1: tmp_path / "n1"}, tmp_path / "log") as disks:
+        with (tmp_path / "n1" / "file").open("w+b", buffering=0) as file:
+            await disks[1].inject("full", times=2, is_short=True)
+            assert [file.write(b"a" * 4000), file.write(b"b" * 200)] == [4000, 96]
+            with fails_with(errno.ENOSPC):
+                file.write(b"b" * 104)
+            file.write(b"c")
+            assert os.pread(file.fileno(), 1000, 4000) == b"b" * 96 + b"c"
+            await disks[1].inject("sync-error", times=1, after=1)
+            os.fsync(file)
+            with fails_with(errno.EIO):
+                os.fsync(file)
+            os.fsync(file)
+
+
+async def test_a_read_error_spares_data_that_has_not_left_the_page_cache(tmp_path):
+    old, new = tmp_path / "n1" / "old", tmp_path / "n1" / "new"
+    async with open_disks({1: old.parent}, tmp_path / "log") as disks:
+        old.write_text("synced")
+        await disks[1].sync()
+        new.write_text("unsynced")
+        assert old.read_text() == "synced"
+        await disks[1].inject("read-error")
+        with fails_with(errno.EIO):
+            old.read_text()
+        assert new.read_text() == "unsynced"
+        assert await disks[1].heal("read-error")
+        assert old.read_text() == "synced"
+
+
+async def test_an_unsupported_feature_fails_and_is_named(tmp_path):
+    file, notes = tmp_path / "n1" / "file", []
+    async with open_disks({1: file.parent}, tmp_path / "log", notes=notes):
+        file.write_text("data")
+        with fails_with(errno.EOPNOTSUPP):
+            os.setxattr(file, "user.colour", b"red")
+    (note,) = notes
+    assert "does not support extended attributes" in note
+
+
+async def test_a_long_directory_can_be_emptied_while_it_is_listed(tmp_path):
+    root = tmp_path / "n1"
+    async with open_disks({1: root}, tmp_path / "log"):
+        for number in range(400):
+            (root / f"{number:0200}").touch()
+        for entry in os.scandir(root):
+            Path(entry).unlink()
+        assert not any(root.iterdir())
+
+
 async def test_sockets_links_and_removed_open_files_work(tmp_path, monkeypatch):
     root = tmp_path / "n1"
     async with open_disks({1: root}, tmp_path / "log"):
@@ -143,10 +194,10 @@ async def test_no_mount_or_process_outlives_a_killed_run(tmp_path):
 
 
 def test_a_missing_package_is_named_and_all_does_without_it(monkeypatch):
-    monkeypatch.setattr(mount, "find_spec", lambda name: None)
+    monkeypatch.setattr(mount.shutil, "which", lambda *_, **__: None)
     mount.why_not.cache_clear()
     try:
-        with pytest.raises(InputError, match=r"power-cut: disk faults need .* mfusepy"):
+        with pytest.raises(InputError, match=r"power-cut: disk faults need .* fuse3"):
             prepare({"nemesis": "power-cut"})
         assert "power-cut" not in {fault.kind for fault in prepare({"nemesis": "all"}).plan}
     finally:

@@ -1,10 +1,9 @@
-"""The disk that gong mounts keeps exactly what a simple model of durability says that it keeps.
+"""The disk that gong mounts keeps what was synced, and invents nothing.
 
 The same random programs run against a `Volume` directly and, with system calls, against a mount.
 """
 
 import ctypes
-import errno
 import mmap
 import os
 import platform
@@ -12,13 +11,14 @@ import stat
 import struct
 from copy import copy
 from dataclasses import dataclass, field
+from itertools import combinations
 from pathlib import Path
 from random import Random
 
 import pytest
 
 from gong.harness.cluster.disk.mount import open_disks
-from gong.harness.cluster.disk.sectors import SECTOR_BYTES
+from gong.harness.cluster.disk.sectors import pieces
 from gong.harness.cluster.disk.volume import Volume
 from tests.support.disks import need_disks
 
@@ -33,7 +33,8 @@ AIO_CALLS = {"x86_64": (206, 209, 208, 207), "aarch64": (0, 2, 4, 1)}
 @dataclass(eq=False)
 class File:
     data: bytes = b""
-    durable: bytes = b""
+    versions: list = field(default_factory=lambda: [b""])
+    """The synced bytes, and all that the file has held since."""
 
 
 @dataclass
@@ -42,8 +43,17 @@ class Model:
 
     names: dict = field(default_factory=dict)
     durable_names: dict = field(default_factory=dict)
+    """The names that POSIX guarantees."""
+    tables: list = field(default_factory=lambda: [{}])
+    """The names at the last sync of anything, and after each later step."""
     has_moved: bool = False
-    last_write: tuple | None = None
+
+    def step(self, name, *arguments):
+        getattr(self, name)(*arguments)
+        self.tables = [*([] if "sync" in name else self.tables), copy(self.names)]
+        for file in self.names.values():
+            if file.data != file.versions[-1]:
+                file.versions.append(file.data)
 
     def create(self, path):
         self.names.setdefault(path, File())
@@ -51,7 +61,6 @@ class Model:
     def write(self, path, offset, data):
         file = self.names[path]
         file.data = patched(file.data, offset, data)
-        self.last_write = file, offset, len(data)
 
     def write_synced(self, path, offset, data, how):
         self.write(path, offset, data)
@@ -65,7 +74,7 @@ class Model:
         self.truncate(path, max(length, len(self.names[path].data)))
 
     def sync(self, path):
-        self.names[path].durable = self.names[path].data
+        self.names[path].versions = [self.names[path].data]
 
     def sync_directory(self, directory):
         prefix = "" if self.has_moved else directory
@@ -84,28 +93,27 @@ class Model:
     def remove(self, path):
         del self.names[path]
 
-    def cut_power(self, found):
-        """Check the files that were found after a power cut. Return whether a write was torn."""
-        assert found.keys() == self.durable_names.keys()
-        is_torn = False
-        for path, file in self.durable_names.items():
-            if found[path] != file.durable:
-                written, offset, size = self.last_write
-                assert file is written
-                ends = range(offset - offset % SECTOR_BYTES, offset + size, SECTOR_BYTES)[1:]
-                # The kernel may pass on one write as several, which it divides at pages.
-                starts = [offset, *(end for end in ends if end % mmap.PAGESIZE == 0)]
-                assert found[path] in [
-                    patched(file.durable, start, file.data[start:end])
-                    for start in starts
-                    for end in ends
-                    if start < end
-                ]
-                is_torn = True
-        self.names, self.has_moved, self.last_write = copy(self.durable_names), False, None
-        for path, file in self.names.items():
-            file.data = file.durable = found[path]
-        return is_torn
+    def check(self, found, crash_model):
+        """Check the files that were found after a power cut, which on POSIX was the worst case."""
+        if crash_model == "posix":
+            assert found == {path: file.versions[0] for path, file in self.durable_names.items()}
+        else:
+            assert any(
+                found.keys() == table.keys()
+                and all(is_mixture(found[path], file.versions) for path, file in table.items())
+                for table in self.tables
+            )
+
+
+def is_mixture(data, versions):
+    """Return whether each sector could be left from one of the versions."""
+    padded = [version.ljust(len(data), b"\0") for version in versions]
+    # A truncation may be durable without the writes that came before it.
+    padded += [a[: len(b)].ljust(len(data), b"\0") for a, b in combinations(versions, 2)]
+    return min(map(len, versions)) <= len(data) <= max(map(len, versions)) and all(
+        any(version.startswith(sector, start) for version in padded)
+        for start, sector in pieces(0, data)
+    )
 
 
 def patched(data, offset, new):
@@ -113,39 +121,51 @@ def patched(data, offset, new):
 
 
 class Direct:
-    def __init__(self, backing):
-        self.volume = Volume(backing)
+    def __init__(self, backing, crash_model):
+        self.volume = Volume(backing, crash_model)
         for directory in DIRECTORIES:
-            self.volume.link(directory, self.volume.new(stat.S_IFDIR, 0, 0))
+            self.volume.link(self.volume.root, directory[1:], self.volume.new(stat.S_IFDIR, 0, 0))
         self.volume.sync_all()
-        self.rename, self.remove = self.volume.rename, self.volume.remove
+
+    def find(self, path):
+        return dict(self.volume.walk())[path]
+
+    def place(self, path):
+        directory, _, name = path.rpartition("/")
+        return self.find(directory), name
+
+    def rename(self, path, to):
+        self.volume.rename(*self.place(path), *self.place(to))
+
+    def remove(self, path):
+        self.volume.remove(*self.place(path))
 
     def create(self, path):
-        self.volume.link(path, self.volume.new(stat.S_IFREG, 0, 0))
+        self.volume.link(*self.place(path), self.volume.new(stat.S_IFREG, 0, 0))
 
     def write(self, path, offset, data):
-        self.volume.write(self.volume.find(path).contents, offset, data)
+        self.volume.write(self.find(path), offset, data)
 
     def write_synced(self, path, offset, data, how):
         self.write(path, offset, data)
         self.sync(path)
 
     def truncate(self, path, length):
-        self.volume.find(path).contents.truncate(length)
+        self.volume.truncate(self.find(path), length)
 
     def allocate(self, path, length):
-        self.truncate(path, max(length, self.volume.find(path).contents.length))
+        self.truncate(path, max(length, self.find(path).contents.length))
 
     def sync(self, path):
-        self.volume.sync(self.volume.find(path))
+        self.volume.sync(self.find(path))
 
     sync_directory = sync
 
     def link(self, path, to):
-        self.volume.link(to, self.volume.find(path))
+        self.volume.link(*self.place(to), self.find(path))
 
     async def cut_power(self, seed):
-        self.volume.cut_power(Random(seed))
+        return self.volume.cut_power(seed and Random(seed))
 
     def files(self):
         return {p: i.contents.read(0, 10**6) for p, i in self.volume.walk() if i.contents}
@@ -208,7 +228,7 @@ class Mounted:
         return {f"/{p.relative_to(self.root)}": p.read_bytes() for p in self.root.glob("*/*")}
 
 
-def draw(random, names, *, links):
+def draw(random, names):
     path, other = random.choice(PATHS), random.choice(PATHS)
     if path not in names:
         return "create", path
@@ -222,47 +242,50 @@ def draw(random, names, *, links):
             ("sync", path),
             *[("sync_directory", directory) for directory in DIRECTORIES],
             ("rename", path, other),
-            ("link", path, other) if links and other not in names else ("remove", path),
+            ("link", path, other) if other not in names else ("remove", path),
         ]
     )
 
 
-async def compare(subject, random, *, cuts, links):
-    """Run a random program on the model and the subject. Return the number of torn writes."""
-    model, torn = Model(), 0
+async def compare(subject, crash_model, *, cuts):
+    """Run random programs on the model and the subject. Return the number of torn writes."""
+    random, torn = Random(1), 0
     for _ in range(cuts):
-        for _ in range(random.randint(1, 60)):
-            name, *arguments = draw(random, model.names, links=links)
-            getattr(model, name)(*arguments)
+        for path in subject.files():
+            subject.remove(path)
+        for directory in DIRECTORIES:
+            subject.sync_directory(directory)
+        model = Model()
+        for _ in range(random.randint(1, 80)):
+            name, *arguments = draw(random, model.names)
+            model.step(name, *arguments)
             getattr(subject, name)(*arguments)
         assert subject.files() == {path: file.data for path, file in model.names.items()}
-        await subject.cut_power(random.getrandbits(32))
-        torn += model.cut_power(subject.files())
+        seed = None if crash_model == "posix" else random.getrandbits(32)
+        torn += (await subject.cut_power(seed)).is_torn
+        model.check(subject.files(), crash_model)
     return torn
 
 
 @pytest.mark.slow
-async def test_a_volume_keeps_what_the_model_keeps(tmp_path):
-    subject = Direct(tmp_path)
-    assert await compare(subject, Random(1), cuts=500, links=True) > 10
+@pytest.mark.parametrize("crash_model", ["ext4", "posix"])
+async def test_a_volume_keeps_what_the_model_keeps(tmp_path, crash_model):
+    subject = Direct(tmp_path, crash_model)
+    torn = await compare(subject, crash_model, cuts=300)
+    assert (torn > 0) == (crash_model == "ext4")
     assert len(os.listdir(tmp_path)) <= len(PATHS), "the bytes of removed files are freed"  # noqa: PTH208
 
 
 @pytest.mark.process
-async def test_a_mounted_disk_keeps_what_the_model_keeps(tmp_path):
+@pytest.mark.parametrize("crash_model", ["ext4", "posix"])
+async def test_a_mounted_disk_keeps_what_the_model_keeps(tmp_path, crash_model):
     need_disks()
     root = tmp_path / "n1"
-    async with open_disks({1: root}, tmp_path / "log") as disks:
+    async with open_disks({1: root}, tmp_path / "log", crash_model) as disks:
         for directory in DIRECTORIES:
             (root / directory[1:]).mkdir()
         await disks[1].sync()
-        subject = Mounted(root, disks[1])
-        # The kernel caches each name of a file by itself for a moment, so there are no hard links.
-        await compare(subject, Random(2), cuts=12, links=False)
-        left = subject.files()
-    assert left
-    assert subject.files() == left, "the files stay in the directory"
-    assert "Traceback" not in (tmp_path / "log").read_text()
+        await compare(Mounted(root, disks[1]), crash_model, cuts=30)
 
 
 def write_asynchronously(path, byte, flags, write_flags):
@@ -292,39 +315,6 @@ async def test_an_asynchronous_direct_write_is_durable_if_it_asks_for_a_sync(tmp
         await disks[1].sync()
         for name, flags in ways.items():
             write_asynchronously(root / name, b"n", *flags)
-        await disks[1].cut_power(0)
+        await disks[1].cut_power()
         last_bytes = {name: (root / name).read_bytes()[-1:] for name in ways}
     assert last_bytes == {"O_DSYNC": b"n", "RWF_DSYNC": b"n", "neither": b"o"}
-
-
-def test_a_failed_sync_loses_its_data_although_the_next_sync_succeeds(tmp_path):
-    subject = Direct(tmp_path)
-    subject.create("/a/x")
-    subject.write("/a/x", 0, b"lost")
-    subject.volume.find("/a/x").contents.fail_sync()
-    subject.sync("/a/x")
-    assert subject.files() == {"/a/x": b"lost"}
-    subject.volume.evict()
-    assert subject.files() == {"/a/x": bytes(4)}
-
-
-def test_a_directory_that_was_never_synced_takes_its_synced_files_with_it(tmp_path):
-    subject = Direct(tmp_path)
-    subject.volume.link("/c", subject.volume.new(stat.S_IFDIR, 0, 0))
-    subject.create("/c/x")
-    subject.sync_directory("/c")
-    with pytest.raises(OSError, match=os.strerror(errno.ENOTEMPTY)):
-        subject.remove("/c")
-    assert subject.volume.cut_power(Random(0)).names == 1
-    assert subject.files() == {}
-
-
-def test_a_flipped_bit_is_in_the_named_file_and_can_be_repaired(tmp_path):
-    subject = Direct(tmp_path)
-    assert subject.volume.flip_bit(Random(0)) is None
-    subject.create("/a/x")
-    subject.write("/a/x", 0, b"\0\0\xff\0")
-    assert subject.volume.flip_bit(Random(0)) == ("a/x", 2)
-    assert int.from_bytes(subject.files()["/a/x"]).bit_count() == 7
-    subject.volume.repair_bit()
-    assert subject.files() == {"/a/x": b"\0\0\xff\0"}

@@ -2,7 +2,7 @@
 
     server ──system calls──▶ kernel ──FUSE──▶ file system process ◀──commands── gong
 
-Start with `volume`, which states what survives a power cut. `contents` holds the bytes of one file,
-`file_system` serves a volume through FUSE, `process` is the program that mounts it, and `mount`
-starts and controls that program.
+Start with `crash_models`, which states what survives a power cut. A `volume` is a tree of `inodes`,
+and `contents` holds the bytes of one file. `file_system` serves a volume through the `fuse` protocol
+and injects `failures`. `process` is the program that mounts it, and `mount` controls that program.
 """

@@ -4,107 +4,148 @@ import os
 import weakref
 from collections.abc import Iterator
 from contextlib import contextmanager
-from pathlib import Path
+from dataclasses import dataclass
 from typing import Final
 
 from gong.harness.cluster.disk.sectors import pieces
 
 PAGE_BYTES: Final = 4096
+"""The size of a page of the cache, and of a block of the file system."""
+
+
+@dataclass(slots=True)
+class Page:
+    """A cached block that differs from the durable one between `start` and `end`."""
+
+    data: bytearray
+    start: int
+    end: int
+    sequence: int = 0
+    """The number of journal records that preceded the last write to this page."""
+    is_dirty: bool = True
+    """Whether the next sync writes the page. A failed sync clears this flag."""
 
 
 class Contents:
-    """A file whose writes and length become durable only in `sync`.
+    """A file whose writes and length are not durable until they are written back.
 
     The backing file is deleted when nothing refers to this object any more.
     """
 
-    def __init__(self, backing: Path) -> None:
-        backing.touch(exist_ok=False)
-        weakref.finalize(self, backing.unlink, missing_ok=True)
+    def __init__(self, backing: str) -> None:
+        os.close(os.open(backing, os.O_CREAT | os.O_EXCL, 0o600))
+        weakref.finalize(self, os.unlink, backing).atexit = False
         self.backing = backing
         self.length = 0
         self.durable_length = 0
+        self.resized_to: int | None = None
+        """The argument of the last `truncate`, until that is durable."""
+        self.pages: dict[int, Page] = {}
+        """The pages that differ from the backing file, by their offset."""
         self._backed_length = 0
         """Reads use the backing file up to this offset. The rest has been truncated since."""
-        self._pages: dict[int, bytearray] = {}
-        """The pages that differ from the backing file, by their offset."""
-        self._dirty: set[int] = set()
-        """The offsets of the pages that the next sync writes."""
-
-    @property
-    def unsynced_bytes(self) -> int:
-        """The memory that the page cache takes."""
-        return len(self._pages) * PAGE_BYTES
 
     @property
     def is_synced(self) -> bool:
         """Whether a power cut would leave the file as it is."""
-        return not self._pages and self.length == self._backed_length == self.durable_length
+        return not self.pages and self.resized_to is None and self.length == self.durable_length
+
+    def needs_disk(self, offset: int, size: int) -> bool:
+        """Return whether reading this range takes more than the page cache."""
+        blocks = _blocks(offset, min(offset + size, self._backed_length))
+        return any(block not in self.pages for block in blocks)
 
     def read(self, offset: int, size: int) -> bytes:
         """Return what a program reads, including data that is not durable."""
         size = max(0, min(size, self.length - offset))
         data = self._read_backing(offset, size)
-        for start in range(offset - offset % PAGE_BYTES, offset + size, PAGE_BYTES):
-            if (page := self._pages.get(start)) is not None:
-                first, last = max(start, offset), min(start + PAGE_BYTES, offset + size)
-                data[first - offset : last - offset] = page[first - start : last - start]
+        for block in _blocks(offset, offset + size):
+            if (page := self.pages.get(block)) is not None:
+                first, last = max(block, offset), min(block + PAGE_BYTES, offset + size)
+                data[first - offset : last - offset] = page.data[first - block : last - block]
         return bytes(data)
 
-    def write(self, offset: int, data: bytes) -> None:
+    def write(self, offset: int, data: bytes, sequence: int) -> None:
         """Write to the page cache."""
         for position, piece in pieces(offset, data, PAGE_BYTES):
-            within = position % PAGE_BYTES
-            start = position - within
-            if len(piece) == PAGE_BYTES:
-                self._pages[start] = bytearray(piece)
-            else:
-                if start not in self._pages:
-                    self._pages[start] = self._read_backing(start, PAGE_BYTES)
-                self._pages[start][within : within + len(piece)] = piece
-            self._dirty.add(start)
-            self.length = max(self.length, position + len(piece))
+            start = position % PAGE_BYTES
+            block, end = position - start, start + len(piece)
+            if (page := self.pages.get(block)) is None:
+                is_whole = len(piece) == PAGE_BYTES
+                old = bytearray(PAGE_BYTES) if is_whole else self._read_backing(block, PAGE_BYTES)
+                page = self.pages[block] = Page(old, start, end)
+            page.data[start:end] = piece
+            page.start, page.end = min(page.start, start), max(page.end, end)
+            page.sequence, page.is_dirty = sequence, True
+            self.length = max(self.length, block + end)
 
     def truncate(self, length: int) -> None:
         """Change the length. Bytes that this adds read as zeros."""
         if length < self.length:
-            self._pages = {start: page for start, page in self._pages.items() if start < length}
-            self._dirty &= self._pages.keys()
+            self.pages = {b: page for b, page in self.pages.items() if b + page.start < length}
             within = length % PAGE_BYTES
-            if (page := self._pages.get(length - within)) is not None:
-                page[within:] = bytes(PAGE_BYTES - within)
+            if (page := self.pages.get(length - within)) is not None:
+                page.data[within:] = bytes(PAGE_BYTES - within)
+                page.end = min(page.end, within)
             self._backed_length = min(self._backed_length, length)
-        self.length = length
+        self.length = self.resized_to = length
+
+    def commit_resize(self) -> None:
+        """Make `truncate` durable, without any of the data."""
+        if self.resized_to is not None:
+            os.truncate(self.backing, self._backed_length)
+            self._extend(self.resized_to)
+            self.resized_to = None
+
+    def write_back(self, ends: dict[int, int]) -> None:
+        """Make pages durable. `ends` maps the offset of each to the position at which to stop."""
+        assert self.resized_to is None
+        with self._opened() as descriptor:
+            for block, end in ends.items():
+                page = self.pages[block]
+                while page.start < end:
+                    data = page.data[page.start : end]
+                    page.start += os.pwrite(descriptor, data, block + page.start)
+                self.durable_length = self._backed_length = max(self.durable_length, block + end)
+                if end == page.end:
+                    del self.pages[block]
 
     def sync(self) -> None:
         """Make the dirty pages and the length durable."""
-        with self._opened() as descriptor:
-            if self._backed_length < self.durable_length:
-                os.ftruncate(descriptor, self._backed_length)
-            for start in sorted(self._dirty):
-                os.pwrite(descriptor, self._pages[start][: self.length - start], start)
-            if self.length != self._backed_length:
-                os.ftruncate(descriptor, self.length)
-        for start in self._dirty:
-            del self._pages[start]
-        self._dirty.clear()
-        self.durable_length = self._backed_length = self.length
+        self.commit_resize()
+        if self.pages:
+            self.write_back({b: page.end for b, page in self.pages.items() if page.is_dirty})
+        if self.length != self.durable_length:
+            self._extend(self.length)
 
     def fail_sync(self) -> None:
         """Mark the dirty pages as clean without writing them, as Linux does after an I/O error.
 
         They can still be read until `evict`, but a later sync does not write them.
         """
-        self._dirty.clear()
+        for page in self.pages.values():
+            page.is_dirty = False
 
     def evict(self) -> None:
-        """Drop the pages that a failed sync left in the cache."""
-        self._pages = {start: self._pages[start] for start in self._dirty}
+        """Drop the pages that a failed sync left in the cache, and a length that only they gave."""
+        self.pages = {block: page for block, page in self.pages.items() if page.is_dirty}
+        least = self.durable_length if self.resized_to is None else self.resized_to
+        self.length = max([least, *(block + page.end for block, page in self.pages.items())])
+
+    def unsynced_ranges(self) -> list[range]:
+        """Return the offsets of the bytes that are not durable."""
+        ranges: list[range] = []
+        for block, page in sorted(self.pages.items()):
+            start = block + page.start
+            if ranges and ranges[-1].stop == start:
+                start = ranges.pop().start
+            ranges.append(range(start, block + page.end))
+        return ranges
 
     def lose_unsynced(self) -> None:
         """Go back to the durable copy."""
-        self._pages.clear()
-        self._dirty.clear()
+        self.pages.clear()
+        self.resized_to = None
         self.length = self._backed_length = self.durable_length
 
     def durable(self, offset: int, size: int) -> bytes:
@@ -116,6 +157,10 @@ class Contents:
         """Change bytes of the durable copy, as a failing disk does."""
         with self._opened() as descriptor:
             os.pwrite(descriptor, data, offset)
+
+    def _extend(self, length: int) -> None:
+        os.truncate(self.backing, length)
+        self.durable_length = self._backed_length = length
 
     def _read_backing(self, offset: int, size: int) -> bytearray:
         backed = min(size, self._backed_length - offset)
@@ -129,3 +174,7 @@ class Contents:
             yield descriptor
         finally:
             os.close(descriptor)
+
+
+def _blocks(start: int, end: int) -> range:
+    return range(start - start % PAGE_BYTES, end, PAGE_BYTES)

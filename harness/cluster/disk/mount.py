@@ -8,22 +8,24 @@ import sys
 import tempfile
 from collections.abc import AsyncIterator, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager
-from ctypes.util import find_library
 from functools import cache
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Final
 
 import trio
 
-from gong.harness.cluster.disk.file_system import DiskFault
-from gong.harness.cluster.disk.process import KERNEL_CACHE_S, UNMOUNT, backing_directory
+from gong.harness.cluster.disk.failures import DiskFault
+from gong.harness.cluster.disk.fuse import UNMOUNT
+from gong.harness.cluster.disk.notes import describe_loss, describe_losses, describe_unsupported
+from gong.harness.cluster.disk.process import backing_directory
 from gong.harness.cluster.disk.volume import Loss
 
 _PROGRAM: Final = (sys.executable, "-P", "-m", "gong.harness.cluster.disk.process")
 _DEVICE: Final = Path("/dev/fuse")
 _TIMEOUT_S: Final = 60.0
 """The time allowed for a command, for mounting and for unmounting, on a busy machine."""
+_DETAILS_MAX: Final = 10
+"""The number of losses to remember for each power cut. The log has all of them."""
 
 
 class DiskError(Exception):
@@ -35,9 +37,7 @@ def why_not() -> str:
     """Return what must be installed or allowed before disks can be mounted, or ""."""
     if sys.platform != "linux":
         return "disk faults need Linux"
-    if find_spec("mfusepy") is None:
-        return "disk faults need the Python package mfusepy: install gong with the extra [disk]"
-    if not shutil.which("fusermount3") or not find_library("fuse3"):
+    if not shutil.which("fusermount3"):
         return "disk faults need FUSE: install the package fuse3"
     if not _DEVICE.exists():
         return (
@@ -53,7 +53,7 @@ def _why_mount_fails() -> str:
     with tempfile.TemporaryDirectory(prefix="gong-") as scratch:
         (directory := Path(scratch, "disk")).mkdir()
         tried = subprocess.run(  # noqa: S603
-            [*_PROGRAM, directory], input="", capture_output=True, text=True, check=False
+            [*_PROGRAM, directory, "ext4"], input="", capture_output=True, text=True, check=False
         )
     if tried.stdout:
         return ""
@@ -64,8 +64,9 @@ def _why_mount_fails() -> str:
 
 
 def _reason(log: str) -> str:
-    """Return libfuse's message from the output of a disk's process, or else the last line."""
-    lines = log.splitlines() or ["its process has ended or does not respond"]
+    """Return fusermount3's message from the output of a disk's process, or else the last line."""
+    lines = [line for line in log.splitlines() if not line.startswith("Power cut")]
+    lines = lines or ["its process has ended or does not respond"]
     return next((line for line in lines if line.startswith("fuse")), lines[-1])
 
 
@@ -77,18 +78,40 @@ class Disk:
         self._process = process
         self._log = log
         self._in_use = trio.Lock()
+        self.losses: list[Loss] = []
+        """What each power cut has discarded."""
 
     async def sync(self) -> None:
         """Make everything durable."""
         await self._ask("sync")
 
-    async def cut_power(self, seed: int) -> Loss:
-        """Discard what is not durable. The server must have been killed."""
-        return Loss(*await self._change("cut-power", seed))
+    async def cut_power(self, seed: int | None = None) -> Loss:
+        """Discard what is not durable, or the part that `seed` chooses. The server must be down."""
+        loss = Loss(*await self._ask("cut-power", seed))
+        self.losses.append(loss._replace(details=loss.details[:_DETAILS_MAX]))
+        with self._log.open("a", encoding="utf-8") as log:
+            log.write(describe_loss(len(self.losses), self._directory.name, loss) + "\n")
+        return loss
 
-    async def inject(self, fault: DiskFault, delay_s: float = 0.0) -> None:
-        """Make operations fail, or delay each sync by `delay_s`, until `heal`."""
-        await self._ask("inject", fault, delay_s)
+    async def inject(
+        self,
+        fault: DiskFault,
+        delay_s: float = 0.0,
+        *,
+        times: int | None = None,
+        after: int = 0,
+        is_short: bool = False,
+    ) -> None:
+        """Make operations fail or stall until `heal`.
+
+        Args:
+            fault: which operations are affected, and how.
+            delay_s: the delay of each sync on a slow disk.
+            times: the number of operations to affect, if the fault is transient.
+            after: the number of operations to spare first.
+            is_short: whether the first affected write stores a part of its data.
+        """
+        await self._ask("inject", fault, delay_s, times, after, is_short)
 
     async def heal(self, fault: DiskFault) -> int:
         """End the fault, and return the number of operations that it affected."""
@@ -96,18 +119,16 @@ class Disk:
 
     async def flip_bit(self, seed: int) -> tuple[str, int] | None:
         """Flip a bit, and return its file and offset, or None if the disk has no data."""
-        place = await self._change("flip-bit", seed)
+        place = await self._ask("flip-bit", seed)
         return None if place is None else (place[0], place[1])
 
     async def repair(self) -> None:
         """Undo `flip_bit`, and drop the cached data of failed syncs. The server must be down."""
-        await self._change("repair")
+        await self._ask("repair")
 
-    async def _change(self, *command: object) -> Any:  # noqa: ANN401 - JSON
-        """Send a command that changes files, and wait until the kernel has forgotten the old ones."""
-        result = await self._ask(*command)
-        await trio.sleep(1.5 * KERNEL_CACHE_S)
-        return result
+    async def unsupported(self) -> dict[str, str]:
+        """Return the features that the server was denied, each with a file that it asked about."""
+        return dict(await self._ask("unsupported"))
 
     async def _ask(self, *command: object) -> Any:  # noqa: ANN401 - JSON
         """Send a command, if there is one, and return the next response."""
@@ -135,30 +156,44 @@ class Disk:
 
 
 @asynccontextmanager
-async def open_disks(directories: Mapping[int, Path], log: Path) -> AsyncIterator[dict[int, Disk]]:
+async def open_disks(
+    directories: Mapping[int, Path], log: Path, model: str = "ext4", notes: list[str] | None = None
+) -> AsyncIterator[dict[int, Disk]]:
     """Create each node's directory, which must not exist, and mount a disk on it.
 
-    Leaving the block unmounts the disks and leaves their files in the directories.
+    Leaving the block unmounts the disks and leaves their files in the directories. It also adds
+    sentences to `notes` about what power cuts lost under the crash `model`, and what was unsupported.
 
     Raises:
         DiskError: a disk could not be mounted, or its process ended within the block.
     """
     async with AsyncExitStack() as stack:
         disks = {
-            node: await stack.enter_async_context(_open_disk(directory, log))
+            node: await stack.enter_async_context(_open_disk(directory, log, model))
             for node, directory in directories.items()
         }
         for disk in disks.values():
             await disk._ask()  # noqa: SLF001 - the first response says that it is mounted
-        yield disks
+        try:
+            yield disks
+        finally:
+            if notes is not None:
+                losses = {directories[node].name: disk.losses for node, disk in disks.items()}
+                unsupported: dict[str, str] = {}
+                with trio.CancelScope(shield=True):
+                    for disk in disks.values():
+                        unsupported |= await disk.unsupported()
+                notes += describe_losses(model, losses, log.name) + describe_unsupported(
+                    unsupported
+                )
 
 
 @asynccontextmanager
-async def _open_disk(directory: Path, log: Path) -> AsyncIterator[Disk]:
+async def _open_disk(directory: Path, log: Path, model: str) -> AsyncIterator[Disk]:
     await trio.Path(directory).mkdir(parents=True)
     with log.open("ab") as output:
         process = await trio.lowlevel.open_process(
-            [*_PROGRAM, directory],
+            [*_PROGRAM, directory, model],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=output,

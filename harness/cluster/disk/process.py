@@ -1,6 +1,6 @@
 """The program that mounts one node's disk, and unmounts it however gong exits.
 
-    python -m gong.harness.cluster.disk.process DIRECTORY
+    python -m gong.harness.cluster.disk.process DIRECTORY MODEL
 
 It prints one line of JSON when the disk is mounted, and one in response to each command that it
 reads from standard input. When the input closes, it unmounts the disk and leaves its files in
@@ -13,18 +13,14 @@ import os
 import shutil
 import subprocess
 import sys
-import threading  # noqa: TID251 - libfuse blocks the thread that calls it
+import threading  # noqa: TID251 - see file_system
 import traceback
 from pathlib import Path
-from typing import Final
+from typing import NoReturn
 
 from gong.harness.cluster.disk.file_system import FileSystem
+from gong.harness.cluster.disk.fuse import UNMOUNT, Connection
 from gong.harness.cluster.disk.volume import Volume
-
-KERNEL_CACHE_S: Final = 0.1
-"""How long the kernel remembers names and lengths. It forgets data whenever a file is opened."""
-UNMOUNT: Final = ("fusermount3", "-u", "-z", "--")
-"""This unmounts lazily, because servers may still be dying."""
 
 
 def backing_directory(directory: Path, pid: int) -> Path:
@@ -32,46 +28,24 @@ def backing_directory(directory: Path, pid: int) -> Path:
     return directory.with_name(f".{directory.name}-{pid}")
 
 
-def main(directory: Path) -> None:
+def main(directory: Path, model: str) -> None:
     """Serve the disk until standard input closes."""
-    os.environ.setdefault("FUSE_LIBRARY_NAME", "fuse3")
-    import mfusepy  # noqa: PLC0415 - an optional dependency, which reads that variable
-
+    connection = Connection(directory)
     backing = backing_directory(directory, os.getpid())
     backing.mkdir(mode=0o700)
-    volume = Volume(backing)
-    file_system = FileSystem(volume, backing, mfusepy.fuse_get_context)
-
-    def serve() -> None:
-        mfusepy.FUSE(
-            file_system,
-            str(directory),
-            fsname="gong",
-            foreground=True,
-            auto_unmount=True,
-            allow_other=os.geteuid() == 0,  # root may run a server under another account
-            default_permissions=True,
-            use_ino=True,
-            max_idle_threads=10,
-            attr_timeout=KERNEL_CACHE_S,
-            entry_timeout=KERNEL_CACHE_S,
-        )
-
-    serving = threading.Thread(target=serve, daemon=True)
-    serving.start()
+    volume = Volume(backing, model)
+    file_system = FileSystem(volume, connection)
+    threading.Thread(target=file_system.serve).start()
     try:
-        while not file_system.is_mounted.wait(0.01):
-            if not serving.is_alive():
-                return  # libfuse has printed the reason
         _respond("mounted")
         for line in sys.stdin:
             _respond(file_system.obey(*json.loads(line)))
     finally:
-        if file_system.is_mounted.is_set():
-            subprocess.run([*UNMOUNT, directory], check=True)  # noqa: S603
-            file_system.mutex.acquire()
-            volume.export(directory)
+        subprocess.run([*UNMOUNT, directory], check=True)  # noqa: S603
+        file_system.mutex.acquire()
+        volume.export(directory)
         shutil.rmtree(backing)
+    os._exit(0)  # a dying server may still keep the other threads waiting
 
 
 def _respond(result: object) -> None:
@@ -79,11 +53,13 @@ def _respond(result: object) -> None:
     sys.stdout.flush()
 
 
+def _crash(error: BaseException | None) -> NoReturn:
+    """End all threads, so that gong reports the failure and does not blame the server."""
+    traceback.print_exception(error)
+    os._exit(1)
+
+
 if __name__ == "__main__":
-    # Exit without finalising the interpreter, which the threads of libfuse may still be using.
-    try:
-        main(Path(sys.argv[1]))
-    except Exception:
-        traceback.print_exc()
-        os._exit(1)
-    os._exit(0)
+    threading.excepthook = lambda failure: _crash(failure.exc_value)
+    sys.excepthook = lambda _type, error, _traceback: _crash(error)
+    main(Path(sys.argv[1]), sys.argv[2])

@@ -1,64 +1,40 @@
-"""A tree of files that knows which of its parts would survive a power cut.
-
-The rules are those of POSIX, with nothing that only some file systems add:
-
-* The bytes and the length of a file are durable once the file is synced.
-* A name that is created, renamed or removed is durable once its directory is synced. Syncing a file
-  does not sync its name, and syncing a directory does not sync its files.
-* A rename is atomic. While a rename between two directories is not durable, syncing any directory
-  therefore syncs them all, as the journal of a real file system would.
-* Owners, permissions and times are durable at once.
-
-A power cut discards everything else, except that the first sectors of the last write may survive.
-"""
+"""A tree of files that can lose power. Its crash model decides which changes survive."""
 
 import errno
 import os
 import stat
-from collections import deque
-from collections.abc import Iterator
-from dataclasses import dataclass, field
+from collections import Counter, deque
+from collections.abc import Iterator, Sequence
 from itertools import count
 from pathlib import Path
 from random import Random
 from typing import Final, NamedTuple
+from weakref import WeakValueDictionary
 
-from gong.harness.cluster.disk.contents import Contents
-from gong.harness.cluster.disk.sectors import pieces
+from gong.harness.cluster.disk.contents import PAGE_BYTES, Contents
+from gong.harness.cluster.disk.crash_models import MODELS, Record
+from gong.harness.cluster.disk.inodes import CallError, Inode
 
-_CACHE_BYTES_MAX: Final = 256 * 2**20
-"""Beyond this amount of unsynced data, all files are synced, as a kernel would write them back."""
+CACHE_PAGES_MAX: Final = 256 * 2**20 // PAGE_BYTES
+"""Beyond this amount of unsynced data, everything is synced, as a kernel would write it back."""
+_FILE_BYTES_MAX: Final = 2**44 - PAGE_BYTES
+"""The limit of ext4."""
+_CHUNK_BYTES: Final = 2**20
 _RECENT_WRITES: Final = 100
 """`flip_bit` chooses among this many writes, because recent data is the most likely to be read."""
-
-
-@dataclass(eq=False, slots=True)
-class Inode:
-    """A file, a directory, a symbolic link, a socket or a named pipe."""
-
-    number: int
-    mode: int
-    owner: int
-    group: int
-    changed_ns: int = 0
-    links: int = 0
-    contents: Contents | None = None
-    """The bytes of a regular file."""
-    target: str = ""
-    """The target of a symbolic link."""
-    entries: "dict[str, Inode]" = field(default_factory=dict)
-    """The names in a directory."""
-    durable_entries: "dict[str, Inode]" = field(default_factory=dict)
+_LISTED_RANGES: Final = 4
 
 
 class Loss(NamedTuple):
     """What a power cut discarded."""
 
     files: int
-    """The number of files that had unsynced data."""
+    """The number of files that lost data."""
     names: int
-    """The number of unsynced changes to directories."""
+    """The number of changes to directories that were lost."""
     is_torn: bool
+    details: Sequence[str] = ()
+    """A phrase for each loss, such as "bytes 0-99 of log"."""
 
 
 class _Write(NamedTuple):
@@ -67,121 +43,142 @@ class _Write(NamedTuple):
     size: int
 
 
-def error(number: int) -> OSError:
-    """Return the exception for an error number."""
-    return OSError(number, os.strerror(number))
-
-
 class Volume:
-    """The files of one node. Paths start with a slash and are already resolved, as FUSE's are."""
+    """The files of one node. The caller checks types and permissions, as the kernel does."""
 
-    def __init__(self, backing: Path) -> None:
+    def __init__(self, backing: Path, model: str = "ext4") -> None:
         """`backing` is an empty directory, in which the durable bytes of the files are stored."""
-        self._backing = backing
+        self.backing = backing
+        self.entry_count = 0
+        self._model = MODELS[model]()
         self._numbers = count(1)
-        self.root = self.new(stat.S_IFDIR | 0o755, os.getuid(), os.getgid())
-        self._has_unsynced_move = False
+        self._files: WeakValueDictionary[int, Contents] = WeakValueDictionary()
+        """Every file, including those that have no name but are open or could come back."""
+        self._new_pages = 0
         self._writes: deque[_Write] = deque(maxlen=_RECENT_WRITES)
-        self._written_bytes = 0
         self._flipped: tuple[Contents, int, bytes, bytes] | None = None
+        self.root = self.new(stat.S_IFDIR | 0o755, os.getuid(), os.getgid())
+        self.root.names = 1
 
     def new(self, mode: int, owner: int, group: int) -> Inode:
         """Return an inode that has no name yet."""
         inode = Inode(next(self._numbers), mode, owner, group)
+        inode.touch()
+        inode.accessed_ns = inode.modified_ns
         if stat.S_ISREG(mode):
-            inode.contents = Contents(self._backing / str(inode.number))
+            inode.contents = self._files[inode.number] = Contents(f"{self.backing}/{inode.number}")
         return inode
 
-    def find(self, path: str) -> Inode:
-        """Return the inode at `path`."""
-        inode = self.root
-        for name in filter(None, path.split("/")):
-            if name not in inode.entries:
-                raise error(errno.ENOENT)
-            inode = inode.entries[name]
-        return inode
-
-    def link(self, path: str, inode: Inode) -> None:
+    def link(self, directory: Inode, name: str, inode: Inode) -> None:
         """Give an inode a name."""
-        directory, name = self._place(path)
         if name in directory.entries:
-            raise error(errno.EEXIST)
-        directory.entries[name] = inode
-        inode.links += 1
+            raise CallError(errno.EEXIST)
+        self._change(f"the directory entry {directory.path(name)}", (directory, name, inode))
 
-    def remove(self, path: str) -> None:
+    def find(self, directory: Inode, name: str) -> Inode:
+        """Return the inode that a name refers to."""
+        if name not in directory.entries:
+            raise CallError(errno.ENOENT)
+        return directory.entries[name]
+
+    def remove(self, directory: Inode, name: str) -> None:
         """Remove a name. A directory must be empty."""
-        inode = self.find(path)
-        if inode.entries:
-            raise error(errno.ENOTEMPTY)
-        directory, name = self._place(path)
-        del directory.entries[name]
-        inode.links -= 1
+        if self.find(directory, name).entries:
+            raise CallError(errno.ENOTEMPTY)
+        self._change(f"the removal of {directory.path(name)}", (directory, name, None))
 
-    def rename(self, old: str, new: str) -> None:
+    def rename(self, source: Inode, old: str, target: Inode, new: str) -> None:
         """Move a name, replacing what had the new name."""
-        inode = self.find(old)
-        (source, old_name), (target, new_name) = self._place(old), self._place(new)
-        if new_name in target.entries:
-            if target.entries[new_name] is inode:
-                return
-            self.remove(new)
-        target.entries[new_name] = source.entries.pop(old_name)
-        self._has_unsynced_move |= source is not target
+        inode, replaced = self.find(source, old), target.entries.get(new)
+        if replaced is inode:
+            return
+        if replaced is not None and replaced.entries:
+            raise CallError(errno.ENOTEMPTY)
+        if replaced is not None and inode.contents is not None:
+            self._model.on_replace(inode.contents)
+        description = f"the rename of {source.path(old)} to {target.path(new)}"
+        self._change(description, (source, old, None), (target, new, inode))
 
-    def write(self, contents: Contents, offset: int, data: bytes) -> None:
+    def exchange(self, source: Inode, old: str, target: Inode, new: str) -> None:
+        """Swap two names."""
+        self._change(
+            f"the exchange of {source.path(old)} and {target.path(new)}",
+            (source, old, self.find(target, new)),
+            (target, new, self.find(source, old)),
+        )
+
+    def write(self, inode: Inode, offset: int, data: bytes) -> None:
         """Write to a file."""
-        contents.write(offset, data)
-        self._writes.append(_Write(contents, offset, len(data)))
-        self._written_bytes += len(data)
-        if self._written_bytes > _CACHE_BYTES_MAX // 16:
-            self._written_bytes = 0
-            files = [*self._files(), contents]  # this one may have no name
-            if sum(file.unsynced_bytes for file in files) > _CACHE_BYTES_MAX:
-                for file in files:
-                    file.sync()
+        if offset + len(data) > _FILE_BYTES_MAX:
+            raise CallError(errno.EFBIG)
+        file = inode.file
+        self._model.on_write(file)
+        before = len(file.pages)
+        file.write(offset, data, self._model.sequence)
+        self._writes.append(_Write(file, offset, len(data)))
+        self._new_pages += len(file.pages) - before
+        if self._new_pages > CACHE_PAGES_MAX // 16:
+            self._new_pages = 0
+            if sum(len(file.pages) for file in self._files.values()) > CACHE_PAGES_MAX:
+                self.sync_all()
+                self.evict()
+
+    def zero(self, inode: Inode, offset: int, size: int) -> None:
+        """Make a range read as zeros, without changing the length of the file."""
+        end = min(offset + size, inode.file.length)
+        for start in range(offset, end, _CHUNK_BYTES):
+            zeros = bytes(min(_CHUNK_BYTES, end - start))
+            if inode.file.read(start, len(zeros)) != zeros:
+                self.write(inode, start, zeros)
+        self._model.on_replace(inode.file)
+
+    def truncate(self, inode: Inode, length: int) -> None:
+        """Change the length of a file."""
+        if length > _FILE_BYTES_MAX:
+            raise CallError(errno.EFBIG)
+        self._model.on_resize(inode.file, length)
+        inode.file.truncate(length)
+
+    def close(self, inode: Inode) -> None:
+        """Note that a file has been closed."""
+        self._model.on_close(inode.file)
 
     def sync(self, inode: Inode) -> None:
         """Sync a file or a directory."""
+        self._model.on_sync(inode)
         if inode.contents is not None:
             inode.contents.sync()
-        elif self._has_unsynced_move:
-            self._sync_directories()
-        inode.durable_entries = dict(inode.entries)
 
     def sync_all(self) -> None:
         """Make everything durable."""
-        self._sync_directories()
-        for contents in self._files():
-            if not contents.is_synced:
-                contents.sync()
+        self._model.commit()
+        for file in self._unsynced_files():
+            file.sync()
 
     def evict(self) -> None:
         """Drop the data whose sync has failed from the page cache."""
-        for contents in self._files():
-            contents.evict()
+        for file in self._unsynced_files():
+            file.evict()
 
-    def cut_power(self, random: Random) -> Loss:
-        """Discard everything that is not durable. No file may be used through an old inode."""
-        torn = self._torn_write(random)
-        files = sum(not contents.is_synced for contents in self._files())
-        names = 0
-        for _, inode in self.walk():  # a directory is restored before the walk enters it
-            before, inode.entries = inode.entries, dict(inode.durable_entries)
-            names += sum(before.get(n) is not inode.entries.get(n) for n in before | inode.entries)
-            inode.links = 0
-        for _, inode in self.walk():
-            inode.links += 1
-        for contents in self._files():
-            contents.lose_unsynced()
-        if torn is not None:
-            contents, offset, data = torn
-            contents.lose_unsynced()
-            contents.write(offset, data)
-            contents.sync()
-        self._has_unsynced_move = False
+    def cut_power(self, random: Random | None) -> Loss:
+        """Discard a random part of what is not durable, or all of it if `random` is None."""
+        model = self._model
+        # The garbage collector decides when other files go, so they must not use random numbers.
+        removed = [old for record in model.journal for _, _, old in record.undo if old]
+        inodes = dict.fromkeys([*(inode for _, inode in self.walk()), *removed])
+        files = [i.contents for i in inodes if i.contents and not i.contents.is_synced]
+        is_torn = random is not None and model.keep_some(files, random)
+        names = [record.description for record in model.journal if record.undo]
+        for record in reversed(model.journal):
+            self._set_entries(record.undo)
+        paths = {i.contents: path[1:] for path, i in self.walk() if i.contents}
+        data = [_lost_data(file, path) for file, path in paths.items() if not file.is_synced]
+        for file in self._unsynced_files():
+            file.lose_unsynced()
+        self._count_names()
+        self._model = type(model)()
         self._writes.clear()
-        return Loss(files, names, torn is not None)
+        return Loss(len(data), len(names), is_torn, data + names)
 
     def flip_bit(self, random: Random) -> tuple[str, int] | None:
         """Flip a bit of recently written data, and return its file and offset if there was any."""
@@ -234,29 +231,34 @@ class Volume:
                 os.chown(place, inode.owner, inode.group)
             place.chmod(inode.mode & 0o777 | (0o600 if inode.contents else 0o700))
 
-    def _place(self, path: str) -> tuple[Inode, str]:
-        parent, _, name = path.rpartition("/")
-        return self.find(parent), name
+    def _change(self, description: str, *entries: tuple[Inode, str, Inode | None]) -> None:
+        """Change directory entries in one atomic step."""
+        undo = [(directory, name, directory.entries.get(name)) for directory, name, _ in entries]
+        self._model.log(Record(description, undo))
+        self._set_entries(entries)
 
-    def _files(self) -> list[Contents]:
-        return list(dict.fromkeys(i.contents for _, i in self.walk() if i.contents is not None))
+    def _set_entries(self, entries: Sequence[tuple[Inode, str, Inode | None]]) -> None:
+        for directory, name, inode in entries:
+            self.entry_count += (inode is not None) - (name in directory.entries)
+            directory.set_entry(name, inode)
 
-    def _sync_directories(self) -> None:
-        for _, inode in self.walk():
-            inode.durable_entries = dict(inode.entries)
-        self._has_unsynced_move = False
+    def _count_names(self) -> None:
+        """Count the entries again, because a lost directory takes its synced entries with it."""
+        inodes = [inode for _, inode in self.walk()]
+        self.entry_count = len(inodes) - 1
+        for inode, names in Counter(inodes).items():
+            inode.names = names
 
-    def _torn_write(self, random: Random) -> tuple[Contents, int, bytes] | None:
-        """Choose the sectors of the last write that reach the disk, which are never all of them.
+    def _unsynced_files(self) -> list[Contents]:
+        return [file for file in self._files.values() if not file.is_synced]
 
-        A write beyond the durable end of its file is not torn, because the common file systems do
-        not leave a gap in a file that was only appended to.
-        """
-        if not self._writes:
-            return None
-        contents, offset, size = self._writes[-1]
-        if contents.is_synced or offset > contents.durable_length:
-            return None
-        sectors = [sector for _, sector in pieces(offset, contents.read(offset, size))]
-        kept = random.randrange(len(sectors) or 1)
-        return (contents, offset, b"".join(sectors[:kept])) if kept else None
+
+def _lost_data(file: Contents, path: str) -> str:
+    """Describe the changes to a file that are not durable."""
+    ranges = [f"{lost.start}-{lost.stop - 1}" for lost in file.unsynced_ranges()]
+    if len(ranges) > _LISTED_RANGES:
+        ranges[_LISTED_RANGES - 1 : -1] = ["..."]
+    parts = [] if file.resized_to is None else [f"the new length ({file.resized_to})"]
+    if ranges:
+        parts.append(f"bytes {', '.join(ranges)}")
+    return f"{' and '.join(parts)} of {path}"

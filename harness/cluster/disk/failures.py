@@ -1,0 +1,85 @@
+"""Decide which requests fail while a disk is full or faulty."""
+
+import errno
+from dataclasses import dataclass
+from typing import Final, Literal
+
+from gong.harness.cluster.disk.contents import PAGE_BYTES
+from gong.harness.cluster.disk.fuse import Request
+from gong.harness.cluster.disk.inodes import CallError, Inode
+
+DiskFault = Literal["full", "write-error", "sync-error", "read-error", "slow"]
+
+CREATIONS: Final = frozenset({"create", "link", "mkdir", "mknod", "symlink", "tmpfile"})
+FROM_MAPPING: Final = 1
+"""FUSE_WRITE_CACHE: the kernel is writing back a memory mapping, and would ignore a short count."""
+_SPARE_WRITES: Final = 20
+"""A fault lets at most this many writes pass while it waits for one that it can cut short, or that
+needs more space. Then the others fail too, as on a copy-on-write file system. Otherwise a server that
+preallocates its log would never notice a full disk."""
+
+
+@dataclass(slots=True)
+class Failure:
+    """A fault that is in place. `Disk.inject` explains the settings."""
+
+    fault: DiskFault
+    delay_s: float = 0.0
+    times: int | None = None
+    after: int = 0
+    is_short: bool = False
+    hits: int = 0
+    """The number of operations that the fault has affected."""
+    _spare_writes: int = _SPARE_WRITES
+
+    @property
+    def is_active(self) -> bool:
+        """Whether the fault can affect more operations."""
+        return self.times is None or self.hits < self.times
+
+    def apply(self, request: Request, inode: Inode) -> Request:
+        """Return the request to execute, which may be a shorter write, or raise its error."""
+        match self.fault, request.operation:
+            case (("full" | "write-error"), "write"):
+                return self._write(request, inode)
+            case "full", "fallocate" if _needs_space(inode, sum(request.arguments[:2])):
+                self._fail()
+            case "full", operation if operation in CREATIONS:
+                self._fail()
+            case "read-error", "read" if inode.file.needs_disk(*request.arguments):
+                self._fail()
+            case "sync-error", "fsync" if self.strikes():
+                if inode.contents is not None:
+                    inode.contents.fail_sync()
+                raise CallError(errno.EIO)
+        return request
+
+    def strikes(self) -> bool:
+        """Count an operation that the fault could affect, and return whether it does."""
+        self.after -= 1
+        is_hit = self.after < 0 and self.is_active
+        self.hits += is_hit
+        return is_hit
+
+    def _fail(self) -> None:
+        if self.strikes():
+            raise CallError(errno.ENOSPC if self.fault == "full" else errno.EIO)
+
+    def _write(self, request: Request, inode: Inode) -> Request:
+        offset, flags, data = request.arguments
+        end = offset + len(data)
+        # Linux copies a write block by block, so it can stop only at the start of a block.
+        kept = (end - 1) // PAGE_BYTES * PAGE_BYTES - offset
+        cuts = self.is_short and not self.hits and not flags & FROM_MAPPING
+        fits = self.fault == "full" and not _needs_space(inode, end)
+        if self._spare_writes and (fits or (cuts and kept < 0)):
+            self._spare_writes -= 1
+        elif not cuts or kept <= 0:
+            self._fail()
+        elif self.strikes():
+            return request._replace(arguments=(offset, flags, data[:kept]))
+        return request
+
+
+def _needs_space(inode: Inode, end: int) -> bool:
+    return end > max(inode.file.length, inode.reserved_bytes)

@@ -1,0 +1,52 @@
+"""What a run's verdict says about its disks."""
+
+from collections.abc import Mapping, Sequence
+from itertools import chain
+from typing import Final
+
+from gong.harness.cluster.disk.volume import Loss
+
+_SHOWN_CUTS: Final = 3
+_SHOWN_DETAILS: Final = 3
+_POSIX_CAVEAT: Final = " Unlike ext4, it makes a name durable only when its directory is synced."
+
+
+def describe_losses(model: str, losses: Mapping[str, Sequence[Loss]], log: str) -> list[str]:
+    """Name the crash model and the first losses. `losses` holds each node's power cuts."""
+    if not any(losses.values()):
+        return []
+    cuts = sorted(
+        (number, node, loss)
+        for node, of_node in losses.items()
+        for number, loss in enumerate(of_node, 1)
+        if loss.details
+    )
+    opening = f"Power cuts followed the {model} disk model"
+    if not cuts:
+        return [f"{opening}, and lost nothing."]
+    has_caveat = model == "posix" and any(loss.names for loss in chain(*losses.values()))
+    return [
+        f"{opening}.{_POSIX_CAVEAT if has_caveat else ''} {log} lists what each one lost.",
+        *(describe_loss(*cut, _SHOWN_DETAILS) for cut in cuts[:_SHOWN_CUTS]),
+    ]
+
+
+def describe_loss(number: int, node: str, loss: Loss, shown: int | None = None) -> str:
+    """Return a sentence that lists what one power cut lost, or the first `shown` items of it."""
+    details = list(loss.details[:shown])
+    if omitted := loss.files + loss.names - len(details):
+        details.append(f"and {omitted} more")
+    return _printable(f"Power cut {number} of {node} lost {'; '.join(details) or 'nothing'}.")
+
+
+def describe_unsupported(features: Mapping[str, str]) -> list[str]:
+    """Name the features that servers were denied. `features` maps each to a file."""
+    return [
+        _printable(f"gong's file system does not support {feature}, which a server used on {path}.")
+        for feature, path in features.items()
+    ]
+
+
+def _printable(text: str) -> str:
+    """Escape the control characters and undecodable bytes that a file name may contain."""
+    return "".join(char if char.isprintable() else ascii(char)[1:-1] for char in text)
