@@ -1,30 +1,37 @@
 """Disk faults: power cuts, a full disk, I/O errors, slow syncs and a flipped bit.
 
 A server may exit when its disk fails, and may refuse to start with damaged data. Neither counts as
-a failure. When the fault ends, the disk is repaired and the node is restarted.
+a failure. When the fault ends, the disk is repaired and the node is restarted. A transient error
+ends long before that, so the restart reveals what a server that carried on has done to its files.
 """
 
 from random import Random
 from typing import ClassVar, Final
 
-from gong.harness.cluster.disk.file_system import DiskFault
+from gong.harness.cluster.disk.failures import DiskFault
 from gong.harness.errors import StartError
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Need, Needs, Role
 from gong.harness.faults.process import KillAll, KillOne, NodeFault
 
 _SYNC_DELAYS_S: Final = (0.02, 0.05, 0.15, 0.5)
+_TRANSIENT_SHARE: Final = 0.6
+_SPARED_READS: Final = (0, 0, 0, 1, 2, 4, 8)
+"""A recovery may get this far before its reads fail."""
 
 
 class PowerCut(KillOne):
-    """Kills a node and discards what it had not synced."""
+    """Kills a node and discards some or all of what it had not synced."""
 
     needs: Needs = (Need.KILL, Need.DISK)
 
     async def heal(self, cluster: ClusterControl) -> None:
-        """Discard the unsynced data."""
+        """Discard unsynced data. A disk's first cut loses all of it, and so does every third."""
         seed = cluster.run.random.getrandbits
-        losses = [await disk.cut_power(seed(32)) for disk in cluster.disks(*cluster.state.nodes)]
+        losses = [
+            await disk.cut_power(seed(32) if len(disk.losses) % 3 else None)
+            for disk in cluster.disks(*cluster.state.nodes)
+        ]
         cluster.results |= {
             "files_with_lost_data": sum(loss.files for loss in losses),
             "lost_names": sum(loss.names for loss in losses),
@@ -53,12 +60,25 @@ class _Failure(NodeFault):
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Make the targets' disks return errors."""
-        if nodes := cluster.running(*cluster.targets):
-            cluster.allow_exit(*nodes)
-            error = random.choice(self.errors)
-            for disk in cluster.disks(*nodes):
-                await disk.inject(error)
-            cluster.begin(*nodes, details={"fault": error})
+        if not (nodes := cluster.running(*cluster.targets)):
+            return
+        cluster.allow_exit(*nodes)
+        error = random.choice(self.errors)
+        is_transient = random.random() < _TRANSIENT_SHARE
+        is_read = error == "read-error"
+        is_short = error in ("full", "write-error") and random.choice([False, True])
+        # The kernel retries a failed read, and most libraries retry the rest of a short write.
+        times = (2 if is_read else random.randint(1, 1 + is_short)) if is_transient else None
+        after = random.choice(_SPARED_READS) if is_read else 0
+        cluster.begin(
+            *nodes, details={"fault": error, "transient": is_transient, "short": is_short}
+        )
+        if is_read:  # many servers read only while they recover
+            await cluster.kill(*nodes)
+        for disk in cluster.disks(*nodes):
+            await disk.inject(error, times=times, after=after, is_short=is_short)
+        if is_read:
+            await _try_to_run(cluster, nodes)
 
     async def heal(self, cluster: ClusterControl) -> None:
         """Stop the nodes if they noticed the fault, and repair their disks."""
@@ -75,16 +95,16 @@ class _Failure(NodeFault):
 
 
 class DiskFull(_Failure):
-    """Makes everything that needs more space fail with ENOSPC."""
+    """Makes operations that need more space fail with ENOSPC, once or for a while."""
 
     errors = ("full",)
 
 
 class DiskErrors(_Failure):
-    """Makes either every write or every sync fail with EIO."""
+    """Makes writes, syncs or reads fail with EIO, once or for a while."""
 
     name = "disk-error"
-    errors = ("write-error", "sync-error")
+    errors = ("write-error", "sync-error", "read-error")
 
 
 class Corrupt(_Failure):
@@ -101,12 +121,18 @@ class Corrupt(_Failure):
             place = await run.disks[node].flip_bit(random.getrandbits(32))
             self._flipped_bits = int(place is not None)
             cluster.begin(node, details=place and {"file": place[0], "offset": place[1]})
-            try:
-                await cluster.start(node)
-            except StartError as error:
-                refusal = {**run.cluster.named(node), "reason": str(error)}
-                run.recorder.annotate("nemesis", "refused-damaged-data", refusal)
-            await cluster.sleep(cluster.length_s)
+            await _try_to_run(cluster, [node])
+
+
+async def _try_to_run(cluster: ClusterControl, nodes: list[int]) -> None:
+    """Start nodes that may refuse their data, and wait for the planned length of the fault."""
+    for node in nodes:
+        try:
+            await cluster.start(node)
+        except StartError as error:
+            refusal = {**cluster.run.cluster.named(node), "reason": str(error)}
+            cluster.run.recorder.annotate("nemesis", "refused-damaged-data", refusal)
+    await cluster.sleep(cluster.length_s)
 
 
 class DiskSlow(Fault):

@@ -70,8 +70,9 @@ async def test_each_fault_returns_its_error_until_it_is_healed(tmp_path):
 async def test_a_transient_fault_ends_by_itself_and_may_cut_a_write_short(tmp_path):
     async with open_disks({1: tmp_path / "n1"}, tmp_path / "log") as disks:
         with (tmp_path / "n1" / "file").open("w+b", buffering=0) as file:
+            file.write(b"a" * 3000)
             await disks[1].inject("full", times=2, is_short=True)
-            assert [file.write(b"a" * 4000), file.write(b"b" * 200)] == [4000, 96]
+            assert [file.write(b"a" * 1000), file.write(b"b" * 200)] == [1000, 96]
             with fails_with(errno.ENOSPC):
                 file.write(b"b" * 104)
             file.write(b"c")
@@ -114,7 +115,7 @@ async def test_a_long_directory_can_be_emptied_while_it_is_listed(tmp_path):
         for number in range(400):
             (root / f"{number:0200}").touch()
         for entry in os.scandir(root):
-            Path(entry).unlink()
+            (root / entry.name).unlink()
         assert not any(root.iterdir())
 
 

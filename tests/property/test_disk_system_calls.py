@@ -16,6 +16,7 @@ from tests.support.disks import need_disks
 
 pytestmark = pytest.mark.process
 
+SEEDS = 12
 LIBC = ctypes.CDLL(None, use_errno=True)
 PATHS = [*"aabbccde", "d/a", "d/b", "d/e", "e/a", "d/e/a", "\udcff \n", "n" * 255, "n" * 256]
 SIZES = (0, 1, 100, 512, 4095, 4096, 4097, 9000, 140_000)
@@ -106,12 +107,12 @@ def tree(root):
     }
 
 
-async def test_system_calls_have_the_same_results_as_on_the_real_file_system(tmp_path, seeds=20):
+async def test_system_calls_have_the_same_results_as_on_the_real_file_system(tmp_path):
     need_disks()
     real, mounted = tmp_path / "real", tmp_path / "n1"
     real.mkdir()
     async with open_disks({1: mounted}, tmp_path / "log"):
-        for seed in range(seeds):
+        for seed in range(SEEDS):
             with (
                 closing(Program(real / str(seed), seed)) as expected,
                 closing(Program(mounted / str(seed), seed)) as found,

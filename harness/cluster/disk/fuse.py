@@ -95,6 +95,7 @@ class Connection:
         options = "fsname=gong,default_permissions,noatime,auto_unmount"
         if os.geteuid() == 0:  # root may run a server under another account
             options += ",allow_other"
+        self._directory = directory
         self._lifeline, theirs = socket.socketpair()
         with theirs:
             self._helper = subprocess.Popen(  # noqa: S603
@@ -110,6 +111,12 @@ class Connection:
         self._device = descriptors[0]
         self._buffer = memoryview(bytearray(_WRITE_BYTES_MAX + PAGE_BYTES))
         self._negotiate()
+
+    def unmount(self) -> None:
+        """Detach the file system. Processes that still use it can go on sending requests."""
+        subprocess.run([*UNMOUNT, self._directory], check=True)  # noqa: S603
+        self._helper.kill()
+        self._helper.wait()
 
     def _negotiate(self) -> None:
         request = self.receive()

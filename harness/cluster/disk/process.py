@@ -11,7 +11,6 @@ backing directory. The files cannot be recovered from it, because only this proc
 import json
 import os
 import shutil
-import subprocess
 import sys
 import threading  # noqa: TID251 - see file_system
 import traceback
@@ -19,7 +18,7 @@ from pathlib import Path
 from typing import NoReturn
 
 from gong.harness.cluster.disk.file_system import FileSystem
-from gong.harness.cluster.disk.fuse import UNMOUNT, Connection
+from gong.harness.cluster.disk.fuse import Connection
 from gong.harness.cluster.disk.volume import Volume
 
 
@@ -41,7 +40,7 @@ def main(directory: Path, model: str) -> None:
         for line in sys.stdin:
             _respond(file_system.obey(*json.loads(line)))
     finally:
-        subprocess.run([*UNMOUNT, directory], check=True)  # noqa: S603
+        connection.unmount()
         file_system.mutex.acquire()
         volume.export(directory)
         shutil.rmtree(backing)
