@@ -45,5 +45,9 @@ async def open_testbed(
     prefix = "replica-" if options.system == OWN else "n"
     places = {node: run / "data" / f"{prefix}{node}" for node in with_disk}
     with open_clocks(run / "clocks", with_clock) as clocks:
-        async with open_disks(places, run / "disks.log") as disks, system.open(context) as tested:
+        model, notes = context.options.disk_model, context.observed.notes
+        async with (
+            open_disks(places, run / "disks.log", model, notes) as disks,
+            system.open(context) as tested,
+        ):
             yield Testbed(tested, disks, clocks)

@@ -52,6 +52,8 @@ class Failure:
                 if inode.contents is not None:
                     inode.contents.fail_sync()
                 raise CallError(errno.EIO)
+            case _:
+                pass
         return request
 
     def strikes(self) -> bool:
