@@ -15,6 +15,7 @@ from collections.abc import Mapping, Sequence
 from http.client import HTTPConnection, HTTPException
 from typing import Any, ClassVar, Final
 
+from gong.harness.adapters import Node
 from gong.harness.adapters.connection import (
     TIMEOUT_S,
     Declined,
@@ -25,7 +26,6 @@ from gong.harness.adapters.connection import (
 )
 from gong.harness.adapters.programs import find_program
 from gong.harness.cluster import interface
-from gong.harness.cluster.interface import Node
 
 _DEFINITE: Final = frozenset({3, 5, 6, 7, 9, 11, 12, 16})
 """The gRPC status codes with which etcd rejects a request before it changes anything.

@@ -47,6 +47,8 @@ if TYPE_CHECKING:
     )
     from gong.harness.adapters import Node as Node, System as System
     from gong.harness.adapters.database import Database as Database
+    from gong.harness.adapters.embedded import Embedded as Embedded
+    from gong.harness.adapters.program_client import ProgramClient as ProgramClient
     from gong.harness.errors import InputError as InputError
     from gong.harness.faults.fault import Fault as Fault
     from gong.harness.run.definition import Test as Test
@@ -81,6 +83,8 @@ else:
             "harness.workloads": "Workload Request",
             "harness.errors": "InputError",
             "harness.faults.fault": "Fault",
+            "harness.adapters.embedded": "Embedded",
+            "harness.adapters.program_client": "ProgramClient",
             "node.embedded": "LogEntry open_log",
             "history": "Call History HistoryError Operation Outcome Recorder Recording load record",
         },
