@@ -13,7 +13,7 @@ from gong.harness.report.assembly import asset, content_hash, script_of, templat
 from gong.harness.suite.formats import headline
 from gong.harness.suite.results import CellResult, SuiteResult
 
-_OUTCOMES: Final = ("failed", "undecided", "unfinished", "damaged", "passed")
+_OUTCOMES: Final = ("failed", "undecided", "unfinished", "damaged", "passed", "shrink")
 
 
 class _Matrix(NamedTuple):

@@ -10,6 +10,7 @@ import msgspec
 from msgspec import Struct
 
 from gong.harness.errors import InputError
+from gong.harness.plurals import count_of
 from gong.harness.run.failures import anomaly_of
 from gong.harness.stored_json import read_json
 from gong.harness.suite.results import Outcome, SuiteResult
@@ -17,6 +18,7 @@ from gong.harness.suite.store import STATE_FILE, SuiteDirectory
 
 _DEPTH_MAX: Final = 5
 _RUN_NAME: Final = re.compile(r"(?!suite-).+-\d{8}T\d{6}Z-\d+(-\d+)?")
+_SHRINK_NAME: Final = re.compile(r"shrink-\d{8}T\d{6}Z-\w+")
 _LINKED: Final = {"report.html": "report", "history.jsonl": "history", "result.json": "result"}
 
 _T = TypeVar("_T")
@@ -42,6 +44,16 @@ class _Result(Struct):
     counterexample: dict[str, Any] | None = None
     operations: int | None = None
     seconds: float | None = None
+    faults_skipped: dict[str, str] = {}
+    warnings: list[str] = []
+
+
+class _Shrinking(Struct):
+    run: str
+    anomaly: str
+    attempts: int
+    replay: str | None
+    """The command that replays the smallest failing attempt, if any attempt failed."""
 
 
 class Run(Struct, kw_only=True):
@@ -50,7 +62,7 @@ class Run(Struct, kw_only=True):
     path: str
     """The run's directory, relative to the overview's."""
     outcome: str = "damaged"
-    """"passed", "failed", "undecided", "unfinished" or "damaged"."""
+    """"passed", "failed", "undecided", "unfinished", "damaged", or "shrink" for a `gong shrink`."""
     details: str = ""
     started: str = ""
     system: str = ""
@@ -82,6 +94,8 @@ def scan(root: Path) -> Overview:
                 raise InputError(f"cannot list the directory: {files.strerror}")  # noqa: TRY301
             if STATE_FILE in files:
                 overview.suites[relative] = SuiteDirectory.read(path).result
+            elif _is_shrinking(path.name, files):
+                overview.runs.append(_read_shrinking(path, relative, files))
             else:
                 overview.runs.append(_read_run(path, relative, files))
         except InputError as error:
@@ -104,6 +118,11 @@ def _is_run(name: str, files: set[str]) -> bool:
     return "run.json" in files or bool(_RUN_NAME.fullmatch(name))
 
 
+def _is_shrinking(name: str, files: set[str]) -> bool:
+    """Whether a directory holds the attempts of `gong shrink`, which are meant to fail."""
+    return "run.json" not in files and bool("shrink.json" in files or _SHRINK_NAME.fullmatch(name))
+
+
 def _directories(path: Path, depth: int) -> Iterator[tuple[Path, set[str] | OSError]]:
     """Yield each run and suite with the names of its regular files."""
     try:
@@ -111,7 +130,7 @@ def _directories(path: Path, depth: int) -> Iterator[tuple[Path, set[str] | OSEr
     except OSError as error:
         yield path, error
         return
-    if _is_run(path.name, files):
+    if _is_run(path.name, files) or (depth < _DEPTH_MAX and _is_shrinking(path.name, files)):
         yield path, files
         return
     if STATE_FILE in files:
@@ -152,9 +171,31 @@ def _read_run(path: Path, relative: str, files: set[str]) -> Run:
         return run
     run.outcome = result.outcome or _outcome_in_old_run(result)
     anomaly = anomaly_of(msgspec.structs.asdict(result)) if result.counterexample else None
-    run.details = anomaly or result.reason or ""
+    run.details = anomaly or result.reason or _caveats(result)
     run.operations, run.seconds = result.operations, result.seconds
     return run
+
+
+def _caveats(result: _Result) -> str:
+    skipped = result.faults_skipped and f"not tested: {', '.join(result.faults_skipped)}"
+    warnings = result.warnings and count_of(len(result.warnings), "warning")
+    return "; ".join(str(each) for each in (warnings, skipped) if each)
+
+
+def _read_shrinking(path: Path, relative: str, files: set[str]) -> Run:
+    """Return one row for all attempts, which links to the smallest one that failed."""
+    run = Run(path=relative, outcome="shrink", details="it is still running, or was killed")
+    if "shrink.json" not in files:
+        return run
+    done = _decode(path, "shrink.json", files, _Shrinking)
+    smallest = Path((done.replay or "").rstrip("'")).name
+    for attempt, inside in _directories(path, _DEPTH_MAX):
+        if attempt.name == smallest and not isinstance(inside, OSError):
+            run = _read_run(attempt, f"{relative}/{smallest}", inside)
+    found = "the smallest" if done.replay else "no"
+    attempts = count_of(done.attempts, "attempt")
+    details = f"{found} reproduction of {Path(done.run).name} ({done.anomaly}) in {attempts}"
+    return msgspec.structs.replace(run, outcome="shrink", details=details)
 
 
 def _decode(directory: Path, name: str, files: set[str], kind: type[_T]) -> _T:

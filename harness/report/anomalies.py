@@ -6,6 +6,7 @@ No arrows cross, whatever the length of the cycle, so no graph layout program is
 is static SVG.
 """
 
+import re
 import textwrap
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -29,6 +30,7 @@ _REASON_CHARACTERS: Final = 110
 _ELEMENTS_MAX: Final = 6
 """The number of elements shown of a list. They are its last, which identify its version."""
 _CELLS_MAX: Final = 24
+_LISTED: Final = re.compile(r"\s+\d+\. T\d+: \[")
 
 _KINDS: Final = {
     "ww": ("write-write dependency", False, False),
@@ -159,10 +161,15 @@ def _drawing(anomaly: _Anomaly, found: int | None) -> Drawing:
     rights = [box.x + box.width for box in boxes] + [
         arrow.x + len(line) * CHARACTER for arrow in arrows for line in (arrow.title, *arrow.reason)
     ]
+    # The boxes replace the list of transactions, and the title replaces the name.
+    named = f"{anomaly.name} ({anomaly.meaning})"
+    text = anomaly.explanation.removeprefix(f"{named}: ").removeprefix(f"{anomaly.name}: ")
+    caption = [visible(line) for line in text.split("\n") if not _LISTED.match(line)]
+    is_obvious = anomaly.meaning in (None, anomaly.name.replace("-", " "))
     return Drawing(
-        title=visible(f"{anomaly.name} ({anomaly.meaning})" if anomaly.meaning else anomaly.name),
+        title=visible(anomaly.name if is_obvious else named),
         found=found,
-        explanation="" if edges else "\n".join(map(visible, anomaly.explanation.split("\n"))),
+        explanation="" if edges else "\n".join(caption),
         boxes=boxes,
         arrows=arrows,
         width=round(max(rights, default=0)) + 2 * _PADDING,

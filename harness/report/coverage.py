@@ -16,6 +16,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from gong.harness.report.faults import CLUSTER, CRASHES, Band, Leader, read_faults
+from gong.harness.report.latency import names_of
 from gong.harness.report.text import name_text
 from gong.history import Event, History, Invocation, Operation, Outcome
 from gong.history.analysis import NS_PER_S, Timings
@@ -103,7 +104,7 @@ def faults_of(history: History) -> list[Fault]:
     size = history.header.get("nodes", history.header.get("replicas"))
     found = [
         Fault(
-            name=name_text(bands[0].value.get("nemesis", bands[0].kind)),
+            name=name_text(bands[0].fault),
             nodes=_nodes(bands, size if isinstance(size, int) else 0),
             start=bands[0].start,
             in_place=in_place.get(bands[0].start, bands[0].start),
@@ -247,13 +248,10 @@ def reads_among(names: Collection[str]) -> frozenset[str]:
 def _successes(history: History, timings: Timings) -> tuple[_Successes, _Successes]:
     """Return the successful reads and the successful writes."""
     operations = history.operations
-    if isinstance(operations, OperationsView):
-        native = operations.columns.native
-        lowered = [name.lower() for name in native.names]
-        names = [lowered[f] for f in native.f]
-    else:
-        names = [operation.f.lower() for operation in operations]
-    distinct = set(names)
+    names = names_of(operations)
+    lowered = {name: name.lower() for name in set(names)}
+    names = [lowered[name] for name in names]
+    distinct = set(lowered.values())
     reads, ignored = reads_among(distinct), _CLIENT_CONTROL if "send" in distinct else ()
     if isinstance(operations, OperationsView) and _TXN not in distinct:
         outputs = operations.columns.native.output

@@ -97,7 +97,7 @@ def picture(operations: Sequence[Operation]) -> Picture | None:
     bars = [
         Bar(
             index=o.index,
-            name=f"#{o.index} · {_process(o)}",
+            name=f"#{o.index} · {process_name(o)}",
             label=_cut(label(o)),
             x=place[o.call],
             y=6 + number * LINE,
@@ -124,7 +124,7 @@ def table(
     return [
         Line(
             index=o.index,
-            process=_process(o),
+            process=process_name(o),
             node="" if o.node is None else name_text(o.node),
             f=name_text(o.f),
             key="" if o.key is None else name_text(o.key),
@@ -143,7 +143,8 @@ def _cut(words: str) -> str:
     return words if len(words) <= LABEL_MAX else f"{words[: LABEL_MAX - 1]}…"
 
 
-def _process(operation: Operation) -> str:
+def process_name(operation: Operation) -> str:
+    """Return the name by which every part of a report refers to the operation's process."""
     process: Any = operation.process
     return f"process {process}" if isinstance(process, int) else name_text(process)
 

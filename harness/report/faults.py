@@ -38,6 +38,16 @@ CLOSING: Final = {
     **dict.fromkeys(("stop", "end"), None),
 }
 """The kinds of fault that each closing word ends. None means any kind."""
+FAMILIES: Final = {
+    "disk": {"disk", "power", "corrupt", "fill", "bitflip", "truncate", "file"},
+    "clock": {"clock", "skew", "strobe", "bump"},
+    "crash": CRASHES,
+    "pause": PAUSES,
+    "partition": {"partition", "isolate", "cut", "block"},
+    "network": {"slow", "lag", "delay", "drop", "lose", "loss", "duplicate", "reorder", "break"}
+    | {"flaky", "clog", "packet"},
+}
+"""The faults that share a colour, by the words in their names. The first match applies."""
 LEADERS: Final = frozenset({"leader", "leader-change", "new-leader", "elected"})
 TARGETS: Final = ("replica", "node", "target", "id", "replicas", "nodes", "targets")
 _BOOKKEEPING: Final = ("starts", "ends", "nemesis")
@@ -61,9 +71,20 @@ class Band:
     """The value of the annotation that opened the band, if it is a mapping."""
 
     @property
+    def fault(self) -> str:
+        """The name of the fault of which this band is a part."""
+        return str(self.value.get("nemesis", self.kind))
+
+    @property
+    def family(self) -> str:
+        """A key of `FAMILIES`, or "other"."""
+        words = set(_words(self.label))
+        return next((name for name, signs in FAMILIES.items() if words & signs), "other")
+
+    @property
     def label(self) -> str:
         """The kind, or the fault's name if a kill is only a part of it, as in a power cut."""
-        name = str(self.value.get("nemesis", self.kind))
+        name = self.fault
         return name if self.kind == "kill" and not name.startswith("kill") else self.kind
 
 

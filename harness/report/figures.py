@@ -1,10 +1,14 @@
 """Build the report's verdict text and key figures from a history and its result."""
 
+from collections import Counter
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from typing import Any, Final
 
+from gong.harness.plurals import count_of
+from gong.harness.report.coverage import faults_of
 from gong.harness.report.faults import Faults
+from gong.harness.report.latency import Series
 from gong.harness.report.text import detail_text, visible, visible_lines
 from gong.history.analysis import NS_PER_S, Counts, Timings, Unavailability, counts, latency
 from gong.history.history import History
@@ -130,7 +134,7 @@ def read_figures(
     ]
     if history.has_times and tally.total:
         figures += _timed(timings, judged, outages, tally)
-    figures += _faults(faults, judged)
+    figures += _faults(history, faults, judged)
     match judged.get("messages"):
         case {"servers": {"per_operation": int() | float() as messages}}:
             figures.append(
@@ -167,9 +171,7 @@ def _timed(
     seconds = max((timings.end - timings.calls[0]) / NS_PER_S, 1e-9)
     rate = _number(judged.get("throughput"), tally.ok / seconds)
     figures = [
-        Figure(
-            name="duration", value=f"{seconds:.1f} s" if seconds >= 1 else f"{seconds * 1e3:.3g} ms"
-        ),
+        _duration(seconds, judged),
         Figure(
             name="throughput", value=f"{rate:,.0f}" if rate >= 10 else f"{rate:.2g}", note="ok/s"
         ),
@@ -181,32 +183,39 @@ def _timed(
     if latencies:
         numbers = " / ".join(_milliseconds(latencies.get(name)) for name in ("p50", "p99", "max"))
         figures.append(Figure(name="latency p50 / p99 / max", value=numbers, note="ms"))
-    total = _number(judged.get("unavailable_s"), outages.total_s)
-    longest = _number(judged.get("longest_unavailable_s"), outages.longest_s)
-    figures.append(
-        Figure(name="unavailable", value=f"{total:.1f} s", note=f"longest {longest:.1f} s")
-    )
+    longest = f"longest {outages.longest_s:.1f} s" if outages.windows else ""
+    figures.append(Figure(name="unavailable", value=f"{outages.total_s:.1f} s", note=longest))
     return figures
 
 
-def _faults(faults: Faults, judged: Mapping[str, Any]) -> list[Figure]:
-    figures = []
-    changes = judged.get("leader_changes")
-    if changes is not None or faults.leaders:
-        figures.append(
-            Figure(
-                name="leader changes",
-                value=str(changes if changes is not None else max(len(faults.leaders) - 1, 0)),
-            )
+def _duration(seconds: float, judged: Mapping[str, Any]) -> Figure:
+    """Return the phases of a run, or else the length of the history."""
+    if "checking_s" in judged:
+        load, healing, checking = (
+            f"{_number(judged.get(name), 0):.1f} s"
+            for name in ("seconds", "healing_s", "checking_s")
         )
-    counted = judged.get("faults")
-    if isinstance(counted, Mapping) and counted:
-        kills = sum(n for name, n in counted.items() if "kill" in str(name) and isinstance(n, int))
-        others = [f"{visible(str(name))} {n}" for name, n in counted.items() if "kill" not in name]
-        figures.append(Figure(name="kills", value=str(kills), note=" · ".join(others)))
-    elif faults.bands or faults.marks:
-        figures.append(Figure(name="kills", value=str(faults.kills)))
+        return Figure(name="load", value=load, note=f"healing {healing} · checking {checking}")
+    value = f"{seconds:.1f} s" if seconds >= 1 else f"{seconds * 1e3:.3g} ms"
+    return Figure(name="duration", value=value)
+
+
+def _faults(history: History, faults: Faults, judged: Mapping[str, Any]) -> list[Figure]:
+    """Count the leader changes, and the rows of the table of faults."""
+    figures = []
+    if faults.leaders:
+        changes = judged.get("leader_changes", len(faults.leaders) - 1)
+        figures.append(Figure(name="leader changes", value=detail_text(changes)))
+    counted = Counter(fault.name for fault in faults_of(history))
+    if counted or "faults" in judged:
+        kinds = ", ".join(counted) if len(counted) <= 2 else f"of {count_of(len(counted), 'kind')}"
+        figures.append(Figure(name="faults", value=f"{counted.total():,}", note=kinds))
     return figures
+
+
+def latency_text(series: Series) -> list[str]:
+    """Return the p50, the p99 and the maximum of a series, in milliseconds."""
+    return [_milliseconds(nanoseconds / 1e6) for nanoseconds in series.quantiles() or ()]
 
 
 def _number(value: object, otherwise: float) -> float:

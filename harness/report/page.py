@@ -9,16 +9,18 @@ from markupsafe import Markup
 
 from gong.harness.report.anomalies import drawings
 from gong.harness.report.assembly import asset, content_hash, data_block, script_of, template
-from gong.harness.report.coverage import COVERAGE_COLUMNS, coverage, faults_of
+from gong.harness.report.coverage import COVERAGE_COLUMNS, coverage, faults_of, reads_among
 from gong.harness.report.drawing import picture, table
-from gong.harness.report.faults import Faults, read_faults
-from gong.harness.report.figures import read_figures, read_verdict
+from gong.harness.report.faults import FAMILIES, Faults, read_faults
+from gong.harness.report.figures import latency_text, read_figures, read_verdict
+from gong.harness.report.latency import Series, latency_series, names_of
 from gong.harness.report.logs import LINES_MAX
+from gong.harness.report.outages import outages_of
 from gong.harness.report.remarks import remarks_of
 from gong.harness.report.selection import ANCHORS_MAX, Selection, evenly, select, totals
-from gong.harness.report.tables import LogRow, coverage_rows, event_rows, log_rows
+from gong.harness.report.tables import LogRow, coverage_rows, event_rows, log_rows, outage_during
 from gong.harness.report.text import name_text, visible
-from gong.history.analysis import NS_PER_S, Timings, Unavailability, unavailability
+from gong.history.analysis import NS_PER_S, Timings, Unavailability
 from gong.history.history import History
 
 SCRIPTS: Final = (
@@ -49,6 +51,9 @@ class Subject:
     """The relative paths of the other files that the report links to."""
     logs: Sequence[Path] = ()
     """The directories that hold the logs of the servers."""
+    time_limit_s: float | None = None
+    max_unavailable_s: float | None = None
+    """The options of a run that determine what counts as an outage."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,6 +68,7 @@ class Shown:
     """Indices of the operations of the counterexample, starting with the most important."""
     culprit: int | None = None
     """The index of the operation that cannot be placed in any order."""
+    series: Sequence[Series] = ()
     origin: float = field(init=False)
     end: float = field(init=False)
     """The first and the last time of anything that is drawn; pages count from `origin`."""
@@ -72,10 +78,11 @@ class Shown:
         times: list[float] = [band.start for band in faults.bands]
         times += [band.end for band in faults.bands if band.end is not None]
         times += [mark.time for mark in faults.marks]
-        times += [leader.time for leader in faults.leaders]
         if self.history.operations:
             times += (self.timings.calls[0], self.timings.end)
         object.__setattr__(self, "origin", min(times, default=0))
+        # A leader is known before the first request, from which the terminal counts too.
+        times += [leader.time for leader in faults.leaders]
         object.__setattr__(self, "end", max(times, default=1))
 
     def since(self, time: float) -> int:
@@ -107,12 +114,14 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         history=history,
         timings=timings,
         faults=faults,
-        outages=unavailability(timings if history.has_times else ()),
+        outages=outages_of(
+            history, timings, time_limit_s=subject.time_limit_s, limit_s=subject.max_unavailable_s
+        ),
+        series=latency_series(operations, timings) if history.has_times else (),
         suspects=_counterexample(judged, len(operations)),
         culprit=_culprit(judged),
     )
     script, style = script_of(SCRIPTS), asset("page.css") + asset("anomalies.css")
-    events = event_rows(faults, shown.origin)
     suspects = [operations[i] for i in shown.suspects[:SUSPECTS_MAX]]
     selection = select(
         operations,
@@ -121,7 +130,6 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         moments=[shown.origin, *dict.fromkeys(band.start for band in faults.bands)],
         origin=shown.origin,
     )
-    covered = coverage(history, timings) if history.has_times else []
     warnings = (*history.warnings, *judged.get("warnings", ()))
     return template("report.html").render(
         title=visible(subject.title),
@@ -140,22 +148,37 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         culprit=shown.culprit,
         count=len(operations),
         embedded=selection.count,
-        coverage_columns=COVERAGE_COLUMNS,
-        coverage=coverage_rows(covered[:EVENTS_LISTED_MAX], shown.first_call),
-        fault_count=len(covered),
+        **_fault_tables(shown),
+        latencies=[(each.name, len(each.calls), latency_text(each)) for each in shown.series],
         errors=[(each, name_text(each["message"])) for each in judged.get("errors", ())],
         logs=_logs(shown, judged, subject.logs),
         log_lines_max=LINES_MAX,
-        unavailable_count=len(shown.outages.windows),
-        events=events[:EVENTS_LISTED_MAX],
-        events_left_out=max(len(events) - EVENTS_LISTED_MAX, 0),
-        events_drawn_max=EVENTS_DRAWN_MAX,
         style=Markup(style),  # noqa: S704 - our own file
         script=Markup(script),  # noqa: S704 - our own files
         style_hash=content_hash(style),
         script_hash=content_hash(script),
         data=Markup(data_block(_data(shown, selection))),  # noqa: S704
     )
+
+
+def _fault_tables(shown: Shown) -> dict[str, Any]:
+    """Return the template's variables about faults and outages."""
+    covered = coverage(shown.history, shown.timings) if shown.history.has_times else []
+    events = event_rows(shown.faults, shown.origin)
+    families = {band.family for band in shown.faults.bands}
+    return {
+        "families": [family for family in (*FAMILIES, "other") if family in families],
+        "coverage_columns": COVERAGE_COLUMNS | {"unavailable": True},
+        "coverage": coverage_rows(
+            covered[:EVENTS_LISTED_MAX], shown.first_call, shown.outages.windows
+        ),
+        "fault_count": len(covered),
+        "outages": shown.outages,
+        "outage_in_faults_s": outage_during(covered, shown.outages.windows),
+        "events": events[:EVENTS_LISTED_MAX],
+        "events_left_out": max(len(events) - EVENTS_LISTED_MAX, 0),
+        "events_drawn_max": EVENTS_DRAWN_MAX,
+    }
 
 
 def _logs(shown: Shown, judged: Mapping[str, Any], directories: Sequence[Path]) -> list[LogRow]:
@@ -171,7 +194,7 @@ def _data(shown: Shown, selection: Selection) -> dict[str, Any]:
     history, faults, since = shown.history, shown.faults, shown.since
     summary = None
     if selection.count < len(history.operations):
-        summary = totals(shown.timings, shown.origin, shown.end)
+        summary = totals(shown.timings, shown.origin, shown.end, shown.series)
         summary["stretches"] = [[since(begin), since(end)] for begin, end in selection.stretches]
     return {
         "unit": "ns" if history.has_times else "step",
@@ -181,11 +204,15 @@ def _data(shown: Shown, selection: Selection) -> dict[str, Any]:
         "concurrency": _concurrency(history.header),
         **selection.data,
         "summary": summary,
+        "series": [each.name for each in shown.series],
+        "reads": sorted(reads_among({name.lower() for name in set(names_of(history.operations))})),
         "counterexample": sorted(shown.suspects[:SUSPECTS_MAX]),
         "culprit": shown.culprit,
         "bands": [
             {
                 "kind": name_text(band.label),
+                "fault": name_text(band.fault),
+                "family": band.family,
                 "target": band.target,
                 "start": since(band.start),
                 "end": None if band.end is None else since(band.end),

@@ -3,7 +3,7 @@
 import os
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 import msgspec
 
@@ -17,12 +17,23 @@ from gong.history.errors import HistoryError
 from gong.history.formats import load
 from gong.history.history import History
 
+_T = TypeVar("_T")
+
 _UNNAMED: Final = "<unnamed>"
 """The header's name for a model that a command line cannot refer to."""
 _SHOWN_ELSEWHERE: Final = frozenset(
-    {"counterexample", "check", "coverage", "errors"}
+    {"counterexample", "anomalies", "check", "coverage", "errors"}
     | {"failures", "faults_skipped", "warnings", "notes"}
 )
+
+
+class _Limits(msgspec.Struct, frozen=True):
+    time_limit_s: float | None = None
+    max_unavailable_s: float | None = None
+
+
+class _Description(msgspec.Struct):
+    options: _Limits = _Limits()
 
 
 class _ErrorGroup(msgspec.Struct):
@@ -45,9 +56,7 @@ class _Result(msgspec.Struct):
     seconds: float | None = None
     healing_s: float = 0.0
     checking_s: float = 0.0
-    unavailable_s: float | None = None
-    longest_unavailable_s: float | None = None
-    latency_ms: dict[str, float | None] | None = None
+    latency_ms: dict[str, float | str | None] | None = None
 
 
 def write_run_report(run_dir: Path) -> Path:
@@ -72,10 +81,8 @@ def write_run_report(run_dir: Path) -> Path:
     )
     check = result.get("check")
     judged = {**check, **result} if isinstance(check, Mapping) else result
-    try:
-        msgspec.convert(judged, _Result)
-    except msgspec.ValidationError as error:
-        raise ReportError(f"{run_dir / 'result.json'}: {error}") from error
+    _validated(judged, _Result, run_dir / "result.json")
+    limits = _validated(options, _Description, run_dir / "run.json").options
     said = {name: value for name, value in judged.items() if name not in _SHOWN_ELSEWHERE}
     subject = Subject(
         title=place.name,
@@ -90,6 +97,8 @@ def write_run_report(run_dir: Path) -> Path:
         ],
         files=_files(run_dir),
         logs=[run_dir / "logs"],
+        time_limit_s=limits.time_limit_s,
+        max_unavailable_s=limits.max_unavailable_s,
     )
     report = run_dir / "report.html"
     write_page(report, render(history, judged, subject))
@@ -107,6 +116,13 @@ def _read_object(path: Path, what: str) -> dict[str, Any]:
         return read_json(path, dict[str, Any], expected=what)
     except InputError as error:
         raise ReportError(str(error)) from error
+
+
+def _validated(content: Mapping[str, Any], kind: type[_T], path: Path) -> _T:
+    try:
+        return msgspec.convert(content, kind)
+    except msgspec.ValidationError as error:
+        raise ReportError(f"{path}: {error}") from error
 
 
 def _read_history(path: Path) -> History:
@@ -139,7 +155,8 @@ def _subtitle(history: History, options: Mapping[str, Any]) -> str:
         if isinstance(count, int):
             words.append(f"{count} {noun}{'' if count == 1 else 's'}")
     nemesis = known.get("nemesis")
-    words.append(", ".join(map(str, nemesis)) if isinstance(nemesis, list) else nemesis)
+    nemesis = ", ".join(map(str, nemesis)) if isinstance(nemesis, list) else nemesis
+    words.append("all faults" if nemesis == "all" else nemesis)
     return " · ".join(str(word) for word in words if word)
 
 

@@ -9,14 +9,14 @@ drawn from totals over short intervals.
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from itertools import compress, groupby, islice, pairwise
-from operator import sub
+from itertools import compress, groupby, islice
 from typing import Any, Final, TypeVar
 
 from gong.harness.report.assembly import data_block
 from gong.harness.report.columns import Strings, columns, processes
+from gong.harness.report.latency import Series
 from gong.history import Operation, Outcome
-from gong.history.analysis import Timings, nearest_rank
+from gong.history.analysis import Timings
 from gong.history.columns import OUTCOMES, OperationsView
 
 T = TypeVar("T")
@@ -142,11 +142,13 @@ def _encoded(operations: Sequence[Operation], origin: float) -> dict[str, Any]:
     }
 
 
-def totals(timings: Timings, origin: float, end: float) -> dict[str, Any]:
+def totals(
+    timings: Timings, origin: float, end: float, series: Sequence[Series] = ()
+) -> dict[str, Any]:
     """Summarise all operations over `INTERVALS` equal intervals, as `static/summary.js` reads them.
 
     `ended` has, for each outcome, the number of operations that had ended by each boundary.
-    `latency` has the p50, the p99 and the maximum of the OK operations called in each interval.
+    `latency` has, for each of the `series`, the p50, the p99 and the maximum in each interval.
     """
     width = max(end - origin, 1) / INTERVALS
     bounds = [origin + number * width for number in range(1, INTERVALS)]
@@ -157,9 +159,5 @@ def totals(timings: Timings, origin: float, end: float) -> dict[str, Any]:
             pairs = compress(zip(timings.calls, timings.returns, strict=True), timings.has(outcome))
             times = sorted(call if return_ > end else return_ for call, return_ in pairs)
         ended.append([0, *(bisect_left(times, bound) for bound in bounds), len(times)])
-    calls, is_ok = timings.calls, timings.has(Outcome.OK)
-    latency = []
-    for a, b in pairwise([0, *(bisect_left(calls, bound) for bound in bounds), len(calls)]):
-        taken = sorted(compress(map(sub, timings.returns[a:b], calls[a:b]), is_ok[a:b]))
-        latency.append([round(nearest_rank(taken, p)) for p in (50, 99, 100)] if taken else None)
-    return {"count": len(calls), "width": width, "ended": ended, "latency": latency}
+    latency = [each.by_interval(bounds) for each in series]
+    return {"count": len(timings.calls), "width": width, "ended": ended, "latency": latency}

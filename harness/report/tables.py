@@ -1,5 +1,6 @@
 """Build the rows of the page's tables of events, fault coverage and log lines."""
 
+from bisect import bisect_right
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from math import inf
@@ -7,12 +8,12 @@ from pathlib import Path
 from typing import Any
 
 from gong.harness.report.coverage import Coverage, Fault, coverage_row
-from gong.harness.report.drawing import label
+from gong.harness.report.drawing import label, process_name
 from gong.harness.report.faults import Band, Faults
 from gong.harness.report.logs import log_lines
 from gong.harness.report.text import name_text, visible
 from gong.history import Operation
-from gong.history.analysis import NS_PER_S
+from gong.history.analysis import NS_PER_S, Outage
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,14 +42,29 @@ def event_rows(faults: Faults, origin: float) -> list[dict[str, Any]]:
     return sorted(found, key=lambda each: int(each["offset"]))
 
 
-def coverage_rows(covered: Sequence[Coverage], first_call: int) -> list[dict[str, Any]]:
+def coverage_rows(
+    covered: Sequence[Coverage], first_call: int, outages: Sequence[Outage] = ()
+) -> list[dict[str, Any]]:
     """Return a row for each fault. `first_call` is the page's time of the first call."""
     rows = []
     for fault in covered:
         offset = first_call + round(fault.start_s * NS_PER_S)
         cells = coverage_row(asdict(fault) | {"start_s": offset / NS_PER_S})
-        rows.append({"offset": offset, "cells": cells})
+        unavailable = f"{outage_during([fault], outages):.1f} s"
+        rows.append({"offset": offset, "cells": (*cells, unavailable)})
     return rows
+
+
+def outage_during(faults: Sequence[Coverage], outages: Sequence[Outage]) -> float:
+    """Return the seconds of outage while any of these faults lasted. Both are sorted by time."""
+    total, reached = 0.0, -inf
+    for fault in faults:
+        start = max(fault.start_s, reached)
+        reached = max(reached, inf if fault.seconds is None else fault.start_s + fault.seconds)
+        first = bisect_right(outages, start, key=lambda outage: outage.end_s)
+        end = bisect_right(outages, reached, key=lambda outage: outage.begin_s)
+        total += sum(min(o.end_s, reached) - max(o.begin_s, start) for o in outages[first:end])
+    return total
 
 
 def log_rows(
@@ -74,7 +90,7 @@ def log_rows(
         for o in steps:
             node = "" if o.node is None else f" at {name_text(o.node)}"
             style = "step culprit" if o is steps[0] else "step"
-            timed.append((o.call_time, "client", f"#{o.index} {label(o)}{node}", style))
+            timed.append((o.call_time, process_name(o), f"#{o.index} {label(o)}{node}", style))
         timed += [
             (time, "nemesis", visible(f"{fault} {verb}"), "fault")
             for fault in faults

@@ -11,7 +11,7 @@ from rich.console import Console
 from rich.live import Live
 from rich.text import Text
 
-from gong.harness.faults.kinds import KINDS
+from gong.harness.faults.kinds import affected_by
 from gong.harness.plurals import count_of, times
 from gong.harness.report.coverage import COVERAGE_COLUMNS, coverage_row
 from gong.harness.report.remarks import remarks_of
@@ -215,4 +215,4 @@ _HEADLINES: Final = {
 
 
 def _effect(fault: str, count: int) -> str:
-    return f" (affected {KINDS[fault].affects} {times(count)})"
+    return f" (affected {affected_by(fault)} {times(count)})"

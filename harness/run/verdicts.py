@@ -19,7 +19,6 @@ so that one finding never hides another.
 """
 
 import time
-from bisect import bisect_left
 from collections.abc import Sequence
 from dataclasses import asdict
 from math import inf
@@ -30,14 +29,14 @@ from gong.harness.client_errors import error_groups, write_tracebacks
 from gong.harness.cluster.clocks import UNHANDLED_CALLS
 from gong.harness.cluster.log_findings import LogFinding
 from gong.harness.exit_codes import ExitCode
-from gong.harness.faults.kinds import KINDS
-from gong.harness.faults.process import CROWD_MIN
+from gong.harness.faults.control import CROWD_MIN
 from gong.harness.plurals import count_of
 from gong.harness.report.coverage import coverage
 from gong.harness.report.faults import read_faults
+from gong.harness.report.outages import outages_of
 from gong.harness.run.checking import check_run
 from gong.harness.run.directory import RunDirectory
-from gong.harness.run.fault_coverage import run_warnings
+from gong.harness.run.fault_coverage import effect_warnings, run_warnings, why_faults_proved_nothing
 from gong.harness.run.leftovers import leftover_hint
 from gong.harness.run.options import RunOptions
 from gong.harness.run.server_logs import log_findings
@@ -47,13 +46,10 @@ from gong.harness.workloads.transactions import too_little_contention
 from gong.harness.workloads.validity import too_few_successes, too_slow_before
 from gong.history import History, load
 from gong.history.analysis import (
-    NS_PER_S,
-    UNAVAILABLE_S,
     Timings,
     Unavailability,
     counts,
     latency,
-    unavailability,
 )
 
 _NO_FAULT: Final = (
@@ -79,23 +75,23 @@ def judge(
     """
     began = time.monotonic()
     history = load(directory.history)
-    is_own = options.system == "gong"
     verdict, consistency = checked or check_run(options, history, observed)
     timings = Timings(history.operations)
-    outages = _outages(options, history, timings)
+    outages = outages_of(
+        history, timings, time_limit_s=options.time_limit_s, limit_s=options.max_unavailable_s
+    )
     logged = log_findings(directory.path / "logs", history, observed.log_patterns)
     failures = _failures(observed, logged, outages, options.max_unavailable_s)
     kind, reason, code = _conclude(options, history, observed, verdict, failures)
     covered = coverage(history, timings)
     errors = error_groups(history.operations)
-    warnings = [*run_warnings(covered, history), *_weak_kills(options, observed)]
-    if observed.is_exercise and (quiet := _too_little_stress(options, history, observed)):
-        warnings.append(quiet)
+    if code is ExitCode.NOT_VALID:  # what a failed run did not cover is beside the point
+        hint = None if options.system == "gong" or reason else leftover_hint(history.operations)
+        warnings = [hint] if hint else []
+    else:
+        warnings = [*run_warnings(covered, history), *_gaps(options, history, observed)]
     if code is ExitCode.VALID and not (options.nemesis or covered or observed.is_exercise):
         warnings.append(_NO_FAULT)
-    if code is ExitCode.NOT_VALID:  # what a failed run did not cover is beside the point
-        hint = None if is_own or reason else leftover_hint(history.operations)
-        warnings = [hint] if hint else []
     tracebacks = write_tracebacks(directory.path, errors, observed.tracebacks)
     return {
         "outcome": _OUTCOMES[code],
@@ -126,6 +122,14 @@ def judge(
     }, code
 
 
+def _gaps(options: RunOptions, history: History, observed: Observed) -> list[str]:
+    """Describe the faults that had little effect, and an exercise's lack of stress."""
+    gaps = [*effect_warnings(options, observed.fault_stats), *_weak_kills(options, observed)]
+    if observed.is_exercise and (quiet := _too_little_stress(options, history, observed)):
+        gaps.append(quiet)
+    return gaps
+
+
 def _log_warnings(logged: Sequence[LogFinding], shown: Sequence[str]) -> list[str]:
     """Describe the signs of crashes, except those that a message in `shown` already quotes."""
     return [
@@ -148,8 +152,7 @@ def _notes(observed: Observed, logged: Sequence[LogFinding], verdict: Verdict) -
 def _faults_in_place(history: History) -> list[str]:
     """Describe the faults that had not been undone when the history ended."""
     return [
-        f"{band.value.get('nemesis', band.kind)} on {band.target}"
-        + (f" ({band.detail})" if band.detail else "")
+        f"{band.fault} on {band.target}" + (f" ({band.detail})" if band.detail else "")
         for band in read_faults(history.annotations).bands
         if band.end is None
     ]
@@ -236,14 +239,8 @@ def _too_little_stress(options: RunOptions, history: History, observed: Observed
 def _ineffective_faults(options: RunOptions, observed: Observed) -> str | None:
     """Return why a fault that the options ask for was not tested, or None if each was."""
     fault_stats = observed.fault_stats
-    advice = "raise --time-limit or lower --nemesis-interval"
-    for nemesis in options.named_faults:
-        if not fault_stats.faults.get(nemesis):
-            return f"too quiet: {nemesis} was never injected; {advice}"
-        if fault_stats.effects.get(nemesis, 1) == 0:
-            return f"too quiet: {nemesis} affected no {KINDS[nemesis].affects}"
-    if options.nemesis and not any(fault_stats.faults.values()):
-        return f"too quiet: no fault was injected; {advice}"
+    if reason := why_faults_proved_nothing(options, fault_stats):
+        return reason
     weak = _weak_kills(options, observed)
     if "kill-leader" in options.named_faults and weak and len(weak) == len(fault_stats.kills):
         return f"too quiet: {weak[0]}"
@@ -262,22 +259,6 @@ def _weak_kills(options: RunOptions, observed: Observed) -> list[str]:
             required = count_of(barrier, "is required", "are required")
             found.append(f"at kill {number} only {in_flight} in flight, but {required}")
     return found
-
-
-def _outages(options: RunOptions, history: History, timings: Timings) -> Unavailability:
-    """Find the outages between the first success and the end of the load.
-
-    After the load, clients send nothing until the final reads. One request that fails or hangs then
-    does not show that the system has stopped serving.
-    """
-    within = (-inf, inf)
-    healed = [e.time for e in history.annotations if e.f == "heal" and e.time is not None]
-    if timings.ok_returns and healed:
-        first = timings.ok_returns[0]
-        last_request = timings.calls[max(bisect_left(timings.calls, healed[-1]) - 1, 0)]
-        within = (first, max(first + options.time_limit_s * NS_PER_S, last_request))
-    threshold_s = min(UNAVAILABLE_S, options.max_unavailable_s or inf)
-    return unavailability(timings, threshold_s=threshold_s, within=within)
 
 
 def _figures(timings: Timings, outages: Unavailability, observed: Observed) -> dict[str, Any]:

@@ -87,3 +87,24 @@ def test_filters_keep_what_they_say(hands: Hands) -> None:
     hands.look("document.getElementById('grouping').value = 'key'")
     hands.look("document.getElementById('grouping').dispatchEvent(new Event('change'))")
     assert "1 row" in hands.look("document.getElementById('count').textContent")
+
+
+def test_the_timeline_labels_faults_and_processes_and_fits_a_phone(hands: Hands) -> None:
+    hands.look(
+        "(window.texts = [], CanvasRenderingContext2D.prototype.fillText = t => texts.push(t))"
+    )
+    size = {"width": 390, "height": 800, "deviceScaleFactor": 1, "mobile": False}
+    hands.call("Emulation.setDeviceMetricsOverride", **size)
+    hands.press("0")
+    texts = hands.look("texts")
+    assert "kill-leader" in texts
+    assert any(text.startswith("process 0") for text in texts)
+    assert not any(text.startswith("client") for text in texts)
+    assert hands.look("document.documentElement.scrollWidth") <= 390
+
+
+def test_the_latency_of_an_operation_can_be_hidden(hands: Hands) -> None:
+    chart = "document.getElementById('latency').toDataURL()"
+    before = hands.look(chart)
+    hands.look("document.querySelector('input[data-series]').click()")
+    assert hands.look(chart) != before

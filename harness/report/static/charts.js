@@ -1,15 +1,17 @@
 // Latency (log scale), throughput, and the overview, all on the shared time axis.
 
-const LATENCY_HEIGHT = 150;
+const LATENCY_HEIGHT = 180;
 const RATE_HEIGHT = 84;
 const OVERVIEW_HEIGHT = 46;
 const AXIS_HEIGHT = 22;
 
 const BUCKET_MIN = 3; // the minimum number of operations for meaningful quantiles
-const cache = { name: "", value: null };
+const caches = data.series.map(() => ({ name: "", value: null }));
+const showsSeries = data.series.map(() => true);
 
-/** Quantiles of the latency of ok operations, per bucket of the visible time. */
-function latencyBuckets(width) {
+/** Quantiles of the latency of one series, per bucket of the visible time. */
+function latencyBuckets(series, width) {
+  const cache = caches[series];
   const first = Math.floor(view.from / width);
   const last = Math.floor(view.to / width);
   const name = [first, last, width, filter.version].join();
@@ -18,7 +20,7 @@ function latencyBuckets(width) {
   let position = lowerBound(shown.calls, first * width);
   for (; position < shown.count && shown.calls[position] < (last + 1) * width; position++) {
     const i = shown.order[position];
-    if (operations.outcome[i] !== OK) continue;
+    if (operations.outcome[i] !== OK || seriesOf[operations.f[i]] !== series) continue;
     gathered[Math.floor(operations.call[i] / width) - first].push(
       operations.end[i] - operations.call[i],
     );
@@ -42,7 +44,7 @@ const latencyRange = (() => {
     low = Math.min(low, latency);
     high = Math.max(high, latency);
   }
-  for (const each of summary?.latency ?? []) {
+  for (const each of summary?.latency.flat() ?? []) {
     if (!each) continue;
     low = Math.min(low, Math.max(each[0], 1));
     high = Math.max(high, each[2]);
@@ -69,13 +71,17 @@ function drawLatency(canvas) {
     pen.fillRect(GUTTER, Math.round(y(10 ** decade)), view.plotWidth, 1);
   }
   scatter(pen, y);
-  const buckets = usesSummary(view.from, view.to)
-    ? summarisedLatency()
-    : latencyBuckets(roundStep(((view.to - view.from) / view.plotWidth) * bucketPixels()));
-  pen.fillStyle = ink.ok;
-  for (const each of buckets) if (each?.max) pen.fillRect(view.x(each.middle), y(each.max), 1, 1);
-  trace(pen, buckets, "p99", y);
-  trace(pen, buckets, "p50", y);
+  const pixels = Math.min(bucketPixels() * data.series.length, view.plotWidth / 12);
+  showsSeries.forEach((isShown, series) => {
+    if (!isShown) return;
+    const buckets = usesSummary(view.from, view.to)
+      ? summarisedLatency(series)
+      : latencyBuckets(series, roundStep(((view.to - view.from) / view.plotWidth) * pixels));
+    pen.fillStyle = pen.strokeStyle = ink["series-" + series];
+    for (const each of buckets) if (each?.max) pen.fillRect(view.x(each.middle), y(each.max), 1, 1);
+    trace(pen, buckets, "p99", y);
+    trace(pen, buckets, "p50", y);
+  });
   pen.restore();
 }
 
@@ -91,7 +97,8 @@ function bucketPixels() {
 
 /** Draw one dot per operation, skipping dots that fall on the same pixel. */
 function scatter(pen, y) {
-  const spots = [new Set(), new Set(), new Set()];
+  const colours = [...data.series.map((_, series) => "series-" + series), "fail", "unknown"];
+  const spots = colours.map(() => new Set());
   const width = view.width;
   let position = lowerBound(shown.calls, view.from);
   for (; position < shown.count && shown.calls[position] <= view.to; position++) {
@@ -99,14 +106,16 @@ function scatter(pen, y) {
     if (!operations.answered[i]) continue;
     const spot = Math.round(view.x(operations.call[i])) +
       width * Math.round(y(operations.end[i] - operations.call[i]));
-    spots[operations.outcome[i]].add(spot);
+    const series = seriesOf[operations.f[i]];
+    if (operations.outcome[i] !== OK) spots.at(operations.outcome[i] === FAIL ? -2 : -1).add(spot);
+    else if (showsSeries[series]) spots[series].add(spot);
   }
-  const colours = [ink.ok, ink.fail, ink.unknown];
-  for (const outcome of [OK, FAIL, UNKNOWN]) {
-    pen.fillStyle = colours[outcome];
-    pen.globalAlpha = outcome === OK ? Math.min(0.7, 0.28 + 600 / (spots[OK].size + 1)) : 0.9;
-    const size = (outcome === UNKNOWN ? 3 : 2) + (shown.count && spots[OK].size < 400 ? 2 : 0);
-    for (const spot of spots[outcome]) {
+  const count = spots.reduce((sum, each) => sum + each.size, 0);
+  for (const [group, colour] of colours.entries()) {
+    pen.fillStyle = ink[colour];
+    pen.globalAlpha = group < data.series.length ? Math.min(0.55, 0.2 + 400 / count) : 0.9;
+    const size = (colour === "unknown" ? 3 : 2) + (count < 400 ? 2 : 0);
+    for (const spot of spots[group]) {
       pen.fillRect((spot % width) - 1, Math.floor(spot / width) - 1, size, size);
     }
   }
@@ -114,8 +123,7 @@ function scatter(pen, y) {
 }
 
 function trace(pen, buckets, quantile, y) {
-  pen.strokeStyle = ink[quantile];
-  pen.lineWidth = 1.5;
+  pen.lineWidth = quantile === "p99" ? 1 : 1.75;
   pen.setLineDash(quantile === "p99" ? [4, 2] : []);
   pen.beginPath();
   let down = false;
@@ -192,10 +200,7 @@ function drawOverview(canvas) {
   gutterText(pen, "whole history", OVERVIEW_HEIGHT / 2);
   clipPlot(pen, OVERVIEW_HEIGHT);
   const x = (time) => GUTTER + (time / EXTENT.to) * view.plotWidth;
-  pen.fillStyle = ink.band;
-  for (const band of data.bands) {
-    pen.fillRect(x(band.start), 0, Math.max(x(bandEnd(band)) - x(band.start), 1.5), OVERVIEW_HEIGHT);
-  }
+  wash(pen, OVERVIEW_HEIGHT, x);
   rateBars(pen, 0, EXTENT.to, x, OVERVIEW_HEIGHT, 3);
   pen.fillStyle = ink.suspect;
   for (const i of counterexample) {

@@ -9,7 +9,6 @@ const OK = 0;
 const FAIL = 1;
 const UNKNOWN = 2;
 const OUTCOME_WORDS = ["ok", "fail", "unknown"];
-const READERS = new Set(["read", "get", "peek", "contains"]);
 
 const data = JSON.parse(document.getElementById("data").textContent);
 
@@ -59,7 +58,12 @@ const counterexample = data.counterexample
 const culprit = positionOfIndex.get(data.culprit) ?? counterexample[counterexample.length - 1];
 for (const position of counterexample) operations.suspect[position] = 1;
 
-const isReader = strings.map((text) => READERS.has(text));
+const isReader = strings.map((text) => data.reads.includes(text.toLowerCase()));
+
+/** The latency series of each name. Rare operations share the last one. */
+const seriesOf = strings.map((text) =>
+  data.series.includes(text) ? data.series.indexOf(text) : data.series.length - 1,
+);
 
 /** The text of an interned string, or "" for none. */
 function text(id) {

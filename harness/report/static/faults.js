@@ -1,40 +1,48 @@
-// The fault panel: one row per target above the charts, and shading behind the charts.
+// The fault panel: rows for each kind of fault above the charts, and shading behind the charts.
 
 const LANE = 17;
+const FAULT_NAMES_MAX = 32;
+const FAULT_LANES_MAX = 7; // of one name; further bands overlap
 
-/** Rows of the fault panel: the leaders, then one row for each target of a fault. */
+const bandEnd = (band) => (band.end === null ? EXTENT.to : band.end);
+const bandInk = (band) => ink["fault-" + band.family];
+
+/** Rows of the fault panel: the leaders, then each name, with more rows where its bands overlap. */
 function faultRows() {
-  const rows = [];
-  if (data.leaders.length) rows.push({ name: "leader", leaders: data.leaders, bands: [], marks: [] });
-  const byTarget = new Map();
-  const row = (target) => {
-    if (!byTarget.has(target)) byTarget.set(target, { name: target, bands: [], marks: [] });
-    return byTarget.get(target);
+  const emptyRow = (name) => ({ name, bands: [], marks: [] });
+  const byName = new Map();
+  const rowsOf = (wanted) => {
+    const name = byName.has(wanted) || byName.size < FAULT_NAMES_MAX ? wanted : "all others";
+    if (!byName.has(name)) byName.set(name, [emptyRow(name)]);
+    return byName.get(name);
   };
-  for (const band of data.bands) row(band.target).bands.push(band);
-  for (const mark of data.marks) row(mark.target).marks.push(mark);
-  const named = [...byTarget.values()].sort((a, b) =>
-    a.name.localeCompare(b.name, undefined, { numeric: true }),
-  );
-  return rows.concat(named.slice(0, 16));
+  for (const band of data.bands) {
+    const rows = rowsOf(band.fault);
+    const free = rows.find((row) => !row.bands.length || bandEnd(row.bands.at(-1)) <= band.start);
+    if (!free && rows.length < FAULT_LANES_MAX) rows.push(emptyRow(""));
+    (free ?? rows.at(-1)).bands.push(band);
+  }
+  for (const mark of data.marks) rowsOf(mark.f)[0].marks.push(mark);
+  const leaders = data.leaders.length ? [{ ...emptyRow("leader"), leaders: data.leaders }] : [];
+  return leaders.concat(...byName.values());
 }
 
 const FAULT_ROWS = faultRows();
 const FAULTS_HEIGHT = FAULT_ROWS.length * LANE + 6;
 
-const bandEnd = (band) => (band.end === null ? EXTENT.to : band.end);
-
-/** The pale columns behind a plot: faults in effect, and single events as hairlines. */
-function wash(pen, height) {
-  pen.fillStyle = ink.band;
+/** The pale columns behind a plot, which show the faults in effect. */
+function wash(pen, height, x = (time) => view.x(time)) {
   for (const band of data.bands) {
-    const from = view.x(band.start);
-    const to = view.x(bandEnd(band));
+    const from = x(band.start);
+    const to = x(bandEnd(band));
     if (to < GUTTER || from > view.width) continue;
+    pen.fillStyle = bandInk(band);
+    pen.globalAlpha = 0.09;
     pen.fillRect(from, 0, Math.max(to - from, 1.5), height);
+    pen.globalAlpha = 0.35;
+    pen.fillRect(from, 0, 1, height);
   }
-  pen.fillStyle = ink["band-edge"];
-  for (const band of data.bands) pen.fillRect(view.x(band.start), 0, 1, height);
+  pen.globalAlpha = 1;
 }
 
 function drawFaults(canvas) {
@@ -62,14 +70,17 @@ function drawLeaders(pen, leaders, top) {
   });
 }
 
+/** Draw each band with its target, which follows the band if it does not fit inside. */
 function drawBands(pen, bands, top) {
-  for (const band of bands) {
+  for (const [position, band] of bands.entries()) {
     const from = view.x(band.start);
     const to = view.x(bandEnd(band));
     if (to < GUTTER || from > view.width) continue;
-    pen.fillStyle = ink.down;
+    pen.fillStyle = bandInk(band);
     pen.fillRect(from, top, Math.max(to - from, 2), LANE - 4);
-    boxText(pen, band.kind, from, to, top, ink.paper);
+    if (boxText(pen, band.target, from, to, top, ink.paper)) continue;
+    const next = bands[position + 1];
+    boxText(pen, band.target, to, next ? view.x(next.start) : view.width, top, ink.text);
   }
 }
 
@@ -87,13 +98,14 @@ function drawMarks(pen, marks, top) {
   }
 }
 
-/** Draw text inside a box if it fits, and keep it visible while the box is visible. */
+/** Draw text inside a box and keep it visible while the box is. Return whether it fits. */
 function boxText(pen, words, from, to, top, colour) {
   const start = Math.max(from, GUTTER) + 4;
   const room = Math.floor((Math.min(to, view.width) - start - 3) / 6);
-  if (room < Math.min(words.length, 7)) return;
+  if (room < Math.min(words.length, 10)) return false;
   pen.fillStyle = colour;
   pen.fillText(shorten(words, room), start, top + (LANE - 4) / 2 + 0.5);
+  return true;
 }
 
 /** The fault or event under a point of the panel, in words; "" when there is none. */
@@ -103,11 +115,11 @@ function faultAt(x, y) {
   const time = view.time(x);
   const near = Math.abs(view.time(x + 5) - time);
   const mark = row.marks.find((each) => Math.abs(each.time - time) < near);
-  if (mark) return `${mark.f} ${mark.detail} at ${formatTime(mark.time)}`;
+  if (mark) return `${mark.f} on ${mark.target} ${mark.detail} at ${formatTime(mark.time)}`;
   const band = row.bands.find((each) => each.start - near < time && time < bandEnd(each) + near);
   if (band) {
     const until = band.end === null ? "to the end" : `for ${formatDuration(band.end - band.start)}`;
-    return `${band.kind} ${band.detail} at ${formatTime(band.start)}, ${until}`;
+    return `${band.kind} on ${band.target} ${band.detail} at ${formatTime(band.start)}, ${until}`;
   }
   const leader = row.leaders && row.leaders.findLast((each) => each.time <= time);
   return leader ? `${leader.name} leads from ${formatTime(leader.time)} ${leader.detail}` : "";

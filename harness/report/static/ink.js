@@ -9,8 +9,10 @@ let characterWidth = 6.6;
 function readInk() {
   const style = getComputedStyle(document.documentElement);
   const names = [
-    "paper", "text", "muted", "grid", "ok", "read", "fail", "unknown", "suspect", "band",
-    "band-edge", "leader", "leader-other", "down", "p50", "p99", "window", "row", "on-ok", "on-read",
+    "paper", "text", "muted", "grid", "ok", "read", "fail", "unknown", "suspect", "leader",
+    "leader-other", "down", "window", "row", "on-ok", "on-read",
+    ...data.series.map((_, series) => "series-" + series),
+    ...new Set(data.bands.map((band) => "fault-" + band.family)),
   ];
   for (const name of names) ink[name] = style.getPropertyValue("--" + name).trim();
   ink.hatch = hatch(ink.unknown);
@@ -62,7 +64,7 @@ function clipPlot(pen, height) {
 function gutterText(pen, words, y, colour = ink.muted) {
   pen.fillStyle = colour;
   pen.textAlign = "right";
-  pen.fillText(shorten(words, 15), GUTTER - 8, y);
+  pen.fillText(shorten(words, 21), GUTTER - 8, y, GUTTER - 11);
   pen.textAlign = "left";
 }
 

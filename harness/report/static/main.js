@@ -241,7 +241,6 @@ function fillControls() {
     }
   });
   const fits = {
-    client: data.concurrency !== null,
     process: true,
     node: operations.node.some((id) => id >= 0),
     key: keys.size > 0,
@@ -252,6 +251,12 @@ function fillControls() {
     box.addEventListener("change", () => {
       filter.outcomes[Number(box.dataset.outcome)] = box.checked;
       rearrange();
+    });
+  }
+  for (const box of document.querySelectorAll("input[data-series]")) {
+    box.addEventListener("change", () => {
+      showsSeries[Number(box.dataset.series)] = box.checked;
+      redraw();
     });
   }
   for (const button of document.querySelectorAll("button[data-command]")) {

@@ -1,4 +1,4 @@
-// Filter the operations, group them into rows (clients, processes, …), and assign lanes.
+// Filter the operations, group them into rows (processes, nodes or keys), and assign lanes.
 //
 // Operations in one lane never overlap, so a lane is sorted by both call time and end time, and
 // binary search finds the visible operations.
@@ -7,14 +7,26 @@ const filter = { key: -1, outcomes: [true, true, true], version: 0 };
 const shown = { rows: [], lanes: 0, order: [], times: [[], [], []], count: 0 };
 
 const GROUPINGS = {
-  client: (i) => {
+  // A process shares its row with the processes that replace it.
+  process: (i) => {
     const process = data.processes[operations.process[i]];
-    return typeof process === "number" ? "client " + (process % data.concurrency) : process;
+    return String(typeof process === "number" ? process % (data.concurrency ?? Infinity) : process);
   },
-  process: (i) => "process " + data.processes[operations.process[i]],
   node: (i) => text(operations.node[i]) || "no node",
   key: (i) => text(operations.key[i]) || "no key",
 };
+
+/** The label of a row. A row of processes names the first and the last that are in view. */
+function rowLabel(row) {
+  if (grouping.value !== "process") return row.name;
+  const lane = row.lanes[0];
+  const begin = Math.min(firstEndingAfter(lane, view.from), lane.length - 1);
+  let end = Math.min(firstEndingAfter(lane, view.to), lane.length - 1);
+  if (end > begin && operations.call[lane[end]] > view.to) end--;
+  const [first, last] = [begin, end].map((at) => data.processes[operations.process[lane[at]]]);
+  if (typeof first !== "number") return first;
+  return first === last ? `process ${first}` : `process ${first} → ${last}`;
+}
 
 function matches(i) {
   if (!filter.outcomes[operations.outcome[i]]) return false;

@@ -18,9 +18,9 @@ function endedBy(outcome, time) {
 }
 
 /** The latency of each visible interval, or null for an interval without an ok operation. */
-function summarisedLatency() {
+function summarisedLatency(series) {
   const first = Math.max(Math.floor(view.from / summary.width) - 1, 0);
-  return summary.latency.slice(first, view.to / summary.width + 2).map((each, number) => {
+  return summary.latency[series].slice(first, view.to / summary.width + 2).map((each, number) => {
     const middle = (first + number + 0.5) * summary.width;
     return each && { middle, p50: each[0], p99: each[1], max: each[2] };
   });

@@ -43,7 +43,7 @@ function drawTimeline(canvas, scrollTop, height) {
   pen.font = FONT_LABEL;
   for (const row of visible) {
     const y = (row.top + 0.5) * PITCH - scrollTop;
-    gutterText(pen, row.name, Math.max(y, Math.min(10, y + (row.lanes.length - 1) * PITCH)));
+    gutterText(pen, rowLabel(row), Math.max(y, Math.min(10, y + (row.lanes.length - 1) * PITCH)));
   }
   return drawn;
 }

@@ -1,7 +1,8 @@
 """Write `messages.html`, the diagram of a test's messages, from the files in its run directory.
 
 A test can send millions of messages. The diagram shows those just before the violation, or else the
-first ones. All clients share one lane.
+first ones. All clients share one lane. Times are shown from the first request, as in the report, so
+the messages that initialize the nodes have negative times.
 """
 
 from collections import deque
@@ -22,6 +23,7 @@ from gong.harness.report.text import value_text, visible
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import headline
 from gong.history import History, load
+from gong.history.analysis import Timings
 
 MESSAGES_MAX: Final = 5000
 """With `journal.BODY_BYTES_MAX`, this limits the page to about 4 MB."""
@@ -44,6 +46,11 @@ def write_message_diagram(
     dots = sorted((dot for e in entries for dot in _dots(e, hosts, origin)), key=lambda d: d.at)
     begin, end = (dots[0].at, dots[-1].at) if dots else (0, 0)
     bands = read_faults(history.annotations).bands
+    zero = round(min(Timings(history.operations).calls, default=origin)) - origin
+
+    def clock(at: int) -> str:
+        return f"{(at - zero) / 1e9:.3f} s"
+
     failure = None
     if violation is not None and violation - origin <= end:
         failure = {"at": violation - origin, "words": visible(result["counterexample"]["anomaly"])}
@@ -51,14 +58,15 @@ def write_message_diagram(
         **event_columns(hosts, dots),
         "faults": [_stripe(band, hosts, origin, end) for band in bands],
         "horizon": end,
+        "zero": zero,
         "failure": failure,
         "moment": None,
     }
     sent = result["messages"]["all"]["sent"]
     word, _, sentence = headline(result).partition(": ")
     shown = (
-        f"The diagram shows {len(entries):,} of {sent:,} messages, from {begin / 1e9:.3f} s to "
-        f"{end / 1e9:.3f} s. {JOURNAL} has more."
+        f"The diagram shows {len(entries):,} of {sent:,} messages, from {clock(begin)} to "
+        f"{clock(end)}. {JOURNAL} has more."
     )
     page = render_diagram(
         data,
@@ -72,7 +80,7 @@ def write_message_diagram(
         note="",
         always=f"{settings.latency_ms:g} ms of latency ({settings.latency_distribution})",
         faults=[
-            {"at": (at := band.start - origin), "time": f"{at / 1e9:.3f} s", "words": _words(band)}
+            {"at": (at := band.start - origin), "time": clock(at), "words": _words(band)}
             for band in bands
         ],
         figures=[(f"messages: {name}", f"{n['sent']:,}") for name, n in result["messages"].items()],

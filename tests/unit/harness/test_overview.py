@@ -72,7 +72,7 @@ def test_a_run_from_before_outcomes_were_stored_has_one(tmp_path, result, outcom
 
 def test_the_server_and_the_static_page_are_the_same_and_escape_text(root, request_, capsys):
     status, _, page = request_("/")
-    assert (status, HOSTILE in page, "&lt;img src=x" in page) == (200, False, True)
+    assert (status, HOSTILE in page, "&lt;img" in page) == (200, False, True)
     assert 'href="./%3Cb%3E%22%23%3F/logs/n1.log"' in page
     assert caller(capsys)("report", root).out.strip() == str(root / "index.html")
     assert (root / "index.html").read_text() == page

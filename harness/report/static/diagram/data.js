@@ -65,9 +65,12 @@ const outages = [];
 const sentOf = types.map(() => 0);
 for (let i = 0; i < count; i++) if (kindOf(i) === "send") sentOf[data.type[i]]++;
 
+/** The time that is shown as 0 s. In a run, it is the first request, as in the report. */
+const ZERO = data.zero ?? 0;
+
 /** `1.204311 s`. */
 function timeText(ns) {
-  return (ns / 1e9).toFixed(6) + " s";
+  return ((ns - ZERO) / 1e9).toFixed(6) + " s";
 }
 
 /** A length of time in the unit that reads best. */

@@ -51,7 +51,7 @@ function drawTimes(pen) {
     }
   } else {
     const step = roundStep(((axis.to - axis.from) / axis.plot) * 48);
-    for (let t = Math.max(Math.ceil(axis.from / step) * step, 0); t <= axis.to; t += step) {
+    for (let t = ZERO + Math.ceil((Math.max(axis.from, 0) - ZERO) / step) * step; t <= axis.to; t += step) {
       line(axis.y(t), timeText(t));
     }
   }

@@ -10,6 +10,7 @@ import pytest
 import trio
 
 from gong.harness.cli import suite as suite_command
+from gong.harness.suite.on_workers import portable_arguments
 from tests.support import small_store
 from tests.support.command_line import caller
 
@@ -145,3 +146,18 @@ def test_a_mistake_is_refused_before_any_run(runs, gong, text, message):
     done = gong("suite", "s.toml")
     assert (done.code, runs.calls, Path("runs").exists()) == (254, [], False)
     assert message in done.err
+
+
+def test_each_test_file_gets_cells_of_its_own(runs, gong):
+    Path("mine.py").write_text("import gong\ntest = other = gong.Test(system='gong')\n")
+    Path("s.toml").write_text("seeds = [1]")
+    done = gong("suite", "mine.py", "s.toml", "mine.py:other", "--json")
+    assert done.code == 0, done.err
+    assert [cell["name"] for cell in json.loads(done.out)["cells"]] == ["mine.py", "mine.py:other"]
+    assert ["--test=mine.py:other", "--seed=1"] in runs.calls
+    assert "expected one TOML file" in gong("suite", "s.toml", "t.toml").err
+
+
+def test_workers_get_relative_paths_to_tests_and_faults(runs, tmp_path):
+    arguments = [f"--test={tmp_path}/a.py", f"--nemesis=kill,{tmp_path}/a.py:Cut", "--tls"]
+    assert portable_arguments(arguments) == ["--test=a.py", "--nemesis=kill,a.py:Cut", "--tls"]

@@ -11,7 +11,7 @@ from gong.harness.adapters.maelstrom.journal import JOURNAL, Journal, Message, r
 from gong.harness.adapters.maelstrom.settings import Settings
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.maelstrom import diagram
-from gong.history import Recorder
+from gong.history import Recorder, load
 
 
 def send(messages, body, *, has_arrived=True):
@@ -59,4 +59,5 @@ def test_the_diagram_shows_the_start_or_the_violation(tmp_path, monkeypatch, is_
     assert sorted(set(data["message"])) == list(range(first, first + 10))
     assert sorted(data["kinds"]) == ["deliver", "lose", "send"]
     assert (data["failure"] is not None) == is_violated
+    assert data["zero"] == load(directory.history).operations[0].call_time > 0
     assert "The diagram shows 10 of 50 messages" in page
