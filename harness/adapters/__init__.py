@@ -1,4 +1,13 @@
-"""The adapters that gong includes, and what they share. `catalogue` finds one by its name."""
+"""The adapters that gong includes, and what they share. `catalogue` finds one by its name.
 
-from gong.harness.cluster.interface import Node as Node, System as System
+The included adapters reach the rest of the harness only through the names below, which users'
+adapters may import too.
+"""
+
+from gong.harness.cluster.interface import (
+    DEFECTS as DEFECTS,
+    Node as Node,
+    System as System,
+    search_path as search_path,
+)
 from gong.harness.errors import StartError as StartError

@@ -15,7 +15,7 @@ from types import ModuleType
 from typing import Final
 
 from gong.checker.user_code import module_from_file
-from gong.harness.cluster.interface import System
+from gong.harness.adapters import System
 
 SYSTEMS: Final = {
     "etcd": "etcd",

@@ -17,10 +17,8 @@ from contextlib import closing, suppress
 from importlib.util import find_spec
 from typing import Any, ClassVar
 
+from gong.harness.adapters import DEFECTS, Node, StartError
 from gong.harness.adapters.settings import Configurable
-from gong.harness.cluster.clients import DEFECTS
-from gong.harness.cluster.interface import Node
-from gong.harness.errors import StartError
 
 
 class Aborted(Exception):

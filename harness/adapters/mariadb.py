@@ -6,11 +6,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
+from gong.harness.adapters import Node, StartError
 from gong.harness.adapters.connection import TIMEOUT_S
 from gong.harness.adapters.database import Database, missing_driver
 from gong.harness.adapters.programs import find_program
-from gong.harness.cluster.interface import Node
-from gong.harness.errors import StartError
 
 _PLACES: Final = ("/usr/sbin", "/usr/libexec")
 _SMALL: Final = ("--innodb-buffer-pool-size=32M", "--innodb-log-file-size=16M")

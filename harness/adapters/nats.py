@@ -14,12 +14,12 @@ from collections.abc import Mapping, Sequence
 from http.client import HTTPConnection
 from typing import ClassVar, Final, NamedTuple
 
+from gong.harness import adapters
+from gong.harness.adapters import Node
 from gong.harness.adapters.connection import Declined, Unreachable
 from gong.harness.adapters.nats_client import Asker, Message
 from gong.harness.adapters.programs import find_program
 from gong.harness.adapters.waiting import wait_until
-from gong.harness.cluster import interface
-from gong.harness.cluster.interface import Node
 
 _BUCKET: Final = "gong"
 _STREAM: Final = f"KV_{_BUCKET}"
@@ -130,7 +130,7 @@ def _entry(message: Message, sequence: int) -> Entry:
     return Entry(message.body.decode() if is_there else None, sequence)
 
 
-class System(interface.System):
+class System(adapters.System):
     """A NATS cluster with a bucket that every server replicates and serves reads from."""
 
     definite = (Unreachable, Declined)

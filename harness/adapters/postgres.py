@@ -15,14 +15,13 @@ import subprocess
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
+from gong.harness.adapters import Node, StartError
 from gong.harness.adapters.connection import TIMEOUT_S, Declined, Unreachable
 from gong.harness.adapters.database import Database, missing_driver
 from gong.harness.adapters.postgres_client import Result, Session
 from gong.harness.adapters.programs import find_program
 from gong.harness.adapters.settings import Configurable
 from gong.harness.adapters.waiting import wait_until
-from gong.harness.cluster.interface import Node
-from gong.harness.errors import StartError
 
 _USER: Final = "gong"
 _DEBIAN: Final = "/usr/lib/postgresql/*/bin"

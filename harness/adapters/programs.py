@@ -4,7 +4,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from gong.harness.cluster.interface import search_path
+from gong.harness.adapters import search_path
 
 
 def find_program(name: str, *places: str) -> str | None:

@@ -10,11 +10,11 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any, ClassVar, Final
 
+from gong.harness import adapters
+from gong.harness.adapters import Node
 from gong.harness.adapters.connection import Connection, Declined, Unreachable
 from gong.harness.adapters.programs import find_program
 from gong.harness.adapters.waiting import wait_until
-from gong.harness.cluster import interface
-from gong.harness.cluster.interface import Node
 
 _MASTER: Final = "gong"
 _SENTINEL: Final = "sentinel"
@@ -153,7 +153,7 @@ def find_master(sentinels: Sequence[str]) -> str | None:
     return None
 
 
-class System(interface.System):
+class System(adapters.System):
     """A server and a sentinel on each node. The first node's server is the initial master."""
 
     definite = (Unreachable, Declined)

@@ -7,10 +7,9 @@ With the default `appendfsync everysec`, a power cut loses the writes of the las
 from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
-from gong.harness.adapters import redis_sentinel
+from gong.harness.adapters import Node, redis_sentinel
 from gong.harness.adapters.connection import Connection, Declined, Unreachable
 from gong.harness.adapters.settings import Configurable
-from gong.harness.cluster.interface import Node
 
 
 class System(Configurable):

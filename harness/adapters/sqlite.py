@@ -10,9 +10,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final, Self
 
+from gong.harness.adapters import Node
 from gong.harness.adapters.connection import Connection
 from gong.harness.adapters.database import Database
-from gong.harness.cluster.interface import Node
 
 _SERVER: Final = Path(__file__).with_name("sqlite_server.py")
 

@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-from gong.harness.errors import StartError
+from gong.harness.adapters import StartError
 
 _LOOK_AGAIN_S: Final = 0.05
 

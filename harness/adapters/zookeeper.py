@@ -14,6 +14,8 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
+from gong.harness import adapters
+from gong.harness.adapters import Node
 from gong.harness.adapters.connection import Declined, Unreachable
 from gong.harness.adapters.programs import find_program
 from gong.harness.adapters.zookeeper_client import (
@@ -23,8 +25,6 @@ from gong.harness.adapters.zookeeper_client import (
     Session,
     said_by,
 )
-from gong.harness.cluster import interface
-from gong.harness.cluster.interface import Node
 
 _DEBIAN: Final = Path("/usr/share/java")
 _MAIN: Final = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
@@ -99,7 +99,7 @@ class Client:
         self._session.close()
 
 
-class System(interface.System):
+class System(adapters.System):
     """An ensemble in which a leader orders the writes and every server serves reads."""
 
     definite = (Unreachable, Declined)

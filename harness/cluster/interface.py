@@ -28,6 +28,17 @@ from gong.harness.cluster.network.interface import Ability, Network
 MAIN: Final = "main"
 """The name of a node's default port."""
 
+DEFECTS: Final = (
+    ArithmeticError,
+    AssertionError,
+    AttributeError,
+    ImportError,
+    NameError,
+    TypeError,
+)
+"""Exceptions that indicate a bug in the adapter, because no server causes them. The outcome of the
+operation is unknown, as after any other error."""
+
 _CONNECT_TIMEOUT_S: Final = 1.0
 
 

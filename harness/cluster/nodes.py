@@ -20,11 +20,10 @@ from typing import Any, Final
 import trio
 
 from gong.harness.cluster.calling import ask
-from gong.harness.cluster.clients import DEFECTS
 from gong.harness.cluster.hooks import HookedNetwork, HookedServer, Hooks, missing_hooks
 from gong.harness.cluster.hosts.network import HostNetwork
 from gong.harness.cluster.hosts.server import RemoteServer
-from gong.harness.cluster.interface import MAIN, Node, System, listens
+from gong.harness.cluster.interface import DEFECTS, MAIN, Node, System, listens
 from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.listening import wrong_address
 from gong.harness.cluster.network.direct import Direct
