@@ -7,6 +7,7 @@ adapters may import too.
 from gong.harness.cluster.interface import (
     DEFECTS as DEFECTS,
     Node as Node,
+    NotExecuted as NotExecuted,
     System as System,
     search_path as search_path,
 )

@@ -42,6 +42,10 @@ operation is unknown, as after any other error."""
 _CONNECT_TIMEOUT_S: Final = 1.0
 
 
+class NotExecuted(Exception):
+    """The operation did not take effect and never will. An adapter need not list this error."""
+
+
 def search_path() -> str:
     """Return PATH, followed by the directories of servers, which ordinary users do not search."""
     return os.pathsep.join(
@@ -288,7 +292,7 @@ class System(ABC):
 
     def is_definite(self, error: BaseException) -> bool:
         """Return whether an operation that raised `error` did not take effect and never will."""
-        return isinstance(error, self.definite)
+        return isinstance(error, (NotExecuted, self.definite))
 
     def missing(self) -> str:
         """Return what must be installed first and how, or "" if nothing is missing."""

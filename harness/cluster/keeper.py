@@ -28,6 +28,11 @@ _PR_SET_CHILD_SUBREAPER = 36
 _ALL = -1
 
 
+def command_for(log: str, streams: tuple[int, ...], *command: str) -> list[str]:
+    """Return the command that runs `command` under a keeper."""
+    return [sys.executable, "-I", "-S", __file__, log, ",".join(map(str, streams)), *command]
+
+
 def children_of(parents: set[int]) -> dict[int, str]:
     """Return the descendants of these processes with their states.
 

@@ -12,7 +12,6 @@ import re
 import shlex
 import shutil
 import subprocess
-import sys
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -114,7 +113,7 @@ class Launch:
     command: Sequence[str]
     environment: Mapping[str, str]
     directory: Path | None = None
-    streams: Sequence[int] = ()
+    streams: tuple[int, ...] = ()
     """The descriptors for the standard input and output, which the launch closes."""
 
 
@@ -160,12 +159,7 @@ class LocalServer:
         self._logged_before = self._log.stat().st_size if self._log.exists() else 0
         try:
             self._keeper = await trio.lowlevel.open_process(
-                [
-                    *self._inside,
-                    *(sys.executable, "-I", "-S", keeper.__file__, str(self._log)),
-                    ",".join(map(str, streams)),
-                    *command,
-                ],
+                [*self._inside, *keeper.command_for(str(self._log), streams, *command)],
                 stdin=subprocess.PIPE,
                 cwd=launch.directory,
                 env=environment,

@@ -5,8 +5,7 @@ from typing import Final
 
 import trio
 
-from gong.harness.cluster.clients import DEFECTS
-from gong.harness.cluster.interface import Node, System
+from gong.harness.cluster.interface import DEFECTS, Node, System
 from gong.harness.cluster.session import Session
 
 CLOSE_TIMEOUT_S: Final = 2.0

@@ -17,9 +17,8 @@ from typing import Any, Final, TypeAlias, cast
 
 import trio
 
-from gong.harness.cluster.clients import DEFECTS
 from gong.harness.cluster.hooks import missing_hooks
-from gong.harness.cluster.interface import System, listens
+from gong.harness.cluster.interface import DEFECTS, System, listens
 from gong.harness.cluster.network.direct import Direct
 from gong.harness.cluster.network.interface import CLIENTS, Ability, Network
 from gong.harness.cluster.network.opening import Kind, open_network
