@@ -1,29 +1,28 @@
 """The adapter for transactions on the SQLite library that Python was built with.
 
-SQLite has no server, so `sqlite_server` runs it in a process that faults can target. Clients send
+SQLite has no server, so gong hosts the class in `sqlite_server` as an embedded store. Clients send
 one statement at a time, so their transactions interleave as they would within an application.
 """
 
-import json
-import sys
 from collections.abc import Mapping, Sequence
+from copy import copy
 from pathlib import Path
-from typing import Any, ClassVar, Final, Self
+from typing import Any, ClassVar, Self
 
 from gong.harness.adapters import Node
-from gong.harness.adapters.connection import Connection
 from gong.harness.adapters.database import Database
-
-_SERVER: Final = Path(__file__).with_name("sqlite_server.py")
+from gong.harness.adapters.embedded import Embedded
 
 
 class SqliteError(Exception):
     """An error of SQLite. The first argument is its code, such as `SQLITE_BUSY`."""
 
 
-class System(Database):
+class System(Database, Embedded):
     """One database file, by default in WAL mode. Each setting is a pragma."""
 
+    store: ClassVar[type | str] = f"{Path(__file__).with_name('sqlite_server.py')}:Store"
+    runs_remotely = True
     nodes_max: ClassVar[int | None] = 1
     guarantees: ClassVar[Mapping[str, str]] = {
         "read-uncommitted": "read-uncommitted",
@@ -38,15 +37,15 @@ class System(Database):
     )
 
     def command(self, node: Node) -> Sequence[str]:
-        """Start the server."""
-        pragmas = [f"{name}={value}" for name, value in (self.settings or {}).items()]
+        """Host the database, with the pragma for the isolation level."""
+        configured = copy(self)
         if self.isolation == "read-uncommitted":
-            pragmas.append("read_uncommitted=1")
-        return [sys.executable, "-I", "-S", str(_SERVER), node.host, str(node.port()), *pragmas]
+            configured.use_settings({"read_uncommitted": "1"})
+        return Embedded.command(configured, node)
 
     def connect(self, node: Node) -> "_Remote":
         """Open a connection."""
-        return _Remote(node.address())
+        return _Remote(Embedded.client(self, node))
 
     def is_refusal(self, error: Exception) -> bool:
         """Return whether a lock was unavailable. The client then rolls the transaction back."""
@@ -60,17 +59,15 @@ class _Remote:
 
     description = True
 
-    def __init__(self, address: str) -> None:
-        self._connection = Connection(address)
-        self._connection.open()  # only once, because a new connection has no open transaction
+    def __init__(self, connection: Any) -> None:  # noqa: ANN401 - see Embedded.client
+        self._connection = connection
         self._rows: list[Any] = []
 
     def cursor(self) -> Self:
         return self
 
     def execute(self, statement: str) -> None:
-        self._connection.send(statement.encode() + b"\n")
-        response = json.loads(self._connection.line())
+        response = self._connection.execute(statement)
         if "error" in response:
             raise SqliteError(response["code"], response["error"])
         self._rows = response["rows"]

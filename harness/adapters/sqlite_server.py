@@ -1,17 +1,8 @@
-"""Serve a SQLite database over TCP, so that faults can kill or pause the process that writes it.
+"""SQLite as an embedded store. The file imports nothing from gong, so it runs on any host."""
 
-    python sqlite_server.py HOST PORT NAME=VALUE…       each NAME=VALUE is a pragma
-
-Each TCP connection has its own thread and its own connection to `gong.db`. A request is a line with
-one statement. The response is a line of JSON, `{"rows": …}` or `{"error": …, "code": …}`. This is a
-standalone program that imports nothing from gong, so that it restarts quickly.
-"""
-
-import json
 import sqlite3
 import sys
-from contextlib import closing, suppress
-from socketserver import StreamRequestHandler, ThreadingTCPServer
+from pathlib import Path
 
 
 def open_database(pragmas: dict[str, str]) -> sqlite3.Connection:
@@ -31,36 +22,27 @@ def open_database(pragmas: dict[str, str]) -> sqlite3.Connection:
     return database
 
 
-def main(host: str, port: str, *settings: str) -> None:
-    """Serve until the process is ended."""
-    pragmas = dict(setting.split("=", 1) for setting in settings)
+class Store:
+    """The file `gong.db` in the working directory. Each setting is a pragma."""
 
-    class Handler(StreamRequestHandler):
-        disable_nagle_algorithm = True
+    def __init__(self, _: Path, /, **pragmas: str) -> None:
+        self._pragmas = pragmas
+        try:
+            self.connect().close()
+        except (ValueError, sqlite3.Error) as error:
+            sys.exit(str(error))
 
-        def handle(self) -> None:
-            with closing(open_database(pragmas)) as database, suppress(ConnectionError):
-                for line in self.rfile:
-                    response: dict[str, object]
-                    try:
-                        response = {"rows": database.execute(line.decode()).fetchall()}
-                    except sqlite3.Error as error:
-                        code = getattr(error, "sqlite_errorname", "")
-                        response = {"error": str(error), "code": code}
-                    self.wfile.write(json.dumps(response).encode() + b"\r\n")
-
-    class Server(ThreadingTCPServer):
-        allow_reuse_address = True
-        daemon_threads = True
-        request_queue_size = 1024
-
-    try:
-        open_database(pragmas).close()
-    except (ValueError, sqlite3.Error) as error:
-        sys.exit(str(error))
-    with Server((host, int(port)), Handler) as server:
-        server.serve_forever()
+    def connect(self) -> "_Connection":
+        """Open the connection of one client."""
+        return _Connection(open_database(self._pragmas))
 
 
-if __name__ == "__main__":
-    main(*sys.argv[1:])
+class _Connection:
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._execute, self.close = database.execute, database.close
+
+    def execute(self, statement: str) -> dict[str, object]:
+        try:
+            return {"rows": self._execute(statement).fetchall()}
+        except sqlite3.Error as error:
+            return {"error": str(error), "code": getattr(error, "sqlite_errorname", "")}

@@ -1,0 +1,120 @@
+"""gong hosts an embedded store in a process of its own."""
+
+import runpy
+import subprocess
+import sys
+import threading  # noqa: TID251 - the store reports its thread
+from contextlib import asynccontextmanager, closing
+from dataclasses import replace
+from pathlib import Path
+from random import Random
+
+import pytest
+
+import gong
+from gong.harness.adapters.embedded import Embedded
+from gong.harness.adapters.json_lines import ClientBug, RemoteError
+from gong.harness.cluster.disk.mount import why_not
+from gong.harness.cluster.nodes import open_system
+from gong.harness.errors import StartError
+
+pytestmark = pytest.mark.process
+
+EXAMPLE = Path(__file__).parents[2] / "examples" / "lmdb_power_cuts.py"
+
+
+class Files:
+    def __init__(self, directory, suffix):
+        self._path = lambda key: directory / (key + suffix)
+        self._thread = threading.get_ident()
+
+    def put(self, key, value):
+        self._path(key).write_text(value)
+
+    def get(self, key):
+        return self._path(key).read_text()
+
+    def get_bytes(self, key):
+        return self._path(key).read_bytes()
+
+    def is_on_its_thread(self):
+        return self._thread == threading.get_ident()
+
+
+class Hosted(Embedded):
+    store = Files
+    settings = {"suffix": ".txt"}  # noqa: RUF012
+    definite = (FileNotFoundError,)
+    operation_timeout_s = 60
+
+
+@asynccontextmanager
+async def started(directory, **attributes):
+    system = type("System", (Hosted,), attributes)()
+    async with open_system(system, directory=directory, random=Random()) as cluster:
+        await cluster.start_all()
+        with closing(system.client(cluster.places[0])) as client:
+            yield cluster, client
+
+
+@pytest.mark.parametrize("thread_safe", [False, True])
+async def test_a_killed_store_reopens_its_directory(tmp_path, thread_safe):
+    async with started(tmp_path, thread_safe=thread_safe) as (cluster, client):
+        assert client.is_on_its_thread() != thread_safe
+        client.put("k", "two\nlines")
+        cluster.kill(1)
+        await cluster.start(1)
+        with closing(cluster.system.client(cluster.places[0])) as later:
+            assert later.get("k") == (tmp_path / "data/n1/k.txt").read_text() == "two\nlines"
+
+
+async def test_errors_are_definite_unknown_or_bugs(tmp_path):
+    async with started(tmp_path) as (cluster, client):
+        client.put("k", "v")
+        with pytest.raises(Exception, match="FileNotFoundError") as listed:
+            client.get("absent")
+        with pytest.raises(RemoteError, match="NotADirectoryError") as other:
+            client.get("k.txt/below")
+        assert cluster.system.is_definite(listed.value)
+        assert not cluster.system.is_definite(other.value)
+        with pytest.raises(ClientBug, match=r"TypeError: .*\(test_embedded_stores.py, line \d+"):
+            client.put("k", 7)
+        with pytest.raises(ClientBug, match="get_bytes must return a JSON value"):
+            client.get_bytes("k")
+
+
+@pytest.mark.parametrize(
+    ("attributes", "message"),
+    [
+        ({"nodes": 2}, "has one node, but the run has 2"),
+        ({"store": ""}, "`store` must be a class"),
+        ({"settings": {"colour": "red"}}, "unexpected keyword argument 'colour'"),
+    ],
+)
+async def test_a_mistake_in_the_adapter_is_named(tmp_path, attributes, message):
+    with pytest.raises(StartError, match=message):
+        async with started(tmp_path, **attributes):
+            pass
+
+
+def test_a_script_without_a_main_guard_does_not_start_runs_recursively(tmp_path):
+    (tmp_path / "script.py").write_text(
+        "import gong\n"
+        "class Store: ...\n"
+        "class System(gong.Embedded): store = Store\n"
+        "gong.run(gong.Test(System)).assert_passed()\n"
+    )
+    done = subprocess.run(
+        [sys.executable, "script.py"], cwd=tmp_path, capture_output=True, timeout=120, check=False
+    )
+    assert b'under `if __name__ == "__main__":`' in done.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("sync", "outcome"), [("on", "passed"), ("off", "failed")])
+def test_lmdb_survives_power_cuts_only_if_it_syncs(tmp_path, sync, outcome):
+    pytest.importorskip("lmdb")
+    if reason := why_not():
+        pytest.skip(reason)
+    test = runpy.run_path(str(EXAMPLE), run_name=EXAMPLE.stem)["test"]
+    assert gong.run(replace(test, settings={"sync": sync}), out=tmp_path).outcome == outcome
