@@ -14,13 +14,18 @@ from typing import Final, TypeGuard
 import click
 import trio
 
-from gong.clients.connection import CannotConnect, ConnectionLost, connect
+from gong.clients.connection import CannotConnect
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.backup import backup, describe, rescue, restore
 from gong.harness.cli.cluster_options import address_of, admin_options, options_of, shared_option
 from gong.harness.own_store.admin import compare_replicas
 from gong.harness.own_store.admin.cluster_status import View, all_to_json, all_to_lines, look
-from gong.harness.own_store.admin.discovery import ANSWER_TIMEOUT_S, Contact, Found, status_of
+from gong.harness.own_store.admin.discovery import (
+    Contact,
+    Found,
+    request_change,
+    status_of,
+)
 from gong.node.protocols import PROTOCOLS
 from gong.node.types import Address, ReplicaId, ReplicaInfo
 from gong.node.wire.messages import (
@@ -28,7 +33,6 @@ from gong.node.wire.messages import (
     AddRequest,
     ChangeReply,
     RemoveRequest,
-    StatusReply,
     TransferReply,
 )
 
@@ -263,7 +267,7 @@ def transfer(replica_id: int) -> ExitCode:
                 click.echo(f"replica {number} leads")
                 return ExitCode.VALID
             if leader is not None:
-                reply = await _ask(leader, number)
+                reply = await request_change(Address.parse(leader.client_address), "", number)
                 if _is_refused(reply) and not has_begun:
                     return _refused(reply)
                 has_begun = has_begun or reply is None or not reply.problem
@@ -289,7 +293,7 @@ async def _change(
                 click.echo(f"{done}; the members are {named}, since slot {leader.configured_in}")
                 return ExitCode.VALID
             if not leader.change and leader.is_settled:
-                reply = await _ask(leader, request)
+                reply = await request_change(Address.parse(leader.client_address), "", request)
                 if _is_refused(reply) and not has_begun:
                     return _refused(reply)
                 has_begun = has_begun or reply is None or not reply.problem
@@ -304,30 +308,6 @@ async def _look_again(admin: _Admin, *, has_begun: bool) -> View:
         if not has_begun:
             raise
         return View((), {})
-
-
-async def _ask(
-    leader: StatusReply, request: AddRequest | RemoveRequest | ReplicaId
-) -> ChangeReply | TransferReply | None:
-    """Return the response of the leader, or None if there is none."""
-    try:
-        address = Address.parse(leader.client_address)
-        connection = await connect(address, "", timeout_s=ANSWER_TIMEOUT_S)
-    except CannotConnect:
-        return None
-    reply: ChangeReply | TransferReply | None = None
-    async with trio.open_nursery() as nursery:
-        nursery.start_soon(connection.run)
-        with trio.move_on_after(ANSWER_TIMEOUT_S):
-            try:
-                if isinstance(request, AddRequest | RemoveRequest):
-                    reply = await connection.ask_change(request)
-                else:
-                    reply = await connection.ask_transfer(ReplicaId(request))
-            except ConnectionLost:
-                reply = None
-        nursery.cancel_scope.cancel()
-    return reply
 
 
 def _is_refused(

@@ -4,12 +4,11 @@ At the start of a run, leadership transfers move the leader of shard 0 to proces
 to process 2, and so on. A leader that is elected after a kill stays where it is.
 """
 
-from contextlib import suppress
 from typing import Final
 
 import trio
 
-from gong.clients.connection import CannotConnect, ConnectionLost, connect
+from gong.harness.own_store.admin.discovery import request_change
 from gong.harness.own_store.cluster import LocalCluster
 from gong.harness.own_store.leader_observer import Observer
 from gong.node.types import ReplicaId
@@ -49,22 +48,7 @@ async def _transfer(
     seen = observer.shards[shard]
     while seen.leader != wanted:
         if seen.leader is not None:
-            await _ask(cluster, seen.leader, wanted)
+            address = cluster.config.replica(seen.leader).client_address
+            await request_change(address, cluster.config.cluster, wanted)
         with trio.move_on_after(_ASKS_AGAIN_S):
             await observer.wait(lambda: seen.leader == wanted)
-
-
-async def _ask(cluster: LocalCluster, leader: ReplicaId, to: ReplicaId) -> None:
-    """Request one leadership transfer. The observer detects whether it succeeded."""
-    address = cluster.config.replica(leader).client_address
-    try:
-        connection = await connect(address, cluster.config.cluster, timeout_s=1.0)
-    except CannotConnect:
-        return
-    async with trio.open_nursery() as nursery:
-        nursery.start_soon(connection.run)
-        with trio.move_on_after(_ASKS_AGAIN_S):
-            # If the connection is lost, the caller checks the leader and tries again.
-            with suppress(ConnectionLost):
-                await connection.ask_transfer(to)
-        nursery.cancel_scope.cancel()

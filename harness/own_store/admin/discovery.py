@@ -9,18 +9,22 @@ from typing import Any, Final
 
 import trio
 
-from gong.clients.connection import CannotConnect, Distrust, locate
+from gong.clients.connection import CannotConnect, ConnectionLost, Distrust, connect, locate
 from gong.clients.conversation import Refused, converse
 from gong.harness.own_store.admin.errors import AdminError
 from gong.node.protocols import PROTOCOLS
-from gong.node.types import Address
+from gong.node.types import Address, ReplicaId
 from gong.node.wire.messages import (
     OTHER_CLUSTER,
+    AddRequest,
+    ChangeReply,
     ClusterReply,
     ClusterRequest,
     Located,
+    RemoveRequest,
     StatusReply,
     StatusRequest,
+    TransferReply,
 )
 
 ANSWER_TIMEOUT_S: Final = 3.0
@@ -202,3 +206,26 @@ def client_of(found: Found) -> dict[str, Any]:
     # The name comes over the network, so it is looked up and never imported.
     protocol = {"protocol": found.protocol} if found.protocol in PROTOCOLS else {}
     return {"shards": shards, **protocol}
+
+
+async def request_change(
+    leader: Address, cluster: str, request: AddRequest | RemoveRequest | ReplicaId
+) -> ChangeReply | TransferReply | None:
+    """Ask for a membership change or a leadership transfer. Return None if no response arrives."""
+    try:
+        connection = await connect(leader, cluster, timeout_s=ANSWER_TIMEOUT_S)
+    except CannotConnect:
+        return None
+    reply: ChangeReply | TransferReply | None = None
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(connection.run)
+        with trio.move_on_after(ANSWER_TIMEOUT_S):
+            try:
+                if isinstance(request, AddRequest | RemoveRequest):
+                    reply = await connection.ask_change(request)
+                else:
+                    reply = await connection.ask_transfer(ReplicaId(request))
+            except ConnectionLost:
+                reply = None
+        nursery.cancel_scope.cancel()
+    return reply
