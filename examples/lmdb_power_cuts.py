@@ -4,6 +4,7 @@ gong run examples/lmdb_power_cuts.py                      passes
 gong run examples/lmdb_power_cuts.py --setting sync=off   fails: writes are lost
 """
 
+# ruff: noqa: RUF012
 import json
 
 import lmdb
