@@ -169,7 +169,7 @@ class SystemCluster(Supervisor):
 
     async def remove_node(self, node: int) -> None:
         """Have the node removed from the cluster, and let it exit; raises ChangeRefused."""
-        self._expect_removal(node)
+        self.expect_removal(node)
         await self._change(self.system.remove_node, node)
 
     async def add_node(self, node: int) -> None:
@@ -189,7 +189,7 @@ class SystemCluster(Supervisor):
         if not member.is_up:
             await self.launch(node)
         await self._wait_ready(node)
-        member.is_joining = False
+        self.note_joined(node)
 
     async def _change(self, method: Callable[..., Any], node: int) -> None:
         place = self.places[node - 1]

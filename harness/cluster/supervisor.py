@@ -146,7 +146,12 @@ class Supervisor(ABC):
         self._check_alive(member)  # an earlier exit falls under the earlier setting
         member.may_exit = is_allowed
 
-    def _expect_removal(self, node: int) -> None:
+    def note_joined(self, node: int) -> None:
+        """Start the node like any other member from now on."""
+        self._members[node].is_joining = False
+
+    def expect_removal(self, node: int) -> None:
+        """Allow the node's server to exit, because it is about to be removed from the cluster."""
         self.check_alive()  # an earlier exit is a crash
         self._members[node].is_removed = True
 

@@ -10,6 +10,7 @@ then starts or kills the whole process.
 """
 
 import os
+import re
 import sys
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AbstractContextManager, asynccontextmanager, nullcontext
@@ -70,28 +71,29 @@ class LocalCluster(Supervisor):
         self._for_clients = load_config(seen_by[CLIENTS]) if seen_by else config
         self.replicas = tuple(member.id for member in config.replicas)
         self._logs = logs
-        self._arguments: dict[int, Sequence[str]] = {}
-        """The arguments of `gong` for the master and for each process."""
+        self.ids = {replica: replica for replica in self.replicas}
+        """The current replica ID of each node. A node gets a new one whenever it rejoins."""
+        self._configs: dict[int, Path] = {}
+        """The configuration file of the master and of each process."""
         self._options: dict[int, Sequence[str]] = {}
         """More arguments for the next start of a process."""
         members: dict[int, Member] = {}
         for process in (MASTER_NODE, *dict.fromkeys(each.host for each in config.replicas)):
-            path, hosted = (
-                str(seen_by.get(process, config_path)),
-                config.hosted(process) if process else (),
-            )
-            if hosted:
+            self._configs[process] = seen_by.get(process, config_path)
+            name = "master"
+            if hosted := () if process == MASTER_NODE else config.hosted(process):
                 name = f"replica-{hosted[0]}" if len(hosted) == 1 else f"process-{process}"
-                self._arguments[process] = ("node", "--config", path, "--id", str(process))
-            else:
-                name, self._arguments[process] = "master", ("master", "--config", path)
             inside = network.inside(process) if network and hosted else ()
             server = LocalServer(partial(self._describe, process), logs / f"{name}.log", inside)
             members |= dict.fromkeys(hosted or [MASTER_NODE], Member(name, server))
         super().__init__(members, start_timeout_s=START_TIMEOUT_S)
 
     async def _describe(self, process: int, **_: bool) -> Launch:
-        arguments = (*self._arguments[process], *self._options.pop(process, ()))
+        arguments = ["master"]
+        if process != MASTER_NODE:
+            number = self.ids.get(ReplicaId(process), process)
+            arguments = ["node", "--id", str(number), *self._options.pop(process, ())]
+        arguments += ["--config", str(self._configs[process])]
         environment = {**os.environ, "PYTHONHASHSEED": "random"}
         return Launch([sys.executable, "-P", "-m", "gong", *arguments], environment)
 
@@ -133,6 +135,24 @@ class LocalCluster(Supervisor):
         """
         self._options |= {self.process_of(ReplicaId(node)): options for node in nodes}
         await super().start(*nodes, grace_s=grace_s)
+
+    async def start_newcomer(self, node: ReplicaId) -> None:
+        """Replace a removed replica with one that has a new ID and no data, unless it is joining."""
+        assert len(self.config.shards) == 1, "the process runs other replicas too"
+        member, data = self._members[node], self.config.journal_path(node).parent
+        if not member.is_joining:
+            await self._erase(node, data)
+            new = self.ids[node] = ReplicaId(max(self.ids.values()) + 1)
+            self.config.journal_path(new).parent.symlink_to(
+                data.name
+            )  # a disk may be mounted there
+            ids, old = iter(self.ids.values()), self._configs[node]
+            text = re.sub(r"(?m)^id = \d+$", lambda _: f"id = {next(ids)}", old.read_text())
+            self._configs[node] = old.with_name(f"cluster-seen-by-{new}.toml")
+            self._configs[node].write_text(text)
+            member.is_joining = True
+        if not member.is_up:
+            await self.start(node, options=["--join"])
 
     async def _is_ready(self, node: int) -> bool:
         address = self.config.replica(ReplicaId(node)).client_address

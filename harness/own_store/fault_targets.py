@@ -14,6 +14,7 @@ from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.network.interface import Network
 from gong.harness.own_store.cluster import LocalCluster
 from gong.harness.own_store.leader_observer import Observer
+from gong.harness.own_store.membership import Membership
 from gong.node.types import ReplicaId
 
 
@@ -26,6 +27,7 @@ class Replicas:
         self._cluster = cluster
         self._observer = observer
         self._shards = cycle(range(len(observer.shards)))
+        self._membership = Membership(cluster, observer)
         self.network = network
 
     @property
@@ -82,6 +84,14 @@ class Replicas:
     def resume(self, node: int) -> None:
         """Send SIGCONT to the node's process."""
         self._cluster.resume(node)
+
+    async def remove_node(self, node: int) -> None:
+        """Remove the node's replica from the cluster; raises ChangeRefused."""
+        await self._membership.remove(ReplicaId(node))
+
+    async def add_node(self, node: int) -> None:
+        """Add a new replica in place of a removed one; raises ChangeRefused or StartError."""
+        await self._membership.add(ReplicaId(node))
 
     async def leaders(self) -> list[int]:
         """Return the latest leader of each shard, which the observer keeps polling for."""

@@ -4,7 +4,7 @@ Two replicas may both believe that they are the leader. The one with the higher 
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 import trio
@@ -39,6 +39,8 @@ class Observer:
         self._config = config
         self._on_leader = on_leader
         self._changed = trio.Event()
+        self._first_ids: dict[ReplicaId, ReplicaId] = {}
+        """For each replica that has responded, the ID that the configuration has at its address."""
         self.statuses: dict[ReplicaId, StatusReply] = {}
         """The latest status of each replica that currently responds."""
         self.shards = tuple(Seen() for _ in config.shards)
@@ -126,11 +128,17 @@ class Observer:
                     while True:
                         with trio.fail_after(ANSWER_TIMEOUT_S):
                             status = await connection.ask_status()
-                        self._on_status(status)
+                        self._on_status(self._with_first_ids(status, member.id))
                         await trio.sleep(POLL_INTERVAL_S)
                 except (ConnectionLost, trio.TooSlowError):
                     self.statuses.pop(member.id, None)
                 connection_nursery.cancel_scope.cancel()
+
+    def _with_first_ids(self, status: StatusReply, first: ReplicaId) -> StatusReply:
+        """Name each replica by the one that it has replaced, if any (see `membership`)."""
+        self._first_ids[status.replica] = first
+        leader = status.leader and self._first_ids.get(status.leader, status.leader)
+        return replace(status, replica=first, leader=leader)
 
     def _on_status(self, status: StatusReply) -> None:
         self.statuses[status.replica] = status

@@ -2,17 +2,29 @@
 
 import json
 import shutil
+from contextlib import suppress
 from pathlib import Path
 from random import Random
 from typing import Any
 
 import pytest
+import trio
 
 from gong.checker import VerdictKind
 from gong.harness.cluster.network.ports import free_ports
+from gong.harness.cluster.supervisor import ChangeRefused
+from gong.harness.own_store.fault_targets import Replicas
 from gong.node.types import ReplicaId
 from tests.process.load import loaded
-from tests.support.processes import PATIENT, Running, background, gong, running_cluster, wait_until
+from tests.support.processes import (
+    PATIENT,
+    TIMEOUT_S,
+    Running,
+    background,
+    gong,
+    running_cluster,
+    wait_until,
+)
 
 pytestmark = pytest.mark.process
 
@@ -61,7 +73,34 @@ async def test_a_member_is_added_and_the_leader_is_removed_under_load(tmp_path: 
             assert load.verdict().kind is VerdictKind.LINEARIZABLE
 
 
-async def test_who_was_away_when_it_was_removed_is_told_by_those_who_have_gone_on(
+async def retried(change, node):
+    with trio.fail_after(TIMEOUT_S):
+        while True:
+            with suppress(ChangeRefused):
+                return await change(node)
+
+
+async def test_the_harness_replaces_every_founding_member_under_load(tmp_path: Path) -> None:
+    async with (
+        running_cluster(tmp_path) as running,
+        loaded(running.cluster, tmp_path, clients=2) as load,
+    ):
+        replicas = Replicas(running.cluster, running.observer)
+        for node in (1, 2, 3):
+            await retried(replicas.remove_node, node)
+            await retried(replicas.add_node, node)
+            await load.wait_answers(10)
+        running.kill(1)
+        await running.cluster.start(1)
+        await running.wait_all_serve()
+        assert (await status(running))["members"] == [4, 5, 6]
+        load.end()
+        await wait_until(lambda: load.recorder.in_flight == 0, what="the last answers")
+        assert load.verdict().kind is VerdictKind.LINEARIZABLE
+    assert running.cluster.unexpected_ends == []
+
+
+async def test_a_replica_that_was_down_during_its_removal_learns_of_it(
     tmp_path: Path,
 ) -> None:
     async with running_cluster(tmp_path, replicas=4) as running:
