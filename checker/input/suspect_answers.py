@@ -8,7 +8,9 @@ record instead.
 """
 
 import re
-from collections.abc import Callable, Container, Hashable, Sequence
+from collections.abc import Callable, Container, Hashable, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from functools import reduce
 from operator import or_
 from typing import Final
@@ -49,6 +51,22 @@ LOOKED_AT: Final = 1_000
 
 _Name = tuple[Hashable, Hashable]
 """A key and a value."""
+
+_literal_reads: Final[ContextVar[list[Operation] | None]] = ContextVar("literal", default=None)
+
+
+@contextmanager
+def placeholders_as_values() -> Iterator[list[Operation]]:
+    """Within the block, take a read of an apparent placeholder literally, and list such reads.
+
+    Under faults, a result such as "" that nobody wrote is more likely to be damaged data.
+    """
+    reads: list[Operation] = []
+    previous = _literal_reads.set(reads)
+    try:
+        yield reads
+    finally:
+        _literal_reads.reset(previous)
 
 
 def reject_ambiguous_results(history: History | list[Operation], model: Model) -> None:
@@ -180,7 +198,7 @@ def _reject_placeholders_and_timeouts(
     initial = initial_values(model)
     for name, read in seen.items():
         if name not in written and name not in timed_out and name[1] not in initial:
-            raise of_nothing(read)
+            reject_placeholder(read)
     if timed_out := {name: write for name, write in timed_out.items() if name[1] not in initial}:
         _reject_read_timeouts(timed_out, written, operations)
 
@@ -199,9 +217,12 @@ def _reject_read_timeouts(
             raise of_lost(timed_out[name], read)
 
 
-def of_nothing(read: Operation) -> OperationError:
-    """Return the error for a read of an apparent placeholder that was never written."""
-    return OperationError(
+def reject_placeholder(read: Operation) -> None:
+    """Reject a read of an apparent placeholder that was never written."""
+    if (literal_reads := _literal_reads.get()) is not None:
+        literal_reads.append(read)
+        return
+    raise OperationError(
         f"{place_of(read)}: {read.f} returned {show(read.output)}, which was never written. "
         "Record a missing value as null and a timeout as info; if this is the initial value, "
         "pass --initial"

@@ -114,4 +114,4 @@ class StreamValidator:
         if name in self._lost:
             raise offline.of_lost(self._lost[name], operation)
         if offline.is_word(operation.output) or offline.is_sentinel(operation.output):
-            raise offline.of_nothing(operation)
+            offline.reject_placeholder(operation)

@@ -4,7 +4,9 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from gong.checker import Budget, CheckerError, Invalid, Model, Undecided, Verdict, check, find_model
+from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.checker.user_code import place_in_user_code
+from gong.checker.values import show
 from gong.checker.verdict import NotLinearizable
 from gong.harness.errors import UserCodeError
 from gong.harness.report.fault_context import with_faults
@@ -31,7 +33,13 @@ def check_run(options: RunOptions, history: History, observed: Observed) -> tupl
             return found, GUARANTEE
     assert model is not None
     guarantee = guarantee_of(options, history.header, model)
-    verdict = _check_model(model, history, guarantee)
+    with placeholders_as_values() as reads:
+        verdict = _check_model(model, history, guarantee)
+    if reads:
+        observed.notes.append(
+            f"A read returned {show(reads[0].output)}, which nobody wrote. If that is not damaged "
+            "data, make the client return None for a missing value, and raise errors."
+        )
     if isinstance(found, Undecided) and not isinstance(verdict, NotLinearizable | Invalid):
         return found, guarantee
     return verdict, guarantee

@@ -19,6 +19,7 @@ from typing import BinaryIO, Final
 import msgspec
 
 from gong.checker import CheckerError, StreamingChecker, find_model
+from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.history import Fail, HistoryError, Info, Invocation, Ok
 
 MEMORY_MAX_MB: Final = 512
@@ -79,7 +80,11 @@ def _wait() -> bool:
 def main(history: str, model: str, keys_max: str) -> None:
     """Print the reports on a history file."""
     checker = StreamingChecker(find_model(model), has_ties=False, objects_max=int(keys_max))
-    with Path(history).open("rb") as file, suppress(BrokenPipeError):  # gong has been killed
+    with (
+        Path(history).open("rb") as file,
+        placeholders_as_values(),
+        suppress(BrokenPipeError),  # gong has been killed
+    ):
         for report in follow(file, checker, _wait):
             os.write(sys.stdout.fileno(), msgspec.json.encode(report) + b"\n")
 
