@@ -273,8 +273,6 @@ class _Own(Loading):
         for node in self.cluster.nodes:
             if self.cluster.is_up(node):
                 self.cluster.kill(node)
-        for node in self.cluster.nodes:
-            self.cluster.resume(node)  # ends the guard of a replica that was paused
 
     def places(self) -> Sequence[NodePlace]:
         """Return where each replica is."""

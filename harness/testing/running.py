@@ -181,8 +181,8 @@ class RunningSystem:
 
         Args:
             node: the node's number.
-            failure: "full" returns ENOSPC, "write-error" and "sync-error" return EIO, and "slow"
-                delays every sync. "corrupt" flips one bit on a node that is down.
+            failure: "full" returns ENOSPC. "read-error", "write-error" and "sync-error" return EIO.
+                "slow" delays every sync, and "corrupt" flips one bit on a node that is down.
             delay_s: the delay of a slow disk.
         """
         await self._disks.fail(node, failure, delay_s)

@@ -7,10 +7,11 @@ import pytest
 import trio
 
 from gong.harness.cli import main
-from gong.harness.cli.shrink import result_of, summary
+from gong.harness.cli.shrink import summary
 from gong.harness.faults.plan import PlannedFault
 from gong.harness.shrink.candidates import Candidate, smaller
 from gong.harness.shrink.search import Attempt, Search
+from gong.harness.shrink.shrinking import result_of
 
 STALE = Attempt(outcome="failed", anomaly="stale read", run="given")
 PASSED = Attempt(outcome="passed")

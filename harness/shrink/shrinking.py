@@ -1,0 +1,122 @@
+"""Shrink a stored run from start to finish, as `gong shrink` does."""
+
+import shlex
+import signal
+import tempfile
+from collections import Counter
+from collections.abc import Callable, Mapping
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import trio
+
+from gong.harness.errors import InputError
+from gong.harness.plurals import count_of
+from gong.harness.report.text import visible
+from gong.harness.run.preparation import prepare_replay
+from gong.harness.run.replay import replay_notices
+from gong.harness.shrink.attempts import perform, read_failure
+from gong.harness.shrink.candidates import Candidate
+from gong.harness.shrink.search import Attempt, Search
+
+
+def shrink(
+    run: Path,
+    *,
+    budget_s: float,
+    attempts: int,
+    measure: int,
+    out: Path,
+    say: Callable[[str], None],
+) -> dict[str, Any]:
+    """Return the object that `gong shrink --json` prints. `say` receives the lines of progress."""
+    run = run.resolve()  # another run may move the link `latest`
+    failure = read_failure(run)
+    for notice in replay_notices(run, {}):
+        say(notice)
+    prepared = prepare_replay(run, {})
+    options, directory = prepared.options, _create_directory(out, run)
+    given = Candidate(
+        faults=prepared.plan, clients=options.clients, time_limit_s=options.time_limit_s
+    )
+
+    async def perform_and_show(candidate: Candidate) -> Attempt:
+        attempt = await perform(candidate, options=options, out=directory)
+        size = size_of(msgspec.to_builtins(candidate))
+        say(f"attempt {len(search.attempts) + 1}: {size}: {_outcome(attempt)}")
+        return attempt
+
+    search = Search(
+        perform=perform_and_show,
+        best=given,
+        failure=failure,
+        attempts_max=attempts,
+        measurements=measure,
+    )
+    say(f"reproducing {failure.anomaly}: {size_of(msgspec.to_builtins(given))}")
+    trio.run(_until_interrupted, search, budget_s)
+    result = {"run": str(run), "directory": str(directory), **result_of(search, given)}
+    (directory / "shrink.json").write_bytes(msgspec.json.encode(result) + b"\n")
+    return result
+
+
+def _create_directory(out: Path, run: Path) -> Path:
+    if out.resolve().is_relative_to(run):
+        raise InputError(f"--out: {out} is inside the run; expected a directory outside {run}")
+    try:
+        out.mkdir(parents=True, exist_ok=True)
+        prefix = f"shrink-{datetime.now(UTC):%Y%m%dT%H%M%SZ}-"
+        directory = out / Path(tempfile.mkdtemp(prefix=prefix, dir=out)).name
+        directory.chmod(out.stat().st_mode)  # servers may run under another account
+    except OSError as error:
+        raise InputError(f"--out: {error.filename}: {error.strerror}") from error
+    return directory
+
+
+async def _until_interrupted(search: Search, budget_s: float) -> None:
+    with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
+        async with trio.open_nursery() as nursery:
+
+            async def watch_signals() -> None:
+                await anext(signals)
+                nursery.cancel_scope.cancel()
+
+            nursery.start_soon(watch_signals)
+            await search.run(budget_s)
+            nursery.cancel_scope.cancel()
+        # Closing the receiver would deliver a repeated Ctrl-C again, and the result would be lost.
+        with trio.move_on_after(0.01):
+            async for _ in signals:
+                pass
+
+
+def result_of(search: Search, given: Candidate) -> dict[str, Any]:
+    """Return the fields of `gong shrink --json` that describe the search."""
+    measured, is_reproduced = len(search.measured), search.is_reproduced
+    replay = ["gong", "run", "--replay", str(search.failure.run)]
+    return {
+        "reproduced": is_reproduced,
+        "anomaly": search.failure.anomaly,
+        "original": msgspec.to_builtins(given),
+        "smallest": msgspec.to_builtins(search.best) if is_reproduced else None,
+        "failures": search.measured_failures,
+        "measured": measured,
+        "rate": search.measured_failures / measured if measured else None,
+        "attempts": len(search.attempts),
+        "outcomes": dict(Counter(map(_outcome, search.attempts))),
+        "stopped_by": search.stopped_by,
+        "replay": shlex.join(replay) if is_reproduced else None,
+    }
+
+
+def _outcome(attempt: Attempt) -> str:
+    detail = attempt.anomaly or attempt.reason
+    return visible(f"{attempt.outcome} ({detail})" if detail else attempt.outcome)
+
+
+def size_of(run: Mapping[str, Any]) -> str:
+    """Describe the faults, clients and seconds of a candidate in its JSON form."""
+    faults, clients = count_of(len(run["faults"]), "fault"), count_of(run["clients"], "client")
+    return f"{faults}, {clients}, {run['time_limit_s']:g} s"
