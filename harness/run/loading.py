@@ -44,8 +44,11 @@ class Loading:
             random=context.random,
             stop=self._stop,
             gate=self._gate,
+            log=self._log,
             played=self.played,
         )
+        if dropped := self.played.given_up:
+            observed.warnings.append(f"no client was free in time for {dropped:,} of the requests")
         observed.asked = workload.operations or tuple(self.played.sent)
         if not observed.asked:
             observed.problem = observed.problem or "the load sent no request"
@@ -56,6 +59,10 @@ class Loading:
     async def _play_final(self, reads: Load, worker: Worker) -> Played:
         """Perform final reads with one client."""
         return await play(reads, [self._counted(worker)], random=self._context.random)
+
+    def _log(self, line: str) -> None:
+        with (self._context.directory.path / "load.log").open("a") as file:
+            file.write(f"{line}\n")
 
     def _counted(self, worker: Worker) -> Worker:
         async def perform(request: Request) -> Response:

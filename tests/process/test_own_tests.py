@@ -1,0 +1,72 @@
+"""Users' own tests against real servers, from Python and through the pytest fixture."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+import gong
+from gong.harness.adapters import postgres
+from gong.harness.run.references import load_reference
+from gong.harness.workloads import limit
+
+pytestmark = [pytest.mark.process, pytest.mark.slow]
+pytest_plugins = ["pytester"]
+
+
+@pytest.mark.parametrize(
+    ("isolation", "outcome"), [("serializable", "passed"), ("read-committed", "failed")]
+)
+def test_the_bank_example_fails_only_at_a_weak_isolation_level(tmp_path, isolation, outcome):
+    if missing := postgres.Transactions().missing():
+        pytest.skip(missing)
+    bank = load_reference(str(Path(__file__).parents[2] / "examples/postgres_bank.py"), gong.Test)
+    finished = gong.run(
+        bank, out=tmp_path, isolation=isolation, faults=[], rate=None, time_limit_s=2
+    )
+    assert finished.outcome == outcome, finished
+
+
+def test_the_own_store_runs_a_custom_workload(tmp_path):
+    appends = limit(lambda context: gong.Request("append", "x", f"{context.serial};"), 30)
+    workload = gong.Workload(appends, model="kv", final=gong.Request("get", "x"))
+    finished = gong.run(gong.Test(workload=workload, replicas=1, clients=2), out=tmp_path)
+    assert (finished.outcome, finished.result["operations"]) == ("passed", 31), finished
+
+
+def test_the_fixture_has_the_verdict_rules_and_the_run_directory_of_a_run(pytester):
+    pytester.makepyfile(
+        test_it="""
+        import gong
+        from gong.harness.own_store.adapter import OwnStore
+
+        def test_own_store(system):
+            store = system("gong", network="proxies")
+            with store.load(clients=2, rate=200):
+                store.kill(2)
+                store.start(2)
+
+        def test_log(system):
+            class Strict(OwnStore):
+                log_patterns = ("checksum mismatch",)
+
+                def command(self, node):
+                    script = 'echo checksum mismatch; exec "$@"'
+                    return ["sh", "-c", script, "sh", *super().command(node)]
+
+            system(Strict, nodes=1)
+
+        def test_invariant(system):
+            read = lambda _: gong.Request("get", "x")
+            with system("gong", nodes=1).load(gong.Workload(read, invariants=lambda _: "too few")):
+                pass
+        """
+    )
+    done = pytester.runpytest_subprocess("-p", "no:cacheprovider", "--gong-seed=5", timeout=300)
+    done.assert_outcomes(passed=1, failed=2)
+    done.stdout.fnmatch_lines(
+        ["FAILED: log pattern: *", "rerun: pytest *::test_log --gong-seed=5", "*invariant*too few."]
+    )
+    (report,) = pytester.path.glob("*/system0/pytest-*-5/report.html")
+    result = json.loads(report.with_name("result.json").read_text())
+    assert (result["outcome"], result["faults"]) == ("passed", {"kill": 1})

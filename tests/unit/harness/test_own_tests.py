@@ -1,0 +1,227 @@
+"""Tests that users write in one file, run against a counter in memory."""
+
+import json
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+import gong
+from gong.harness.cli.run import command
+from gong.harness.errors import InputError
+from gong.harness.run.directory import RunDirectory
+from gong.harness.run.preparation import prepare, prepare_replay
+from gong.harness.run.references import load_reference
+from gong.harness.run.replay import replay_notices
+
+SOURCE = """\
+import gong
+from gong.harness.workloads import limit
+
+class Store(gong.System):
+    nodes, count = 1, 0
+
+    def client(self, node):
+        return Client(self)
+
+class Client:
+    def __init__(self, store):
+        self.store = store
+
+    def take(self):
+        self.store.count += 1
+        return self.store.count
+
+class Tickets(gong.Model):
+    name, initial = "tickets", 0
+
+    def step(self, state, action):
+        return state + 1 if action.output in (state + 1, gong.UNKNOWN) else gong.ILLEGAL
+
+class Reset(gong.Fault):
+    def inject(self, cluster, random):
+        cluster.system.count = -10**6
+
+def take(context):
+    return gong.Request("take")
+
+def positive(history):
+    for operation in history.operations:
+        if operation.output < 1:
+            yield operation, "a ticket is not positive"
+
+workload = gong.Workload(limit(take, 20), model=Tickets(), invariants=[positive])
+test = gong.Test(Store, workload, clients=1, time_limit_s=60)
+"""
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    yield
+    sys.modules.pop("tickets", None)
+
+
+def write(old="", new=""):
+    """Write the test with one change, and return the place of that change."""
+    Path("tickets.py").write_text(SOURCE.replace(old, new, 1))
+    return f"tickets.py, line {len(SOURCE[: SOURCE.index(old) + 1].splitlines())}"
+
+
+def loaded():
+    return load_reference("tickets.py", gong.Test)
+
+
+def run(*arguments):
+    done = CliRunner().invoke(command, [*arguments, "--json"], catch_exceptions=False)
+    return json.loads(done.stdout), done.stderr
+
+
+def stored(given):
+    prepared = prepare(given)
+    directory = RunDirectory.create(prepared.options)
+    directory.write_plan(prepared.plan)
+    return directory.path
+
+
+def change_options(path, **options):
+    description = json.loads((path / "run.json").read_text())
+    description["options"] |= options
+    (path / "run.json").write_text(json.dumps(description))
+
+
+def test_options_override_the_fields_of_a_test():
+    write()
+    options = prepare({"test": "tickets.py", "clients": 7}).options
+    assert (options.system, options.clients, options.time_limit_s) == ("tickets.Store", 7, 60)
+
+
+def test_a_replay_loads_a_workload_and_a_fault_from_their_files():
+    write()
+    parts = {"system": "Store", "workload": "workload", "nemesis": "Reset"}
+    again = prepare_replay(stored({part: f"tickets.py:{parts[part]}" for part in parts}), {})
+    assert again.options.workload == "custom"
+    assert {fault.kind for fault in again.plan} == set(again.kinds) == {"reset"}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "message"),
+    [
+        ("def take(context):", "def take(context)", "SyntaxError"),
+        ("clients=1", "client=1", "unexpected keyword argument 'client'"),
+        ("clients=1", "clients=0", "expected an integer from 1 to 1,000"),
+        ("clients=1", "faults=[take]", "each fault must be a name or a gong.Fault"),
+        ("(Store, workload", "(Client, workload", "system= must be"),
+        ("limit(take, 20)", "lambda: 1", "a function of the context"),
+        (", model=Tickets(), invariants=[positive]", "", "nothing would be checked"),
+        ("model=Tickets()", "name='../x'", "must consist of letters"),
+        ("time_limit_s=60)", "time_limit_s=60); gong.run(test)", "call gong.run in a function"),
+    ],
+)
+def test_a_mistake_in_the_file_is_refused_with_its_line(old, new, message):
+    place = write(old, new)
+    with pytest.raises(InputError, match=f"{message}.*{place}"):
+        prepare({"test": "tickets.py"})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "old", ['gong.Request("take")', "state + 1 if", "operation.output < 1", "self.store.count += 1"]
+)
+def test_a_mistake_during_the_run_is_undecided_and_names_its_line(old):
+    place = write(old, f"typo.{old}")
+    finished = gong.run(loaded())
+    assert finished.outcome == "undecided"
+    assert f"NameError: name 'typo' is not defined ({place})" in finished.result["reason"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("old", "new", "outcome", "message"),
+    [
+        ('("take")', '("tkae")', "undecided", "the client has only the methods take"),
+        ('("take")', '("take", value=object())', "undecided", "is invalid"),
+        ('gong.Request("take")', "None", "undecided", "line 28) returned None, not a Request"),
+        ("take, 20", "take, 0", "undecided", "the load sent no request"),
+        ("[positive]", "[lambda _: 3]", "undecided", "reported 3; expected a message"),
+        ("[positive]", "[lambda _: False]", "failed", "it returned False"),
+        ("if operation.output < 1:", "assert 0, 'no'\n        if 0:", "failed", "no (tickets.py"),
+        ("count += 1", "count += 2", "failed", "NOT LINEARIZABLE"),
+        ("count += 1", "count -= 1", "failed", "1. take returned -1 (process 0"),
+    ],
+)
+def test_a_run_that_does_not_pass_says_why(old, new, outcome, message):
+    write(old, new)
+    finished = gong.run(loaded())
+    assert finished.outcome == outcome
+    with pytest.raises(AssertionError) as raised:
+        finished.assert_passed()
+    assert message in str(raised.value)
+
+
+@pytest.mark.slow
+def test_the_command_replays_a_run_that_was_started_in_another_thread():
+    write()
+    with ThreadPoolExecutor() as threads:
+        finished = threads.submit(gong.run, loaded(), seed=7).result()
+    finished.assert_passed()
+    result, stderr = run("--replay", str(finished.path))
+    assert (result["outcome"], result["ok"]) == ("passed", 20)
+    assert f"will run the Python file {Path('tickets.py').absolute()}" in stderr
+
+
+@pytest.mark.slow
+def test_a_test_without_a_name_is_replayed_only_from_python():
+    write()
+    local = replace(loaded(), seed=3)
+    path = gong.run(local).path
+    with pytest.raises(InputError, match=r"gong.run\(test, replay=RUN\)"):
+        prepare_replay(path, {})
+    assert gong.run(local, replay=path).outcome == "passed"
+
+
+@pytest.mark.slow
+def test_an_own_fault_breaks_an_invariant():
+    write("limit(take, 20), model=Tickets()", "take, final=gong.Request('take')")
+    faults = ("--nemesis", "tickets.py:Reset", "--nemesis-interval", "0.2")
+    result, _ = run("tickets.py", *faults, "--time-limit", "2", "--rate", "100")
+    assert result["counterexample"]["anomaly"] == "broken invariant positive"
+
+
+def test_a_replay_names_all_stored_code_without_running_it():
+    path = stored({})
+    assert replay_notices(path, {}) == []
+    files = {"test": "a.py", "workload_file": "b.py:w", "fault_files": ["c.py:F"]}
+    change_options(path, **files, protocol="my.module:P", transport="enter {host}")
+    notices = "\n".join(replay_notices(path, {}))
+    for name in ("/a.py", "/b.py", "/c.py", "module my.module", "command enter {host}"):
+        assert name in notices
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    {
+        **dict.fromkeys(("clients", "keys", "shards", "rate", "time_limit_s"), 0),
+        **dict.fromkeys(("protocol", "coordination", "workload"), "other"),
+        "replicas": 10**9,
+        "nemesis_interval_s": -1,
+        "seed": -1,
+    }.items(),
+)
+def test_a_replay_refuses_options_that_the_command_line_refuses(name, value):
+    path = stored({})
+    change_options(path, **{name: value})
+    with pytest.raises(InputError, match=f"cannot replay .*{name}"):
+        prepare_replay(path, {})
+
+
+def test_a_replay_refuses_a_fault_that_lasts_for_years():
+    path = stored({})
+    fault = {"kind": "pause", "start_s": 1, "length_s": 1e12}
+    (path / "plan.json").write_text(json.dumps({"faults": [fault]}))
+    with pytest.raises(InputError, match="fault 1 lasts 1e"):
+        prepare_replay(path, {})
