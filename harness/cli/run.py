@@ -103,8 +103,8 @@ recover, 2 undecided (for example, too little happened to prove anything),
 @click.option(
     "--consistency",
     metavar="LEVEL",
-    help="The guarantee to check. For transactions it is an isolation level, such as "
-    "snapshot-isolation or serializable.  [default: what a SQL database documents for its "
+    help="The guarantee to check, such as causal. For transactions it is an isolation level: "
+    "for example, serializable.  [default: what a SQL database documents for its "
     "--isolation, or else the default of the workload's model]",
 )
 @click.option(

@@ -23,7 +23,7 @@ import trio
 from msgspec import UNSET
 
 from gong.harness.client_errors import Tracebacks
-from gong.harness.cluster.interface import Node, System
+from gong.harness.cluster.interface import DEFECTS, Node, System
 from gong.harness.cluster.run_keys import keys_of
 from gong.harness.cluster.session import Session
 from gong.harness.user_code import with_place
@@ -49,17 +49,6 @@ PAUSE_S: Final = 0.05
 _REFUSAL_S: Final = 1.0
 """An error that takes longer is regarded as a driver's timeout, and not as the node's response."""
 
-DEFECTS: Final = (
-    ArithmeticError,
-    AssertionError,
-    AttributeError,
-    ImportError,
-    NameError,
-    TypeError,
-)
-"""Exceptions that indicate a bug in the adapter, because no server causes them. The outcome of the
-operation is unknown, as after any other error."""
-
 
 class Client:
     """A client of one node, which uses one process number at a time."""
@@ -83,6 +72,7 @@ class Client:
         """The number of operations that the node promptly answered with an error."""
         self.keys: Final = keys_of(system, node)
         self._concurrency = concurrency
+        self._has_success = False
         # Each client has its own limiter instead of sharing Trio's 40 threads, so that a client
         # that hangs cannot block the others.
         self.threads: Final = trio.CapacityLimiter(HUNG_MAX)
@@ -96,7 +86,9 @@ class Client:
         response = call.end()
         if _is_refusal(call.error) and trio.current_time() - began < _REFUSAL_S:
             self.refusals += 1
+        self._has_success |= isinstance(response, Ok)
         if isinstance(response, Info):
+            self._has_success = False
             self.process += self._concurrency
             await self.close()
         if not isinstance(response, Ok) and response.error != MISMATCH:
@@ -108,6 +100,8 @@ class Client:
         if self._session is not None and self._session.made is not None:
             return self._session
         await self.close()  # ends the thread of a session that could not be opened
+        if self._has_success:  # a new connection is a new session, so it must be a new process
+            self.process, self._has_success = self.process + self._concurrency, False
         self._session = Session(self.system, self.node, self.threads)
         await self._session.open()
         return self._session

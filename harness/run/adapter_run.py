@@ -199,6 +199,9 @@ class AdapterRun(Loading):
         try:
             with trio.fail_after(self._system.start_timeout_s):
                 methods = await probe.methods()
+            if self._context.options.consistency == "causal" and workload == "kv":
+                # The check must know which write each result came from, which these leave open.
+                methods -= {"cas", "delete", "append"}
             self.workload = fitted(workload, methods, keys=keys)
             self._context.observed.asked = self.workload.operations
         except WorkloadError as error:

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
 from gong.checker import Counterexample, Invalid, Undecided, Valid
+from gong.checker.counterexamples import counterexample_of
 from gong.checker.explain.explanation import Explanation
 from gong.checker.guarantees.tally import Tally
 from gong.checker.user_code import place_in_user_code
@@ -34,7 +35,8 @@ def check_invariants(
         reason = f"The invariant reported {len(findings):,} violations." * (len(findings) > 1)
         if operations:
             lines = [(each, _describe(each)) for each in operations[-_CITED_MAX:]]
-            tally.explain(anomaly, operations[-1].key, message, lines, reason)
+            key = operations[-1].key
+            tally.examples[anomaly] = counterexample_of(anomaly, key, message, lines, reason)
         else:
             headline = f"Broken invariant {name}: {message}."
             details = Explanation(anomaly=anomaly, headline=headline, reason=reason)

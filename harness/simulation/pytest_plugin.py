@@ -53,7 +53,7 @@ def pytest_addoption(parser: "pytest.Parser") -> None:
     )
     group.addoption("--simulation-seed", type=int, help="run only this seed in `simulate_seeds`")
     parser.getgroup("gong").addoption(
-        "--gong-seed", type=int, help="seed for the requests and power cuts of the fixture `system`"
+        "--gong-seed", type=int, help="seed for the requests of the fixture `system`"
     )
     parser.addini(
         "gong_system",

@@ -174,7 +174,7 @@ class RunningSystem:
             self._paused.discard(node)
             self.recording.mark("kill", {"nemesis": "power-cut"}, node=self.node(node).name)
         for disk in disks.values():
-            await disk.cut_power(self.run.context.random.getrandbits(32))
+            await disk.cut_power()
 
     async def fail_disk(self, node: int, failure: DiskFailure, *, delay_s: float = 0.5) -> None:
         """Make a node's disk fail until `repair_disk`. The server may exit meanwhile.
@@ -332,7 +332,9 @@ class RunningSystem:
             NoAnswer: a node did not answer the final reads, although no fault was active.
             ServerEnded: a server exited unexpectedly.
         """
-        tested, observed = await self._prepare(workload, clients=clients, keys=keys, rate=rate)
+        tested, observed = await self._prepare(
+            workload, clients=clients, keys=keys, rate=rate, level=consistency
+        )
         self._check_with(workload, tested.workload, consistency)
         began, seen = trio.current_time(), len(self.recording.load.events)
         with bare_errors():
@@ -353,7 +355,13 @@ class RunningSystem:
         self._refuse_silence(observed.asked)
 
     async def _prepare(
-        self, workload: Workload | str, *, clients: int, keys: int | None, rate: float | None
+        self,
+        workload: Workload | str,
+        *,
+        clients: int,
+        keys: int | None,
+        rate: float | None,
+        level: str | None,
     ) -> tuple[AdapterRun, Observed]:
         """Prepare one load as `gong run` does, with processes and values that no other load uses."""
         shared = self.run.context
@@ -367,6 +375,7 @@ class RunningSystem:
             shared.options,
             clients=clients,
             rate=rate,
+            consistency=level or self.recording.consistency,
             seed=shared.options.seed + self._processes.start,
         )
         context = replace(shared, options=options, observed=observed, recorder=self.recording.load)

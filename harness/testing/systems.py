@@ -193,7 +193,7 @@ class Systems:
         seed: int | None = None,
     ) -> None:
         self.seed = SystemRandom().randrange(1_000_000) if seed is None else seed
-        """The seed of the test's requests and power cuts. `--gong-seed` sets it."""
+        """The seed of the test's requests. `--gong-seed` sets it."""
         self._evidence = evidence
         self._new_directory = new_directory
         self._default = default

@@ -67,6 +67,6 @@ def test_the_fixture_has_the_verdict_rules_and_the_run_directory_of_a_run(pytest
     done.stdout.fnmatch_lines(
         ["FAILED: log pattern: *", "rerun: pytest *::test_log --gong-seed=5", "*invariant*too few."]
     )
-    (report,) = pytester.path.glob("*/system0/pytest-*-5/report.html")
+    (report,) = pytester.path.glob("runpytest-0/system0/pytest-*-5/report.html")
     result = json.loads(report.with_name("result.json").read_text())
     assert (result["outcome"], result["faults"]) == ("passed", {"kill": 1})
