@@ -116,5 +116,5 @@ def _methods(target: object) -> list[str]:
 
 if __name__ == "__main__":
     os.environ[MARKER] = "1"
-    faulthandler.enable()  # a crash in a native library leaves a traceback in the log
+    faulthandler.enable(all_threads=False)  # for crashes in a native library
     _Server(sys.argv[1], sys.argv[2], json.loads(sys.argv[3])).serve_forever()

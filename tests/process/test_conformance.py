@@ -191,7 +191,8 @@ async def test_a_good_adapter_passes_and_leaves_nothing(tmp_path: Path) -> None:
 
 async def test_the_adapter_of_the_docs_conforms_as_the_page_shows(tmp_path: Path) -> None:
     page = (ROOT / "docs" / "adapters.md").read_text()
-    code = page.partition("```python\n")[2].partition("```")[0]
+    additions = page.partition("    ...\n")[2].partition("```")[0]
+    code = (ROOT / "docs" / "examples" / "own_server" / "adapter.py").read_text() + additions
     shown = page.partition("--system adapter.py:System\nok")[2].partition("```")[0]
     (tmp_path / "adapter.py").write_text(code)
     server = ROOT / "docs" / "examples" / "own_server" / "server.py"

@@ -117,4 +117,5 @@ def test_lmdb_survives_power_cuts_only_if_it_syncs(tmp_path, sync, outcome):
     if reason := why_not():
         pytest.skip(reason)
     test = runpy.run_path(str(EXAMPLE), run_name=EXAMPLE.stem)["test"]
-    assert gong.run(replace(test, settings={"sync": sync}), out=tmp_path).outcome == outcome
+    test = replace(test, settings={"sync": sync}, fail_fast=True)
+    assert gong.run(test, out=tmp_path).outcome == outcome

@@ -19,20 +19,21 @@ BLOCKS: Final = re.findall(r"^```console\n(.*?)^```$", PAGE, re.MULTILINE | re.D
 
 
 def steps() -> list[tuple[str, str]]:
-    """Commands with what the page shows of their output, behind the installation, which was done for the tests."""
+    """Return the commands after the installation, each with the output that the page shows."""
     installation, *others = BLOCKS
     assert "pip install" in installation
     return re.findall(r"^\$ (.+)\n((?:(?!\$ ).*\n)*)", "".join(others), re.MULTILINE)
 
 
 def labels(output: str) -> list[str]:
-    """The verdict, and what each figure is about. The faults and errors in between vary."""
-    first, *_, last = output.split("\n\n")
-    return re.findall(r"^(?:(?:NOT )?LINEARIZABLE$|  [a-z]+)", f"{first}\n{last}", re.MULTILINE)
+    """Return the verdict and the labels of the figures. Remarks, faults and errors vary."""
+    (figures,) = re.findall(r"(?ms)^  operations .*?\n$", output)
+    links = output.rpartition("\n\n")[2]
+    return [output.partition("\n")[0], *re.findall(r"(?m)^  [a-z]+", figures + links)]
 
 
 def finding(output: str) -> bool:
-    """Whether it says what cannot be."""
+    """Return whether the output reports a stale read."""
     return re.search(r'Stale read on key "\w+": ', output) is not None
 
 
@@ -44,6 +45,7 @@ def words(output: str) -> list[str]:
 @pytest.mark.process
 @pytest.mark.slow
 def test_every_command_of_the_page_does_what_it_shows(tmp_path: Path) -> None:
+    assert any("--nemesis all" in command for command, _ in steps())
     for name, text in FILES.items():
         (tmp_path / name).write_text(text)
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"

@@ -11,7 +11,7 @@ import pytest
 from gong.harness.workloads import WORKLOADS, find_workload, simulate
 
 DOCS: Final = Path(__file__).parents[3] / "docs"
-PAGES: Final = ("adapters.md", "your-own-server.md")
+PAGE: Final = DOCS / "your-own-server.md"
 
 
 class Answering:
@@ -27,29 +27,25 @@ class Answering:
         return SimpleNamespace(status=self._status, reason="", read=BytesIO(b"").read)
 
 
-def client_of(page: str, status: int) -> Any:  # noqa: ANN401 - a class of the page
+def client_of(status: int) -> Any:  # noqa: ANN401 - a class of the page
     """The client of a page's adapter, without its connection."""
-    programs = re.findall(
-        r"^```python\n(.*?)^```$", (DOCS / page).read_text(), re.MULTILINE | re.DOTALL
-    )
+    programs = re.findall(r"^```python\n(.*?)^```$", PAGE.read_text(), re.MULTILINE | re.DOTALL)
     (adapter,) = (program for program in programs if "HTTPConnection(" in program)
-    names: dict[str, Any] = {"__file__": str(DOCS / page), "__name__": "adapter"}
+    names: dict[str, Any] = {"__file__": str(PAGE), "__name__": "adapter"}
     exec(adapter, names)
     client = object.__new__(names["Client"])
     client.http = Answering(status)
     return client
 
 
-@pytest.mark.parametrize("page", PAGES)
 @pytest.mark.parametrize("status", [400, 409, 429, 500, 503])
-def test_a_refused_write_does_not_count_as_done(page: str, status: int) -> None:
+def test_a_refused_write_does_not_count_as_done(status: int) -> None:
     with pytest.raises(OSError, match=str(status)):
-        client_of(page, status).put("x", 1)
+        client_of(status).put("x", 1)
 
 
-@pytest.mark.parametrize("page", PAGES)
-def test_what_is_absent_is_an_answer(page: str) -> None:
-    assert client_of(page, 404).get("x") is None
+def test_what_is_absent_is_an_answer() -> None:
+    assert client_of(404).get("x") is None
 
 
 def test_the_table_says_what_each_operation_of_a_workload_returns() -> None:
