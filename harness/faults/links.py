@@ -9,6 +9,7 @@ from typing import ClassVar, Final
 
 import trio
 
+from gong.harness.cluster.hooks import HookedNetwork
 from gong.harness.cluster.network.interface import CLIENTS, Ability, Network
 from gong.harness.cluster.network.partitions import SHAPES, Cut, cut_links
 from gong.harness.faults.control import ClusterControl
@@ -75,6 +76,11 @@ class Partition(Links):
         hit = _worst_hit(cuts)
         cluster.state.causes_failover = shape in {"one", "half"} and 2 * len(hit) < len(nodes)
         await cluster.set_links(partial(cut_links, cuts), counts=self.ability)
+        if isinstance(cluster.network, HookedNetwork):
+            run.fault_stats.caveats["partition"] = (
+                "gong cannot see the traffic of these servers, so it has not measured the effect of "
+                "the adapter's `partition` hook"
+            )
         cluster.begin(*hit, details=describe_cuts(run, shape, cuts))
 
 

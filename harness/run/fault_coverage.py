@@ -1,14 +1,16 @@
 """Warn about faults that proved nothing, because a pass then says less than it seems to."""
 
+from bisect import bisect_left
 from collections.abc import Iterator, Sequence
+from math import inf
 from typing import Final
 
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.kinds import affected_by
 from gong.harness.plurals import times
-from gong.harness.report.coverage import Coverage, coverage, reads_among
+from gong.harness.report.coverage import Coverage, coverage, faults_of, reads_among
 from gong.harness.run.options import RunOptions
-from gong.history import History
+from gong.history import History, Outcome
 
 _WITHOUT_FAILOVER: Final = frozenset({"lag", "partition-clients"})
 """The faults that hit one node, but are not meant to cause a failover."""
@@ -86,7 +88,7 @@ def run_warnings(covered: Sequence[Coverage], history: History) -> list[str]:
     """Return a warning for each kind of fault that left something untested in a run."""
     names = {operation.f.lower() for operation in history.operations}
     size = history.header.get("nodes", history.header.get("replicas"))
-    unread = _unread_clocks(history)
+    unread, unstopped = _unread_clocks(history), _unstopped(history)
     warnings = []
     for kind, faults in _by_kind(covered).items():
         gaps = []
@@ -97,6 +99,11 @@ def run_warnings(covered: Sequence[Coverage], history: History) -> list[str]:
             gaps += _missing_failover(faults, size)
         if kind in unread:
             gaps.append("the server never read its wall clock while it lasted")
+        if kind in unstopped:
+            gaps.append(
+                "its target kept answering throughout, so either the server was not stopped, or the "
+                "client uses other nodes and should set `served_by`"
+            )
         if gaps:
             warnings.append(f"{kind} was injected {times(len(faults))}: {'; '.join(gaps)}")
     return warnings
@@ -110,6 +117,32 @@ def _unread_clocks(history: History) -> set[str]:
         if isinstance(event.value, dict) and "clock_was_read" in event.value
     ]
     return {kind for kind, _ in ends} - {kind for kind, was_read in ends if was_read}
+
+
+def _unstopped(history: History) -> set[str]:
+    """Return the kinds of kill and pause whose targets served requests in every quarter of them.
+
+    A hook may do nothing, and a signal to a wrapper such as `docker run` misses the server.
+    """
+    faults = [f for f in faults_of(history) if f.is_crash or f.name.startswith("pause")]
+    served: dict[object, list[tuple[float, float]]] = {}
+    for each in history.operations if faults and history.header.get("system") != "gong" else ():
+        if each.outcome is Outcome.OK:
+            served.setdefault(each.node, []).append((each.call_time, each.return_time or inf))
+
+    def kept_serving(node: str, start: float, end: float) -> bool:
+        times, quarter = served.get(node, []), (end - start) / 4
+        return end < inf and all(
+            any(
+                done < at + quarter
+                for _, done in times[
+                    bisect_left(times, (at,)) : bisect_left(times, (at + quarter,))
+                ]
+            )
+            for at in (start + number * quarter for number in range(4))
+        )
+
+    return {f.name for f in faults if f.nodes and kept_serving(f.nodes[0], f.start, f.end)}
 
 
 def _missing_failover(faults: Sequence[Coverage], size: object) -> list[str]:
