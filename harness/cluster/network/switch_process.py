@@ -61,9 +61,8 @@ _TUN: Final = Path("/dev/net/tun")
 _INTERFACE: Final = b"gong"
 
 _ALLOWING: Final = (
-    "Root can create namespaces; a container needs --cap-add SYS_ADMIN --device /dev/net/tun. "
-    "Other users need the sysctl user.max_user_namespaces above 0 and, on Ubuntu 24.04 and later, "
-    "`sysctl kernel.apparmor_restrict_unprivileged_userns=0`"
+    "A container needs `--cap-add SYS_ADMIN --cap-add NET_ADMIN --device /dev/net/tun`, and Ubuntu "
+    "24.04 needs `sysctl kernel.apparmor_restrict_unprivileged_userns=0`; see docs/ci.md"
 )
 
 
@@ -161,6 +160,8 @@ def _make_namespace(address: str) -> _Namespace:
         raise _Cannot(
             f"{_TUN} does not exist: load the kernel module tun, or give the container this device"
         )
+    if not os.access(_TUN, os.R_OK | os.W_OK):
+        raise _Cannot(f"this user may not open {_TUN}: run `chmod 666 {_TUN}` as root")
     with _setting_up(str(_TUN)):
         tun = os.open(_TUN, os.O_RDWR | os.O_CLOEXEC)
         ioctl(tun, _TUNSETIFF, struct.pack("16sH14x", _INTERFACE, _IFF_TUN | _IFF_NO_PI))
