@@ -3,6 +3,7 @@
     etcd                  reads are linearizable: a member confirms them with the leader
     etcd:serializable     a member serves reads from its local state
     etcd:transactions     every write first compares many other keys, so it is slow to apply
+    etcd:upgrade          members begin with one installed release, and move to a newer one
 
 In releases 3.5.0 to 3.5.2, a member records a write as applied before it has applied it. If the
 member is killed in between, it never applies that write and continues without it. The longer writes
@@ -10,11 +11,20 @@ take to apply, the more likely this is.
 """
 
 import json
+import os
+import re
+import shutil
+import subprocess
+import sys
 from base64 import b64decode, b64encode
 from collections.abc import Mapping, Sequence
+from contextlib import closing
+from functools import cached_property
 from http.client import HTTPConnection, HTTPException
+from pathlib import Path
 from typing import Any, ClassVar, Final
 
+from gong.harness import adapters
 from gong.harness.adapters import Node
 from gong.harness.adapters.connection import (
     TIMEOUT_S,
@@ -25,7 +35,6 @@ from gong.harness.adapters.connection import (
     has_ended,
 )
 from gong.harness.adapters.programs import find_program
-from gong.harness.cluster import interface
 
 _DEFINITE: Final = frozenset({3, 5, 6, 7, 9, 11, 12, 16})
 """The gRPC status codes with which etcd rejects a request before it changes anything.
@@ -147,7 +156,19 @@ def _encode(text: str) -> str:
     return b64encode(text.encode()).decode()
 
 
-class System(interface.System):
+def _peer_url(node: Node) -> str:
+    return f"http://{node.address('peer')}"
+
+
+def _member_id(node: Node, asked: Node) -> str | None:
+    """Return the node's ID according to another member, or None if it is not a member."""
+    with closing(Client(asked.address())) as client:
+        client.get("health")  # the list is local state, which a linearizable read brings up to date
+        members = client.ask("/v3/cluster/member/list", {})["members"]
+    return next((each["ID"] for each in members if _peer_url(node) in each["peerURLs"]), None)
+
+
+class System(adapters.System):
     """An etcd cluster with linearizable reads."""
 
     definite: ClassVar = (Unreachable, Declined)
@@ -158,19 +179,37 @@ class System(interface.System):
 
     def command(self, node: Node) -> Sequence[str]:
         """Start one member. All members get the same peer URLs, which determine the cluster ID."""
-        peers = ",".join(f"{each.name}=http://{each.address('peer')}" for each in node.all)
+        peers = ",".join(f"{each.name}={_peer_url(each)}" for each in node.all)
         return [
-            find_program("etcd") or "etcd",
+            node.version or find_program("etcd") or "etcd",
             *("--name", node.name, "--data-dir", str(node.data / "etcd")),
             *("--listen-client-urls", f"http://{node.address()}"),
             *("--advertise-client-urls", f"http://{node.address()}"),
-            *("--listen-peer-urls", f"http://{node.address('peer')}"),
-            *("--initial-advertise-peer-urls", f"http://{node.address('peer')}"),
+            *("--listen-peer-urls", _peer_url(node)),
+            *("--initial-advertise-peer-urls", _peer_url(node)),
             *("--initial-cluster", peers, "--initial-cluster-token", f"gong-{node.all[0].port()}"),
             *("--heartbeat-interval", "50", "--election-timeout", "500"),
             *("--logger", "zap", "--log-level", "error"),
             *self.options,
         ]
+
+    def join_command(self, node: Node) -> Sequence[str]:
+        """Start a new member, which gets its ID and its data from the others."""
+        return [*self.command(node), "--initial-cluster-state", "existing"]
+
+    def remove_node(self, node: Node, members: Sequence[Node]) -> None:
+        """Remove the member. It exits when it learns of that."""
+        if found := _member_id(node, members[0]):
+            with closing(Client(members[0].address())) as client:
+                client.ask("/v3/cluster/member/remove", {"ID": found})
+
+    def add_node(self, node: Node, members: Sequence[Node]) -> None:
+        """Announce the member. It refuses to start if the member that it asks does not know it."""
+        if not _member_id(node, members[0]):
+            with closing(Client(members[0].address())) as client:
+                client.ask("/v3/cluster/member/add", {"peerURLs": [_peer_url(node)]})
+        if not all(_member_id(node, member) for member in members):
+            raise ConnectionError(f"not every member knows {node.name} yet")
 
     def client(self, node: Node) -> Client:
         """Return a client of this member only."""
@@ -218,6 +257,38 @@ class Serializable(System):
         # Without namespaces only pauses expose stale reads, and two in five pauses do.
         "time_limit_s": 25.0,
     }
+
+
+class Upgrade(System):
+    """An etcd cluster that moves from one installed release to another."""
+
+    runs_remotely = False
+    recommended: ClassVar[Mapping[str, object]] = {
+        "nemesis": ("upgrade", "kill-leader"),
+        "time_limit_s": 40.0,
+    }
+
+    @cached_property
+    def versions(self) -> Sequence[str]:
+        """The two newest releases on PATH and next to this Python, the older one first."""
+        programs = {}
+        for folder in *os.get_exec_path(), str(Path(sys.executable).parent):
+            if program := shutil.which("etcd", path=folder):
+                shown = subprocess.run([program, "--version"], capture_output=True, check=False)  # noqa: S603
+                if release := re.search(rb"(\d+)\.(\d+)\.(\d+)", shown.stdout):
+                    programs[tuple(map(int, release.groups()))] = program
+        newest = sorted(programs)[-2:]
+        # etcd does not support an upgrade that skips a minor release.
+        return [programs[release] for release in newest if release[1] >= newest[-1][1] - 1]
+
+    def missing(self) -> str:
+        """Say how to install two releases."""
+        if len(self.versions) == 2:
+            return ""
+        return (
+            "two releases of etcd are needed, at most one minor release apart: apt install "
+            "etcd-server (version 3.4), and pip install 'gong[etcd]' (version 3.5.1)"
+        )
 
 
 class Transactions(System):

@@ -16,6 +16,7 @@ from gong.harness.cluster.network.partitions import apart, cut_links
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.session import Session
 from gong.harness.faults.interface import ActiveFault, Target
+from gong.harness.user_code import user_code
 
 CROWD_MIN: Final = 10
 """The number of operations that must be in flight when a leader is killed. Fewer prove little."""
@@ -258,7 +259,7 @@ class ClusterControl:
     async def close_clients(self) -> None:
         """Close the fault's clients. gong calls this even if the run is interrupted."""
         while self._sessions:
-            with suppress(OSError):  # the fault may have killed the server
+            with user_code("the client's close()"), suppress(OSError):  # the server may be down
                 await self._sessions.pop().close()
 
     def _validate(self, nodes: Sequence[int]) -> None:

@@ -26,6 +26,10 @@ class Need(Enum):
     """gong can mount its own file system on the nodes' data directories."""
     CLOCK = auto()
     """gong can start the nodes on clocks that it controls."""
+    MEMBERSHIP = auto()
+    """Nodes can be removed from the cluster and added to it."""
+    VERSIONS = auto()
+    """The adapter names an old and a new version of its server."""
 
 
 Needs: TypeAlias = tuple[Need | Ability, ...]
@@ -79,11 +83,6 @@ class Fault:
         if "name" not in vars(cls):
             cls.name = re.sub(r"(?<=[a-z\d])(?=[A-Z])", "-", cls.__name__).lower()
 
-    @classmethod
-    def why_not(cls, lacks: Lacks) -> str:
-        """Return why the fault is unavailable, or "" if it is available."""
-        return next((lacks[need] for need in cls.needs if need in lacks), "")
-
     def wait(self, cluster: ClusterControl) -> Awaitable[None] | None:
         """Wait for the best moment to inject the fault. By default, any moment will do."""
 
@@ -97,3 +96,9 @@ class Fault:
 
 Kind: TypeAlias = Fault | type[Fault]
 """A kind of fault. If it is a class, each injection gets a new instance."""
+
+
+def why_not(kind: Kind, lacks: Lacks) -> str:
+    """Return why a kind of fault is unavailable, or "" if it is available."""
+    needs = (Need.LEADER, *kind.needs) if kind.role is Role.LEADER else kind.needs
+    return next((lacks[need] for need in needs if need in lacks), "")

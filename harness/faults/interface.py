@@ -101,6 +101,12 @@ class Cluster(Protocol):
     def resume(self, node: int) -> None:
         """Send SIGCONT to all processes of the node, unless it is down."""
 
+    async def remove_node(self, node: int) -> None:
+        """Remove the node from the cluster, and let it exit; raises ChangeRefused."""
+
+    async def add_node(self, node: int) -> None:
+        """Erase a removed node, add it, and wait until it is healthy; raises ChangeRefused."""
+
     async def leaders(self) -> list[int]:
         """Return the running nodes that currently claim to lead."""
 

@@ -2,8 +2,8 @@
 
 from typing import Final
 
-from gong.harness.faults import clock, disk, election, links, process
-from gong.harness.faults.fault import Fault, Lacks as Lacks, Need as Need  # noqa: PLC0414
+from gong.harness.faults import clock, disk, election, links, maintenance, process
+from gong.harness.faults.fault import Fault
 
 _FAULTS: Final[tuple[type[Fault], ...]] = (
     process.KillLeader,
@@ -36,6 +36,8 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     clock.ClockJump,
     clock.ClockStrobe,
     clock.ClockDrift,
+    maintenance.Membership,
+    maintenance.Upgrade,
 )
 KINDS: Final = {fault.name: fault for fault in _FAULTS}
 """The kinds of fault, by the names that `gong run --nemesis` accepts."""
@@ -44,12 +46,3 @@ KINDS: Final = {fault.name: fault for fault in _FAULTS}
 def affected_by(name: str) -> str:
     """Return what the effect of a kind of fault is counted in. The kind may be a user's."""
     return KINDS.get(name, Fault).affects
-
-
-def all_kinds(lacks: Lacks, nodes: int) -> list[str]:
-    """Return the kinds that `--nemesis all` stands for."""
-    return [
-        name
-        for name, kind in KINDS.items()
-        if kind.in_all and nodes >= kind.nodes_min and not kind.why_not(lacks)
-    ]

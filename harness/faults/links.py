@@ -78,8 +78,8 @@ class Partition(Links):
         await cluster.set_links(partial(cut_links, cuts), counts=self.ability)
         if isinstance(cluster.network, HookedNetwork):
             run.fault_stats.caveats["partition"] = (
-                "gong cannot see the traffic of these servers, so it has not measured the effect of "
-                "the adapter's `partition` hook"
+                "gong cannot see the traffic of these servers, so it has not measured the effect "
+                "of the adapter's `partition` hook"
             )
         cluster.begin(*hit, details=describe_cuts(run, shape, cuts))
 

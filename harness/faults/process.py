@@ -10,7 +10,7 @@ from typing import Final
 
 import trio
 
-from gong.harness.faults.control import CROWD_MIN as CROWD_MIN, ClusterControl  # noqa: PLC0414
+from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Need, Needs, Role
 from gong.harness.faults.injection import ELECTION_TIMEOUT_S
 from gong.harness.faults.interface import Kill

@@ -3,8 +3,9 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
+from gong.harness.cluster.network.interface import Ability
 from gong.harness.errors import InputError
-from gong.harness.faults.fault import Fault, Kind, Lacks, Need
+from gong.harness.faults.fault import Fault, Kind, Lacks, Need, Role, why_not
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan
@@ -24,6 +25,14 @@ def registry_with(custom: Iterable[Kind]) -> dict[str, Kind]:
             raise InputError(
                 f"the fault {cls.__name__} is called {kind.name!r}; expected a name that starts "
                 "with a letter and has no comma"
+            )
+        needs: object = kind.needs
+        if kind.role not in list(Role) or not (
+            isinstance(needs, tuple | list) and {*needs} <= {*Need, *Ability}
+        ):
+            raise InputError(
+                f"the fault {cls.__name__} has the role {kind.role!r} and needs {needs!r}; "
+                "expected a Role, and a tuple of Need and Ability, from gong.harness.faults"
             )
         if registry.setdefault(kind.name, kind) is not kind or kind.name in {ALL, "none"}:
             raise InputError(
@@ -63,7 +72,7 @@ def unavailable(
     skipped = {}
     for name in requested(names, registry):
         kind = registry[name]
-        problem = kind.why_not(lacks)
+        problem = why_not(kind, lacks)
         if name in names:
             if problem:
                 raise InputError(f"--nemesis: {name}: {problem}")
@@ -91,6 +100,6 @@ def check_plan(plan: Plan, registry: Mapping[str, Kind], lacks: Lacks, nodes: in
         elif fault.target == "leader" and Need.LEADER in lacks:
             problem = lacks[Need.LEADER]
         else:
-            problem = registry[fault.kind].why_not(lacks)
+            problem = why_not(registry[fault.kind], lacks)
         if problem:
             raise InputError(f"fault {number} of the plan, {fault.kind}: {problem}")

@@ -15,8 +15,8 @@ from gong.history import History, Outcome
 _WITHOUT_FAILOVER: Final = frozenset({"lag", "partition-clients"})
 """The faults that hit one node, but are not meant to cause a failover."""
 _BYPASS: Final = (
-    "the nodes' traffic bypasses gong's proxies; allow network namespaces (see docs/ci.md), or give "
-    "each node the addresses from `node.way_to`"
+    "the nodes' traffic bypasses gong's proxies; allow network namespaces (see docs/ci.md), or "
+    "give each node the addresses from `node.way_to`"
 )
 
 
@@ -101,8 +101,8 @@ def run_warnings(covered: Sequence[Coverage], history: History) -> list[str]:
             gaps.append("the server never read its wall clock while it lasted")
         if kind in unstopped:
             gaps.append(
-                "its target kept answering throughout, so either the server was not stopped, or the "
-                "client uses other nodes and should set `served_by`"
+                "its target kept answering throughout, so either the server was not stopped, or "
+                "the client uses other nodes and should set `served_by`"
             )
         if gaps:
             warnings.append(f"{kind} was injected {times(len(faults))}: {'; '.join(gaps)}")

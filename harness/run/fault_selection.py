@@ -123,13 +123,15 @@ def _all_lacks(
     options: RunOptions, adapter: System | None, wanted: Kind | None, needs: Collection[object]
 ) -> Lacks:
     """Add to `_lacks` what takes time to find out, as far as a fault needs it."""
-    lacks = dict(_lacks(options, adapter, wanted))
+    lacks = {**_lacks_for_maintenance(options, adapter), **_lacks(options, adapter, wanted)}
     if options.hosts:
         hosts, transport = parse_hosts(options.hosts), find_transport(options.transport)
         try:
             lacks |= lacks_of_hosts(hosts, transport, wants_cuts=Ability.CUT in needs)
         except InputError as why:
             raise InputError(f"--hosts: {why}") from why
+    if adapter is None and Need.MEMBERSHIP in needs and _network(needs, wanted, None) == "proxies":
+        lacks.setdefault(Need.MEMBERSHIP, "a new replica would bypass the proxies; use namespaces")
     for need, why_missing in ((Need.DISK, why_no_disks), (Need.CLOCK, why_no_clocks)):
         if need in needs and need not in lacks and (problem := why_missing()):
             lacks[need] = problem
@@ -167,6 +169,23 @@ def _lacks(options: RunOptions, adapter: System | None, wanted: Kind | None) -> 
     return lacks
 
 
+def _lacks_for_maintenance(options: RunOptions, adapter: System | None) -> Lacks:
+    """Return why the system cannot change its members or its version."""
+    lacks: dict[Need | Ability, str] = {}
+    if adapter is None:
+        lacks[Need.VERSIONS] = "gong's own store runs only the installed version"
+        if options.protocol != "multipaxos" or options.shards > 1 or options.tls:
+            lacks[Need.MEMBERSHIP] = "it needs --protocol multipaxos, one shard and no --tls"
+    else:
+        if not len(adapter.versions) == len(set(adapter.versions)) == 2:
+            lacks[Need.VERSIONS] = "the adapter must name an old and a new version in `versions`"
+        if not (adapter.implements("remove_node") and adapter.implements("add_node")):
+            lacks[Need.MEMBERSHIP] = "the adapter must implement `remove_node` and `add_node`"
+    if options.replicas < 3:
+        lacks.setdefault(Need.MEMBERSHIP, "at least 3 nodes are needed; raise --replicas")
+    return lacks
+
+
 def _lacks_without_command(adapter: System) -> Lacks:
     """Return the needs that an adapter's hooks do not meet."""
     hooks = {Need.KILL: "kill", Need.PAUSE: "pause", Ability.CUT: "partition"}
@@ -188,6 +207,6 @@ def _network(needs: Collection[object], wanted: Kind | None, adapter: System | N
         return "direct"
     if adapter is not None and not adapter.implements("command"):
         return "direct"
-    if adapter is None and needed.isdisjoint(_OF_PACKETS):
+    if adapter is None and needed.isdisjoint(_OF_PACKETS) and Need.MEMBERSHIP not in needs:
         return "proxies"
     return "proxies" if why_not() else "namespaces"

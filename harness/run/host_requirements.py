@@ -8,7 +8,7 @@ from gong.harness.cluster.hosts.transport import HostName, Transport
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.errors import InputError
-from gong.harness.faults.kinds import Lacks, Need
+from gong.harness.faults.fault import Lacks, Need
 
 
 def count_nodes(system: System, hosts: int, nodes: int | None) -> int:
@@ -40,7 +40,7 @@ def lacks_of_hosts(hosts: tuple[HostName, ...], transport: Transport, *, wants_c
             return network.why_no_cuts
 
     provided = {Need.LEADER, Need.KILL, Need.PAUSE, Need.CHILDREN}
-    reason = "on other hosts, gong injects only kills, pauses and partitions"
+    reason = "on other hosts, gong injects only kills, pauses and partitions; run without --hosts"
     lacks = {need: reason for need in (*Need, *Ability) if need not in provided}
     lacks[Need.CLIENT_LINKS] = NO_CLIENT_LINKS
     try:

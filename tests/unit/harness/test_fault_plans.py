@@ -6,9 +6,18 @@ from itertools import pairwise
 import pytest
 
 from gong.harness.cluster.network.interface import Ability
-from gong.harness.faults.kinds import KINDS, Need, all_kinds
+from gong.harness.faults import Need
+from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.links import LAG_MAX_S
 from gong.harness.faults.planning import FAILOVER_S, Settings, make_plan
+from gong.harness.faults.selection import requested, unavailable
+
+
+def all_kinds(lacks, nodes):
+    lacks = {Need.MEMBERSHIP: "no", Need.VERSIONS: "no", **lacks}
+    skipped = unavailable(["all"], KINDS, lacks, nodes)
+    return [name for name in requested(["all"], KINDS) if name not in skipped]
+
 
 NAMED = Settings(seed=1, nodes=3, time_limit_s=60, timeout_s=5)
 MIXED = replace(NAMED, shuffles=True, overlaps=True)

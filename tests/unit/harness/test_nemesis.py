@@ -1,8 +1,5 @@
 """The nemesis: whom it kills and when, what it waits for, and what it writes down."""
 
-import os
-import signal
-import subprocess
 from collections.abc import Callable
 from pathlib import Path
 from random import Random
@@ -84,6 +81,12 @@ class FakeCluster:
             self._round += 1
             self.lead(min(self.up))
 
+    def pause(self, replica: ReplicaId) -> None:
+        self.diary.append((trio.current_time(), f"pause {replica}"))
+
+    def resume(self, replica: ReplicaId) -> None:
+        self.diary.append((trio.current_time(), f"resume {replica}"))
+
     async def start(self, *replicas: ReplicaId) -> None:
         await trio.lowlevel.checkpoint()
         self.up.update(replicas)
@@ -126,7 +129,7 @@ class Stage:
         return [(e.f, e.value) for e in self.recorder.events if e.process == "nemesis"]
 
 
-async def test_the_leader_is_killed_in_a_crowd_and_restarted_after_its_successor_was_seen(
+async def test_the_leader_is_killed_under_load_and_restarted_after_its_successor_was_seen(
     autojump_clock: MockClock,
 ) -> None:
     async with trio.open_nursery() as nursery:
@@ -151,7 +154,7 @@ async def test_the_leader_is_killed_in_a_crowd_and_restarted_after_its_successor
     ]
 
 
-async def test_each_strike_hits_whoever_leads_then(autojump_clock: MockClock) -> None:
+async def test_each_injection_hits_the_current_leader(autojump_clock: MockClock) -> None:
     async with trio.open_nursery() as nursery:
         stage = Stage(nursery)
         nemesis = KillLeader(stage.target)
@@ -165,7 +168,7 @@ async def test_each_strike_hits_whoever_leads_then(autojump_clock: MockClock) ->
     assert stage.target.fault_stats.faults == {"kill-leader": 3}
 
 
-async def test_a_cluster_that_elects_nobody_is_not_waited_for_for_ever(
+async def test_the_wait_for_a_new_leader_has_a_limit(
     autojump_clock: MockClock,
 ) -> None:
     async with trio.open_nursery() as nursery:
@@ -178,7 +181,7 @@ async def test_a_cluster_that_elects_nobody_is_not_waited_for_for_ever(
     assert stage.cluster.diary[1][0] - stage.cluster.diary[0][0] == ELECTION_TIMEOUT_S
 
 
-async def test_nobody_is_killed_while_nobody_leads(autojump_clock: MockClock) -> None:
+async def test_no_node_is_killed_while_there_is_no_leader(autojump_clock: MockClock) -> None:
     async with trio.open_nursery() as nursery:
         stage = Stage(nursery)
         stage.observer.forget(ONE)
@@ -205,7 +208,7 @@ async def test_all_are_killed_at_once(autojump_clock: MockClock) -> None:
 
 
 @pytest.mark.parametrize("nemesis", [KillAll, KillLeader, KillOne])
-async def test_healing_starts_whoever_is_down(
+async def test_healing_starts_every_node_that_is_down(
     nemesis: Callable[[Target], KillLeader], autojump_clock: MockClock
 ) -> None:
     async with trio.open_nursery() as nursery:
@@ -247,7 +250,7 @@ class RecordedNetwork(Direct):
         self.heals += 1
 
 
-async def test_clients_are_cut_from_whoever_leads_for_half_an_interval(
+async def test_clients_are_cut_from_the_leader_for_half_an_interval(
     autojump_clock: MockClock,
 ) -> None:
     async with trio.open_nursery() as nursery:
@@ -268,23 +271,16 @@ async def test_clients_are_cut_from_whoever_leads_for_half_an_interval(
     assert [f for f, _ in stage.annotations()] == ["partition-clients", "heal-partition-clients"]
 
 
-async def test_a_paused_node_goes_on_also_when_the_strike_was_cut_short(
-    autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    signals: list[tuple[int, signal.Signals]] = []
-    monkeypatch.setattr(os, "kill", lambda pid, number: signals.append((pid, number)))
-    monkeypatch.setattr(
-        "gong.harness.own_store.fault_targets.guard", lambda _: subprocess.Popen(["true"])
-    )
+async def test_heal_resumes_a_node_after_a_cancelled_pause(autojump_clock: MockClock) -> None:
     async with trio.open_nursery() as nursery:
         stage = Stage(nursery)
         nemesis = NEMESES["pause-leader"](stage.target)
         with trio.move_on_after(1):
             await nemesis.strike()
-        assert signals == [(101, signal.SIGSTOP)]
+        assert [what for _, what in stage.cluster.diary] == ["pause 1"]
         await nemesis.heal()
         nursery.cancel_scope.cancel()
-    assert signals == [(101, signal.SIGSTOP), (101, signal.SIGCONT)]
+    assert [what for _, what in stage.cluster.diary] == ["pause 1", "resume 1"]
     assert stage.annotations() == [
         ("pause", {"replica": 1, "leader": True, "nemesis": "pause-leader", "starts": 1}),
         ("resume", {"replica": 1, "ends": 1}),

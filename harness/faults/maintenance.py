@@ -1,0 +1,81 @@
+"""What an operator does to a cluster under load: replace a member, or upgrade the nodes in turn."""
+
+from collections.abc import Awaitable, Callable
+from random import Random
+from typing import Final
+
+import trio
+
+from gong.harness.cluster.supervisor import ChangeRefused
+from gong.harness.errors import UserCodeError
+from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.fault import Need
+from gong.harness.faults.process import NodeFault
+
+CHANGE_TIMEOUT_S: Final = 30.0
+"""How long a refused change is retried. etcd refuses changes for 5 s after a member has connected."""
+_RETRY_S: Final = 0.25
+
+
+class Membership(NodeFault):
+    """Removes a node from the cluster, and later adds it again without its data."""
+
+    needs = (Need.MEMBERSHIP,)
+    nodes_min = 3
+    _is_removed = False
+
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Remove the target. Its server keeps running and receiving requests, unless it exits."""
+        node = cluster.targets[0]
+        cluster.begin(node)
+        cluster.state.keeps_down = True  # no other fault may start it with its old data
+        await _change(cluster.run.cluster.remove_node, node)
+        self._is_removed = True
+        await cluster.sleep(cluster.length_s)
+
+    async def heal(self, cluster: ClusterControl) -> None:
+        """Add the node as a new member."""
+        if not self._is_removed:
+            return  # erasing a node that may still be a member could lose acknowledged writes
+        node = cluster.targets[0]
+        await _change(cluster.run.cluster.add_node, node)
+        if node in cluster.run.disks:
+            await cluster.run.disks[node].sync()  # as after the first installation
+
+
+async def _change(change: Callable[[int], Awaitable[None]], node: int) -> None:
+    """Retry a change even past the time limit, because an unconfirmed one may have taken effect."""
+    deadline = trio.current_time() + CHANGE_TIMEOUT_S
+    while True:
+        try:
+            return await change(node)
+        except ChangeRefused as error:
+            if trio.current_time() > deadline:
+                raise UserCodeError(
+                    f"removing or adding node {node} failed for {CHANGE_TIMEOUT_S:.0f} s: {error}"
+                ) from error
+        await trio.sleep(_RETRY_S)
+
+
+class Upgrade(NodeFault):
+    """Restarts one node with the new version, so that later faults meet a mix of versions."""
+
+    needs = (Need.VERSIONS,)
+
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Upgrade the target or else another node, unless all nodes have the new version."""
+        supervisor, new = cluster.supervisor, str(cluster.system.versions[-1])
+        old = [node for node in cluster.nodes if supervisor.version(node) != new]
+        if not old:
+            return
+        node = cluster.targets[0] if cluster.targets[0] in old else old[0]
+        cluster.begin(node, details={"from": supervisor.version(node), "to": new})
+        cluster.state.keeps_down = True  # no other fault may start it meanwhile
+        await supervisor.upgrade(node)
+        caveats = cluster.run.fault_stats.caveats
+        caveats.pop(self.name, None)
+        if len(old) > 1:
+            caveats[self.name] = (
+                f"upgrade reached only {len(cluster.nodes) - len(old) + 1} of {len(cluster.nodes)} "
+                "nodes; raise --time-limit to test the whole upgrade"
+            )

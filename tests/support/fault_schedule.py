@@ -1,0 +1,109 @@
+"""A fake cluster, and a schedule that injects faults into it."""
+
+from functools import partial
+from random import Random
+
+import trio
+
+from gong.harness.cluster.leadership import Leadership
+from gong.harness.cluster.network.direct import Direct
+from gong.harness.faults import KINDS, FaultStats, Target
+from gong.harness.faults.plan import PlannedFault
+from gong.harness.faults.schedule import Schedule
+from gong.harness.workloads.gate import Gate
+from gong.history import Recorder
+
+
+class Links(Direct):
+    def __init__(self):
+        self.cuts, self.slowed = set(), {}
+
+    def cut(self, source, target):
+        self.cuts.add((source, target))
+
+    def slow(self, source, target, *, delay_s, **_):
+        self.slowed[source, target] = delay_s
+
+    def heal(self):
+        self.cuts, self.slowed = set(), {}
+
+
+class Cluster:
+    """Node 2 leads. Another node takes over `failover_s` after it has been asked to."""
+
+    nodes = (1, 2, 3)
+
+    def __init__(self, *, failover_s=1.0, restart_s=0.0):
+        self.network, self.down, self.graces_s = Links(), set(), []
+        self._failover_s, self._restart_s = failover_s, restart_s
+
+    def named(self, node):
+        return {"node": f"n{node}"}
+
+    def is_up(self, node):
+        return node not in self.down
+
+    def kill(self, node):
+        self.down.add(node)
+
+    async def start(self, *nodes, grace_s=0):
+        self.graces_s += [grace_s] * len(nodes)
+        await trio.sleep(self._restart_s if nodes else 0)
+        self.down -= set(nodes)
+
+    async def wait_leader(self):
+        return 2
+
+    def leads(self, node):
+        return node == 2
+
+    def leadership(self, *_):
+        return Leadership(wait_successors=partial(trio.sleep, self._failover_s))
+
+    async def settle(self):
+        pass
+
+    def check_alive(self):
+        pass
+
+    def pause(self, node):
+        pass
+
+    def resume(self, node):
+        pass
+
+
+class Run:
+    def __init__(self, cluster, *plan, writes=trio.current_time, required=(), kinds=KINDS):
+        self.stored = plan
+        self._recorder = Recorder(None, lambda: int(trio.current_time() * 1e9), keep_events=True)
+        self.stats, self.gate = FaultStats(), Gate()
+        target = Target(
+            cluster=cluster,
+            recorder=self._recorder,
+            barrier=self.gate,
+            clients=0,
+            interval_s=0,
+            random=Random(),
+            fault_stats=self.stats,
+        )
+        self.schedule = Schedule(
+            target,
+            plan,
+            required=required,
+            kinds=kinds,
+            writes=writes,
+            store=lambda plan: setattr(self, "stored", plan),
+        )
+
+    @property
+    def events(self):
+        return [(round(e.time / 1e9, 1), e.f, e.value.get("node")) for e in self._recorder.events]
+
+    @property
+    def values(self):
+        return [event.value for event in self._recorder.events]
+
+
+def fault(kind, start_s, length_s, target=None, **more):
+    return PlannedFault(kind=kind, start_s=start_s, length_s=length_s, target=target, **more)

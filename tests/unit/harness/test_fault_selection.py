@@ -1,0 +1,122 @@
+"""Which faults a run injects, which it leaves out, and which it is credited with."""
+
+from itertools import count
+from types import SimpleNamespace
+
+import pytest
+
+import gong
+from gong.harness.cluster.hosts import network
+from gong.harness.errors import InputError
+from gong.harness.faults import KINDS, FaultStats, Need, Role
+from gong.harness.faults.selection import never_injected, registry_with, requested, unavailable
+from gong.harness.report.coverage import coverage
+from gong.harness.run.fault_coverage import effect_warnings, run_warnings, why_faults_proved_nothing
+from gong.harness.run.options import RunOptions
+from gong.history import Recorder, load
+
+
+def custom(**members):
+    return type("Mine", (gong.Fault,), {"inject": print, **members})
+
+
+def test_a_kind_is_left_out_with_its_variants():
+    kept = requested(["all", "-power-cut", "-pause"], KINDS)
+    assert {*requested(["all"], KINDS)} - {*kept} == {"power-cut", "power-cut-all", "pause"}
+    kept = requested(["all", "-partition", "partition-one"], KINDS)
+    assert [name for name in kept if "partition" in name] == ["partition-one"]
+
+
+@pytest.mark.parametrize(
+    ("names", "said"),
+    [
+        ("all,-kil", "'kil' is not one of"),
+        ("-kill", "write all,-kill"),
+        ("all,kill,-kill", "both named and left out"),
+        ("all,power-cut", "power-cut: install fuse3"),
+        ("mine", "mine: no leader"),
+    ],
+)
+def test_an_impossible_choice_is_refused(names, said):
+    lacks = {Need.DISK: "install fuse3", Need.LEADER: "no leader"}
+    with pytest.raises(InputError, match=said):
+        unavailable(names.split(","), registry_with([custom(role=Role.LEADER)]), lacks, 3)
+
+
+def test_each_skipped_kind_has_a_remedy_unless_the_user_left_it_out():
+    assert unavailable(["all", "-power-cut"], KINDS, {Need.DISK: "install fuse3"}, 3) == {
+        **dict.fromkeys(("disk-full", "disk-error", "disk-slow"), "install fuse3"),
+        "partition-half": "at least 4 nodes are needed; raise --replicas",
+        "partition-ring": "at least 4 nodes are needed; raise --replicas",
+    }
+    assert list(never_injected(["kill", "lag"], FaultStats({"kill": 1}))) == ["lag"]
+
+
+@pytest.mark.parametrize(
+    ("members", "said"),
+    [
+        ({"name": "kill"}, "is taken"),
+        ({"name": "a,b"}, "has no comma"),
+        ({"role": "leader"}, "expected a Role"),
+        ({"needs": Need.DISK}, "a tuple of Need"),
+        ({"inject": gong.Fault.inject}, "does not implement inject"),
+    ],
+)
+def test_a_malformed_fault_is_refused(members, said):
+    with pytest.raises(InputError, match=said):
+        registry_with([custom(**members)])
+
+
+@pytest.mark.parametrize(
+    ("place", "said"),
+    [
+        ({"network": "proxies"}, "bypasses gong's proxies"),
+        ({"hosts": ("a", "b")}, "behind NAT"),
+        ({"network": "namespaces"}, None),
+    ],
+)
+def test_a_partition_that_cut_nothing_is_not_credited(place, said):
+    options = RunOptions(seed=1, nemesis=("all",), **place)
+    effects = {"partition-one": 0, "partition-clients": 9}
+    stats = FaultStats(dict.fromkeys(effects, 1), effects=effects)
+    reason = why_faults_proved_nothing(options, stats)
+    assert said in reason if said else reason is None
+    (warning,) = effect_warnings(options, stats)
+    assert warning.startswith("partition-one affected no traffic")
+
+
+def test_a_fault_must_succeed_at_least_once():
+    options = RunOptions(seed=1, nemesis=("mine",))
+    stats = FaultStats({"mine": 1}, errors={"mine": ["refused"]})
+    assert "failed in every attempt: refused" in why_faults_proved_nothing(options, stats)
+    stats.count("mine")
+    assert why_faults_proved_nothing(options, stats) is None
+    assert effect_warnings(options, stats) == ["mine failed in 1 of 2 attempts: refused"]
+
+
+@pytest.mark.parametrize("down_for", [0, 10])
+def test_a_killed_node_that_never_stops_answering_gets_a_warning(tmp_path, down_for):
+    with Recorder(tmp_path / "history.jsonl", count().__next__) as recorder:
+        recorder.annotate("nemesis", "kill", {"node": "n1", "starts": 1})
+        for number in range(20):
+            node = "n2" if number < down_for else "n1"
+            recorder.ok(recorder.invoke(0, "get", key="k", node=node), None)
+        recorder.annotate("nemesis", "restart", {"node": "n1", "ends": 1})
+    history = load(tmp_path / "history.jsonl")
+    assert ("kept answering" in str(run_warnings(coverage(history), history))) == (not down_for)
+
+
+async def test_a_partition_drops_every_address_that_only_the_source_host_has(monkeypatch):
+    monkeypatch.setattr(network, "_is_local", lambda _: False)
+    sent = []
+    shell = SimpleNamespace(token="t", tell=lambda _, rules, **__: sent.append(rules))
+    hosts = [
+        SimpleNamespace(shell=shell, ssh_port=None, address=own[0], addresses={*own, "192.0.2.99"})
+        for own in (["192.0.2.11", "192.0.2.1"], ["192.0.2.2"])
+    ]
+    links = network.HostNetwork(hosts, None)
+    links.why_no_cuts = ""
+    links.cut(1, 2)
+    links.renew()
+    dropped = [line.split()[6] for line in sent[0].splitlines() if line.startswith("add element")]
+    assert dropped == ["192.0.2.1", "192.0.2.11"]
