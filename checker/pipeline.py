@@ -420,6 +420,7 @@ def shrink(decision: Verdict | Unshrunk, options: Options) -> Verdict:
     if not (options.shrink or (excerpt is not None and excerpt.shrink_now)):
         return verdict
     from gong.checker.localize.later_results import with_later_results  # noqa: PLC0415 - see above
+    from gong.checker.localize.latest_write import with_latest_write  # noqa: PLC0415 - see above
     from gong.checker.shrink.cut_down import cut_down_within  # noqa: PLC0415 - see above
 
     meter, model = task.meter, task.model
@@ -428,7 +429,7 @@ def shrink(decision: Verdict | Unshrunk, options: Options) -> Verdict:
         verdict = with_later_results(task, excerpt.operations, verdict)
     if options.shrink and not verdict.counterexample.core:
         verdict = cut_down_within(meter, _scope(task, found), verdict, model)
-    return verdict
+    return with_latest_write(task, verdict) if options.shrink else verdict
 
 
 def _scope(task: Task, found: Violated) -> Iterator[Operation]:
