@@ -50,6 +50,14 @@ def pytest_runtest_call():
         raise
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _private_state_directory(tmp_path_factory):
+    """Keeps the models that tests name out of the developer's own state directory."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        yield
+
+
 @pytest.fixture
 def patient_weaker_orders(monkeypatch):
     """Lifts the one-second limit of `with_weaker_orders`, which a busy machine can reach."""

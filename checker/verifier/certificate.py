@@ -16,6 +16,7 @@ from msgspec import UNSET, Struct, UnsetType
 
 from gong.checker.errors import CheckerError
 from gong.checker.steps import Step
+from gong.checker.trusted_models import remember
 from gong.checker.verdict import (
     Invalid,
     Linearizable,
@@ -29,6 +30,7 @@ from gong.checker.verifier.transactions.evidence import Cycles, Evidence, HasEvi
 from gong.history import HistoryError, Operation
 from gong.history.files.atomic_file import written_whole
 from gong.history.files.opening import opened
+from gong.history.nesting import TOO_DEEP, is_too_deep
 from gong.history.rich_values import spelled
 from gong.history.values import check_value
 
@@ -94,6 +96,13 @@ class Certificate(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True)
     """The checksum of all other fields; see `checksum_of`."""
 
 
+_MEGABYTES_MAX: Final = 256
+_CHARACTERS_MAX: Final = {
+    "commas": (b",", 25_000_000),
+    "brackets and quotes": (b'[]{}"', 6_000_000),
+}
+"""These bound the memory of the decoded values. An order has one comma for each operation."""
+
 _DECODER: Final = msgspec.json.Decoder(Certificate)
 
 
@@ -107,6 +116,8 @@ def certify(
     key_fields: Sequence[str] = (),
 ) -> Certificate:
     """Return a certificate for the verdict that `check` reached on `operations`.
+
+    If `model` names a file or a module, `gong verify` may import it for this user from now on.
 
     Raises:
         CertificateError: the verdict is undecided, the violation was not shrunk to a core, the
@@ -158,6 +169,7 @@ def certify(
         digest=digest_of(operations),
         evidence=evidence,
     )
+    remember(model)
     return sealed(certificate)
 
 
@@ -237,7 +249,7 @@ def read(path: Path) -> Certificate:
     """
     try:
         with opened(path, warnings=[]) as file:
-            return decode(file.read())
+            return decode(file.read((_MEGABYTES_MAX << 20) + 1))
     except HistoryError as why:
         raise CertificateError(str(why)) from why
     except CertificateError as why:
@@ -250,10 +262,17 @@ def decode(data: bytes) -> Certificate:
     Raises:
         CertificateError: `data` is not a certificate of this version.
     """
+    if len(data) > _MEGABYTES_MAX << 20:
+        raise CertificateError(f"the certificate is larger than the limit of {_MEGABYTES_MAX} MB")
+    for name, (characters, most) in _CHARACTERS_MAX.items():
+        if sum(map(data.count, characters)) > most:
+            raise CertificateError(f"the certificate exceeds the limit of {most:,} {name}")
+    if is_too_deep(data):
+        raise CertificateError(f"not a certificate: {TOO_DEEP}")
     try:
         certificate = _DECODER.decode(data)
     except (ValueError, RecursionError) as why:
-        raise CertificateError(f"not a certificate: {why}") from why
+        raise CertificateError(f"not a certificate: {str(why)[:300]}") from why
     if certificate.certificate != VERSION:
         raise CertificateError(
             f"the certificate has format version {certificate.certificate}, expected {VERSION}"

@@ -1,12 +1,14 @@
 """`gong verify`: check a certificate against its history, without the engines that made it."""
 
+import shlex
 from pathlib import Path
 from typing import Final
 
 import click
 from msgspec import UNSET
 
-from gong.checker import CheckerError
+from gong.checker import CheckerError, Model, ModelError, find_model, trusted_models
+from gong.checker.models.by_name import ALIASES
 from gong.checker.verifier.certificate import Certificate, CertificateError, Core, Order, read
 from gong.checker.verifier.transactions.evidence import BadReads, Cycles, Schedule
 from gong.checker.verifier.verify import CONFIGURATIONS_MAX, verify
@@ -44,6 +46,13 @@ of --configurations was reached, 254 invalid arguments or input.
     default=None,
     help="Whether values are [key value] pairs, as in Jepsen.  [default: detected]",
 )
+@click.option(
+    "--model",
+    "model_name",
+    metavar="MODEL",
+    help="Your own model, as FILE.py:NAME or package.module:NAME. Without this option, gong "
+    "imports the certificate's model only if you have named that file before.",
+)
 @KEY_FIELDS
 @click.option(
     "--configurations",
@@ -58,6 +67,7 @@ def command(
     file: str,
     certificate_path: Path,
     format_name: str,
+    model_name: str | None,
     keyed: bool | None,
     key_fields: tuple[str, ...],
     configurations_max: int,
@@ -74,10 +84,10 @@ def command(
     keep_apart([file, certificate_path], {})
     try:
         certificate = read(certificate_path)
+        model = _model_of(certificate, model_name)
         if not key_fields and certificate.key_fields is not UNSET:
             key_fields = certificate.key_fields
         history = load_history(file, format_name=format_name, keyed=keyed, key_fields=key_fields)
-        model = named_model(certificate.model)
         with reporting_errors_of(model):
             if certificate.initial is not UNSET:
                 model = model.with_initial(certificate.initial)
@@ -89,7 +99,7 @@ def command(
     except CheckerError as why:
         raise InputError(f"{certificate_path}: {why}") from why
     if flaw is None:
-        click.echo(f"verified: {_in_words(certificate)}")
+        click.echo(f"verified: {_in_words(certificate, model_name or certificate.model)}")
         return ExitCode.VALID
     if flaw.is_undecided:
         click.echo(f"undecided: {flaw.reason}")
@@ -98,8 +108,32 @@ def command(
     return ExitCode.NOT_VALID
 
 
-def _in_words(certificate: Certificate) -> str:
-    claim = f"{certificate.consistency} as a {certificate.model}"
+def _model_of(certificate: Certificate, named: str | None) -> Model:
+    """Return the model. A certificate is data, so it cannot choose the code that gong runs."""
+    stored = certificate.model
+    if not trusted_models.names_user_code(stored):
+        if named is None:
+            return find_model(stored)
+        if (model := named_model(named)).name != ALIASES.get(stored, stored) and named != stored:
+            raise ModelError(f"the certificate is for the model {stored!r}, not {named!r}")
+        return model
+    if named is not None:
+        model = named_model(named)
+        trusted_models.remember(named)
+        return model
+    if not trusted_models.is_remembered(stored):
+        shown = shlex.quote(stored) if stored.isprintable() else repr(stored)
+        raise ModelError(
+            "the certificate's model is Python code that you have not named, or that has changed "
+            f"since; if you trust it, add --model {shown[:300]}"
+        )
+    # `named_model` also imports from the current directory, which may hold the sender's files.
+    is_here = trusted_models.files_of(stored)[0].is_relative_to(Path.cwd())
+    return named_model(stored) if is_here else find_model(stored)
+
+
+def _in_words(certificate: Certificate, model: str) -> str:
+    claim = f"{certificate.consistency} as a {model}"
     match certificate.evidence:
         case Order():
             return f"{claim}; the order of its operations was replayed and respects real time"
