@@ -1,11 +1,14 @@
 """Isolation levels, and the anomalies that each of them forbids.
 
-The definitions are Adya's ("Weak consistency", 1999) without predicates, and the names are Elle's. A
+The definitions are Adya's ("Weak consistency", 1999) without predicates, and the names are Elle's.
+The three levels that only require certain writes to be visible follow Biswas and Enea (2019). A
 level is a base level together with the order that a schedule must respect. This module contains
 definitions only, so both the transaction checker and the verifier use it.
 """
 
+import re
 from enum import IntEnum, StrEnum
+from functools import cache
 from typing import Final, NamedTuple
 
 from gong.checker.errors import UnsupportedError
@@ -16,6 +19,9 @@ class Base(StrEnum):
 
     READ_UNCOMMITTED = "read-uncommitted"
     READ_COMMITTED = "read-committed"
+    MONOTONIC_ATOMIC_VIEW = "monotonic-atomic-view"
+    READ_ATOMIC = "read-atomic"
+    CAUSAL = "causal"
     CURSOR_STABILITY = "cursor-stability"
     CONSISTENT_VIEW = "consistent-view"
     SNAPSHOT_ISOLATION = "snapshot-isolation"
@@ -55,6 +61,7 @@ _WEAKEST_TO_FORBID: Final = {
     "garbage-read": (Base.READ_UNCOMMITTED,),
     "duplicate-elements": (Base.READ_UNCOMMITTED,),
     "misordered-appends": (Base.READ_UNCOMMITTED,),
+    "cyclic-versions": (Base.READ_UNCOMMITTED,),
     "G0": (Base.READ_UNCOMMITTED,),
     "G1a": (Base.READ_COMMITTED,),
     "dirty-update": (Base.READ_COMMITTED,),
@@ -64,22 +71,28 @@ _WEAKEST_TO_FORBID: Final = {
     "G1c": (Base.READ_COMMITTED,),
     "lost-update": (Base.CURSOR_STABILITY,),
     "G-single-item": (Base.CONSISTENT_VIEW, Base.REPEATABLE_READ),
-    "internal": (Base.SNAPSHOT_ISOLATION, Base.REPEATABLE_READ),
+    "internal": (Base.READ_ATOMIC,),
     "G-nonadjacent-item": (Base.SNAPSHOT_ISOLATION, Base.REPEATABLE_READ),
     "G2-item": (Base.REPEATABLE_READ,),
 }
 
-ANOMALIES: Final = tuple(dict.fromkeys((*_WEAKEST_TO_FORBID, *CYCLES)))
-"""The names of all anomalies, the most serious first."""
+_EXTENDS: Final = {
+    Base.READ_UNCOMMITTED: (),
+    Base.READ_COMMITTED: (Base.READ_UNCOMMITTED,),
+    Base.MONOTONIC_ATOMIC_VIEW: (Base.READ_COMMITTED,),
+    Base.READ_ATOMIC: (Base.MONOTONIC_ATOMIC_VIEW,),
+    Base.CAUSAL: (Base.READ_ATOMIC,),
+    Base.CURSOR_STABILITY: (Base.READ_COMMITTED,),
+    Base.CONSISTENT_VIEW: (Base.CURSOR_STABILITY, Base.MONOTONIC_ATOMIC_VIEW),
+    Base.SNAPSHOT_ISOLATION: (Base.CONSISTENT_VIEW, Base.CAUSAL),
+    Base.REPEATABLE_READ: (Base.CURSOR_STABILITY, Base.CAUSAL),
+    Base.SERIALIZABLE: (Base.SNAPSHOT_ISOLATION, Base.REPEATABLE_READ),
+}
 
-_RANKS: Final = {base: rank for rank, base in enumerate(Base)}
 
-
+@cache
 def _includes(base: Base, other: Base) -> bool:
-    """The base levels form a chain, except that repeatable read extends only cursor stability."""
-    if base is Base.REPEATABLE_READ and other in (Base.CONSISTENT_VIEW, Base.SNAPSHOT_ISOLATION):
-        return False
-    return _RANKS[base] >= _RANKS[other]
+    return base is other or any(_includes(weaker, other) for weaker in _EXTENDS[base])
 
 
 class Level(NamedTuple):
@@ -91,6 +104,8 @@ class Level(NamedTuple):
     def __str__(self) -> str:
         if self == (Base.SERIALIZABLE, Ordering.REALTIME):
             return DEFAULT_LEVEL
+        if self == CAUSAL:
+            return self.base.value
         return ("", "strong-session-", "strong-")[self.ordering] + self.base
 
     def implies(self, other: "Level") -> bool:
@@ -99,6 +114,8 @@ class Level(NamedTuple):
 
     def forbids(self, anomaly: str) -> bool:
         """Whether this level forbids the anomaly, which must be one of `ANOMALIES`."""
+        if anomaly in MISSED_WRITES:
+            return self.implies(MISSED_WRITES[anomaly])
         ordering = Ordering.NONE
         if anomaly in CYCLES:
             cycle, ordering = CYCLES[anomaly]
@@ -108,17 +125,36 @@ class Level(NamedTuple):
 
 DEFAULT_LEVEL: Final = "strict-serializable"
 
-_WITH_ORDERINGS: Final = (
-    Base.READ_UNCOMMITTED,
-    Base.READ_COMMITTED,
-    Base.SNAPSHOT_ISOLATION,
-    Base.SERIALIZABLE,
-)
+CAUSAL: Final = Level(Base.CAUSAL, Ordering.PROCESS)
+
+MISSED_WRITES: Final = {
+    "non-monotonic-read": Level(Base.MONOTONIC_ATOMIC_VIEW),
+    "fractured-read": Level(Base.READ_ATOMIC),
+    "non-monotonic-read-process": Level(Base.MONOTONIC_ATOMIC_VIEW, Ordering.PROCESS),
+    "fractured-read-process": Level(Base.READ_ATOMIC, Ordering.PROCESS),
+    "causality-violation": CAUSAL,
+}
+"""The anomalies in which a read misses a write that a level makes visible, each with that level."""
+
+VISIBILITY_LEVELS: Final = {level: anomaly for anomaly, level in MISSED_WRITES.items()}
+
+ANOMALIES: Final = tuple(dict.fromkeys((*_WEAKEST_TO_FORBID, *CYCLES, *MISSED_WRITES)))
+"""The names of all anomalies, in the order in which they are reported."""
+
+_ORDERINGS: Final = {
+    Base.MONOTONIC_ATOMIC_VIEW: (Ordering.NONE, Ordering.PROCESS),
+    Base.READ_ATOMIC: (Ordering.NONE, Ordering.PROCESS),
+    Base.CAUSAL: (Ordering.PROCESS,),
+    Base.CURSOR_STABILITY: (Ordering.NONE,),
+    Base.CONSISTENT_VIEW: (Ordering.NONE,),
+    Base.REPEATABLE_READ: (Ordering.NONE,),
+}
+"""The base levels that do not combine with every ordering."""
 
 LEVELS: Final = tuple(
     Level(base, ordering)
     for base in reversed(Base)
-    for ordering in (reversed(Ordering) if base in _WITH_ORDERINGS else (Ordering.NONE,))
+    for ordering in reversed(_ORDERINGS.get(base, tuple(Ordering)))
 )
 """All levels. Each comes before the levels that it implies, so the default is first."""
 
@@ -151,7 +187,7 @@ def level_named(name: str) -> Level:
     Raises:
         UnsupportedError: gong does not check a level with this name.
     """
-    plain = name.removeprefix(":").lower().replace("_", "-").replace(" ", "-")
+    plain = _plain(name)
     level = _BY_NAME.get(_ALIASES.get(plain, plain))
     if level is None:
         raise UnsupportedError(
@@ -159,3 +195,64 @@ def level_named(name: str) -> Level:
             f"{', '.join(LEVEL_NAMES)}"
         )
     return level
+
+
+def _plain(name: str) -> str:
+    return name.strip().removeprefix(":").lower().replace("_", "-").replace(" ", "-")
+
+
+class KeyRule(StrEnum):
+    """An optional assumption on the order of a register's versions, under Elle's name."""
+
+    WFR = "wfr-keys"
+    """A transaction's write to a key follows the version that the transaction read."""
+    SEQUENTIAL = "sequential-keys"
+    """No transaction reads or writes an older version than an earlier one of its process did."""
+    LINEARIZABLE = "linearizable-keys"
+    """No transaction reads or writes an older version than one that completed before it started."""
+
+
+_IMPLIED_BY: Final = {
+    KeyRule.WFR: Level(Base.READ_COMMITTED),
+    KeyRule.SEQUENTIAL: CAUSAL,
+    KeyRule.LINEARIZABLE: Level(Base.SNAPSHOT_ISOLATION, Ordering.REALTIME),
+}
+
+
+class Claim(NamedTuple):
+    """Levels that must all hold, and the assumptions under which they are checked."""
+
+    levels: tuple[Level, ...]
+    rules: tuple[KeyRule, ...] = ()
+
+    def __str__(self) -> str:
+        return "+".join((",".join(map(str, self.levels)), *self.rules))
+
+    @property
+    def needed_rules(self) -> tuple[KeyRule, ...]:
+        """The assumptions that can change the verdict, because some level does not imply them."""
+        return tuple(
+            rule
+            for rule in self.rules
+            if not all(level.implies(_IMPLIED_BY[rule]) for level in self.levels)
+        )
+
+
+def claim_named(name: str) -> Claim:
+    """Parse a name such as "serializable" or "read-atomic,cursor-stability+sequential-keys".
+
+    Raises:
+        UnsupportedError: gong does not know one of the levels or assumptions.
+    """
+    levels, *rules = re.split(r"\+(?=[^+,])", name)  # the level PL-2+ ends in a plus sign
+    rules = [_plain(rule).removesuffix("?") for rule in rules]
+    for rule in rules:
+        if rule not in tuple(KeyRule):
+            raise UnsupportedError(
+                f"there is no assumption {rule!r}; expected the levels, followed by any of "
+                f"+{', +'.join(KeyRule)}"
+            )
+    return Claim(
+        tuple(dict.fromkeys(map(level_named, levels.split(",")))),
+        tuple(rule for rule in KeyRule if rule in rules),
+    )

@@ -41,7 +41,7 @@ _BATCH: Final = 1024
 _NO_CYCLE: Final = len(CycleClass)
 
 
-def find_cycles(graph: Graph) -> Iterator[Found]:
+def find_cycles(graph: Graph, mildest: CycleClass) -> Iterator[Found]:
     """Yield each class of cycle, with the number of components in which it is the most serious."""
     tangled, _ = _within_components(graph, graph.edges)
     worst = [_NO_CYCLE] * graph.size
@@ -54,7 +54,7 @@ def find_cycles(graph: Graph) -> Iterator[Found]:
             bound[component[vertex]] = min(bound[component[vertex]], worst[vertex])
         for cycle_class in CycleClass:
             edges = [edge for edge in watched(edges) if bound[component[edge.source]] > cycle_class]
-            if not edges:
+            if not edges or cycle_class > mildest:
                 break
             search = Search(graph, edges, cycle_class)
             starts: dict[int, list[Edge]] = {}

@@ -1,12 +1,18 @@
 """What an analysis finds, and the interface that `survey` uses to ask for it."""
 
 from collections.abc import Hashable, Iterator, Sequence
+from enum import IntEnum
 from typing import Final, NamedTuple, Protocol
 
-from gong.checker.isolation import Level
+from gong.checker.explain.wording.phrases import count_of
+from gong.checker.isolation import CycleClass, KeyRule, Level
+from gong.checker.limits import current_meter
 from gong.checker.transactions.graph import Edge
 from gong.checker.values import show
 from gong.history import Operation
+
+STEPS: Final = 300_000
+STEPS_PER_TRANSACTION: Final = 40
 
 EXAMPLES_MAX: Final = 8
 """The number of examples of each anomaly. The rest are only counted."""
@@ -27,12 +33,22 @@ Assumption = tuple[Hashable, int, int]
 """A key, and two transactions in the order in which they are assumed to have written it."""
 
 
+class Given(NamedTuple):
+    """An order of two writes that follows from a `KeyRule`. See the verifier's `Premise`."""
+
+    order: Assumption
+    rule: KeyRule
+    first: int
+    second: int
+
+
 class Proof(NamedTuple):
     """Cycles of which one exists, whatever the order of the writes. See the verifier's `Cycles`."""
 
     cycles: list[list[Edge]]
     """The first one is the cycle to show."""
     lemmas: Sequence[Sequence[Assumption]] = ()
+    given: Sequence[Given] = ()
 
 
 class Found(NamedTuple):
@@ -64,6 +80,29 @@ def contradiction(key: Hashable) -> Open:
     )
 
 
+def unordered(writes: int, keys: int) -> Open:
+    """Return the result of a search that used up its steps."""
+    return Open(f"the order of {count_of(writes, 'write')} to {count_of(keys, 'key')} is unknown")
+
+
+class Effort(IntEnum):
+    """How long a search may take, as a factor of its steps for each transaction."""
+
+    EXTRA = 1
+    """For a level that only adds to the report."""
+    GUIDE = 10
+    """For a first attempt at a requested level, or at one that implies it."""
+    FULL = 500
+    """For a requested level. If there is a time limit, the search gets all of the time instead."""
+
+    def steps(self, transactions: int) -> int:
+        """Return the budget of the search in Python."""
+        if self is not Effort.FULL:
+            return STEPS + self * STEPS_PER_TRANSACTION * transactions
+        is_timed = current_meter().deadline is not None
+        return 2**50 if is_timed else self // Effort.GUIDE * Effort.GUIDE.steps(transactions)
+
+
 class Analysis(Protocol):
     """The inference on one history."""
 
@@ -75,14 +114,11 @@ class Analysis(Protocol):
     def counts(self) -> tuple[int, int, int]:
         """The numbers of ok transactions, of committed transactions, and of keys."""
 
-    def anomalies(self) -> Iterator[Found]:
-        """Yield the anomalies that need no guess about the order of writes."""
+    def anomalies(self, mildest: CycleClass) -> Iterator[Found]:
+        """Yield the anomalies that need no guess about the order of writes, up to a class of cycle."""
 
     def write_cycles(self) -> Iterator[Found]:
-        """Yield the G0 cycles among ok transactions, which refute even read uncommitted."""
+        """Yield the cycles among the writes of ok transactions, which refute even read uncommitted."""
 
-    def attempt(self, level: Level, *, is_requested: bool) -> Scheduled | Found | Open:
-        """Look for a schedule, given that the level allows everything that the other methods yield.
-
-        The search for a level that the user did not request gives up early.
-        """
+    def attempt(self, level: Level, effort: Effort) -> Scheduled | Found | Open:
+        """Look for a schedule, given that the level allows all that the other methods yield."""

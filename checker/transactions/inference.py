@@ -3,9 +3,10 @@
 from collections.abc import Hashable, Sequence
 from itertools import pairwise
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from gong.checker.limits import watched
+from gong.checker.transactions.found import Assumption, Given, Sighting
 from gong.checker.transactions.graph import NOBODY, PROCESS, REALTIME, RW, WR, WW, Edge, Graph
 from gong.checker.transactions.parsing import Transactions
 from gong.checker.transactions.reads import Observations, Read, longest_of
@@ -20,6 +21,10 @@ class Inferred(Struct):
     """For each key, the writers that may come in any order, each with the readers of its version."""
     contradictory: list[Hashable]
     """The lists whose reads give no order of the appends."""
+    given: dict[Assumption, Given] = field(default_factory=dict)
+    """The orders of writes that follow from the rules that the user assumes."""
+    reverted: dict[tuple[int, int], Sighting] = field(default_factory=dict)
+    """The reads of the initial version that those rules put after a written version."""
 
 
 def infer(history: Transactions, observations: Observations) -> Inferred:

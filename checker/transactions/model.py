@@ -1,10 +1,12 @@
 """What the two models of transactions have in common, which is everything except their writes."""
 
+from collections.abc import Sequence
+
 from gong.checker.errors import UnsupportedError
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.isolation import DEFAULT_LEVEL, LEVEL_NAMES, Ordering, level_named
+from gong.checker.isolation import DEFAULT_LEVEL, LEVEL_NAMES, Claim, KeyRule, Ordering, claim_named
 from gong.checker.transactions.found import Analysis
-from gong.checker.transactions.native import native_analysis
+from gong.checker.transactions.native import Native, native_analysis
 from gong.checker.transactions.parsing import LIST_APPEND
 from gong.checker.transactions.reference import Reference
 from gong.checker.transactions.results import isolation_of
@@ -20,40 +22,62 @@ class TransactionModel(GuaranteeModel):
     has_certificates = True
 
     def guarantee(self, name: str | None) -> str:
-        """Return the usual name of an isolation level."""
-        return DEFAULT_LEVEL if name is None else str(level_named(name))
-
-    def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
-        """Check the history at the isolation level `guarantee`."""
-        level = level_named(guarantee)
-        if level.ordering is Ordering.REALTIME and not history.has_invocations:
+        """Return the usual name of one or more isolation levels, with any assumptions."""
+        claim = claim_named(DEFAULT_LEVEL if name is None else name)
+        if claim.rules and self.name == LIST_APPEND:
             raise UnsupportedError(
-                f"the history has completions but no invocations, so it has no real time, which "
-                f"{level} needs; check {level._replace(ordering=Ordering.PROCESS)} instead"
+                f"the assumption {claim.rules[0]} applies only to registers, because the reads of "
+                "a list show the order of its appends"
             )
+        return str(claim)
+
+    def analyse(self, history: History, engine: str, rules: Sequence[KeyRule] = ()) -> Analysis:
+        """Return the fastest analysis that handles the history and the assumptions."""
         is_native = self.name == LIST_APPEND and engine != "reference"
         native = native_analysis(history) if is_native else None
-        analysis: Analysis = native or Reference(history.operations, self.name)
+        return native or Reference(history.operations, self.name, rules)
+
+    def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
+        """Check the history at the levels in `guarantee`. A violation names the first that fails."""
+        claim = claim_named(guarantee)
+        if not history.has_invocations:
+            _refuse_real_time(claim)
+        analysis = self.analyse(history, engine, claim.needed_rules)
         ok, _, keys = analysis.counts
         statistics = Statistics(
-            partitions=keys, engines={"native" if native else "reference": keys}
+            partitions=keys,
+            engines={"native" if isinstance(analysis, Native) else "reference": keys},
         )
         if not ok:
             return Undecided("no transaction committed, so there is nothing to check", statistics)
-        survey = Survey(analysis, level, has_real_time=history.has_invocations)
-        findings = isolation_of(survey, level, self.name)
+        survey = Survey(analysis, claim.levels, has_real_time=history.has_invocations)
+        findings = isolation_of(survey, claim, self.name)
         if findings.anomalies:
             worst = findings.anomalies[0]
             members = [member.operation for member in worst.transactions]
             indices = (operation.index for operation in members)
             counterexample = Counterexample.of(members[-1], indices, worst.explanation)
-            return Invalid(guarantee, counterexample, findings, statistics)
-        if level in findings.satisfied:
+            violated = next(level for level in claim.levels if level in findings.ruled_out)
+            return Invalid(
+                str(Claim((violated,), claim.rules)), counterexample, findings, statistics
+            )
+        if all(map(survey.holds, claim.levels)):
             return Valid(guarantee, findings, statistics)
-        return Undecided(_why_undecided(survey), statistics, findings)
+        if not findings.is_unproved:
+            reason = f"{survey.limit} before the search for anomalies ended"
+        else:
+            unknown = next(survey.unknown[one] for one in claim.levels if not survey.holds(one))
+            reason = f"no anomaly found; {unknown}" + (f" ({survey.limit})" if survey.limit else "")
+        return Undecided(reason, statistics, findings)
 
 
-def _why_undecided(survey: Survey) -> str:
-    if survey.unknown is None:
-        return f"{survey.limit} before the search for anomalies ended"
-    return f"no anomaly found; {survey.unknown}" + (f" ({survey.limit})" if survey.limit else "")
+def _refuse_real_time(claim: Claim) -> None:
+    problem = "the history has completions but no invocations, so it has no real time, which"
+    for level in claim.levels:
+        if level.ordering is Ordering.REALTIME:
+            weaker = level._replace(ordering=Ordering.PROCESS)
+            raise UnsupportedError(f"{problem} {level} needs; check {weaker} instead")
+    if KeyRule.LINEARIZABLE in claim.rules:
+        raise UnsupportedError(
+            f"{problem} {KeyRule.LINEARIZABLE} needs; assume {KeyRule.SEQUENTIAL} instead"
+        )

@@ -14,7 +14,15 @@ from gong.checker.isolation import Base, CycleClass, Level, Ordering
 from gong.checker.limits import Watch, is_over
 from gong.checker.native_part import native_part
 from gong.checker.transactions.cycles import simplified
-from gong.checker.transactions.found import Found, Open, Proof, Scheduled, Sighting, contradiction
+from gong.checker.transactions.found import (
+    Effort,
+    Found,
+    Open,
+    Proof,
+    Scheduled,
+    Sighting,
+    contradiction,
+)
 from gong.checker.transactions.graph import Edge
 from gong.checker.transactions.parsing import LIST_APPEND
 from gong.checker.transactions.reference import Reference
@@ -78,8 +86,9 @@ class Native:
     def _reference(self) -> Reference:
         return Reference(self.operations, LIST_APPEND)
 
-    def anomalies(self) -> Iterator[Found]:
+    def anomalies(self, mildest: CycleClass) -> Iterator[Found]:
         """See `Analysis`."""
+        del mildest
         for name, total, examples in self._lists.anomalies():
             sightings = [
                 Sighting(tuple(reads), at, tuple(others)) for reads, at, others in examples
@@ -99,7 +108,7 @@ class Native:
             proofs = [Proof([simplified(cycle, len(self.operations))]) for cycle in cycles]
             yield Found(CycleClass(cycle_class).anomaly(Ordering(ordering)), total, proofs)
 
-    def attempt(self, level: Level, *, is_requested: bool) -> Scheduled | Found | Open:
+    def attempt(self, level: Level, effort: Effort) -> Scheduled | Found | Open:
         """See `Analysis`."""
         if level.base is Base.READ_UNCOMMITTED:
             key = _key(self._lists.contradictory())
@@ -110,8 +119,8 @@ class Native:
                 order = self._lists.schedule(_READS[level.base], level.ordering, watch)
             if order is not None:
                 return Scheduled(memoryview(order).cast("i"))
-        if is_requested or len(self.operations) <= _UNREQUESTED_MAX:
-            return self._reference.attempt(level, is_requested=is_requested)
+        if effort is Effort.FULL or len(self.operations) <= _UNREQUESTED_MAX:
+            return self._reference.attempt(level, effort)
         return Open("the order of the appends that no transaction read is unknown")
 
 

@@ -2,11 +2,14 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Final
+
+from msgspec import UNSET
+from msgspec.structs import replace
 
 from gong.checker.explain.wording.phrases import all_of, count_of
-from gong.checker.isolation import ANOMALIES, LEVELS, Level
-from gong.checker.transactions.found import Proof, Sighting
+from gong.checker.isolation import ANOMALIES, LEVELS, Claim, KeyRule, Level
+from gong.checker.transactions.found import Assumption, Proof, Sighting
 from gong.checker.transactions.graph import NOBODY
 from gong.checker.transactions.survey import Survey
 from gong.checker.transactions.wording import KIND_NAMES, TransactionAnomaly, Wording, label
@@ -17,9 +20,12 @@ from gong.checker.verifier.transactions.evidence import (
     Dependency,
     Evidence,
     Precedes,
+    Premise,
     Schedule,
 )
 from gong.history import Operation, Outcome
+
+_VERDICTS: Final = {True: "holds", False: "is violated", None: "is undecided"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,14 +46,17 @@ class Isolation:
     """True if the search for anomalies ended without one, but no schedule was found either."""
     evidence: Callable[[], Evidence] = field(compare=False, repr=False)
     """Creates the evidence for a certificate. The verdict must not be undecided."""
+    requested: dict[str, bool | None] = field(default_factory=dict)
+    """Whether each requested level holds, or None if it is undecided."""
+    assumed: tuple[KeyRule, ...] = ()
+    """The assumptions on which these findings rest. Those that the levels imply are not used."""
+    undecided: tuple[Level, ...] = ()
+    """The levels that are neither ruled out nor proved."""
 
     @property
     def weakest_ruled_out(self) -> list[str]:
         """The violated levels that imply no other violated level."""
-        levels = self.ruled_out
-        return [
-            str(a) for a in reversed(levels) if not any(a != b and a.implies(b) for b in levels)
-        ]
+        return _weakest(self.ruled_out)
 
     @property
     def strongest_satisfied(self) -> list[str]:
@@ -59,6 +68,11 @@ class Isolation:
     def summary(self) -> list[str]:
         """The lines of text that are shown with the verdict."""
         lines = []
+        if len(self.requested) > 1:
+            verdicts = [f"{name} {_VERDICTS[holds]}" for name, holds in self.requested.items()]
+            lines.append(f"Requested: {all_of(verdicts)}.")
+        if self.assumed:
+            lines.append(f"Assumed for the order of each key's versions: {all_of(self.assumed)}.")
         forbidden = {anomaly.name for anomaly in self.anomalies}
         for heading, is_forbidden in (("Anomalies", True), ("Allowed at this level", False)):
             named = [
@@ -74,6 +88,10 @@ class Isolation:
             committed = count_of(self.committed, "committed transaction")
             levels = all_of(self.strongest_satisfied)
             lines.append(f"Proved by replaying a schedule of {committed}: {levels}.")
+        if self.undecided:
+            weakest = _weakest(self.undecided)
+            more = ", and some stronger levels" if len(weakest) < len(self.undecided) else ""
+            lines.append(f"Not decided: {all_of(weakest)}{more}.")
         return lines
 
     def as_json(self) -> dict[str, Any]:
@@ -87,7 +105,13 @@ class Isolation:
             "satisfies": self.strongest_satisfied,
             "committed": self.committed,
             "unproved": self.is_unproved,
+            "levels": self.requested,
+            "assumed": list(map(str, self.assumed)),
         }
+
+
+def _weakest(levels: Sequence[Level]) -> list[str]:
+    return [str(a) for a in reversed(levels) if not any(a != b and a.implies(b) for b in levels)]
 
 
 def _anomaly_json(anomaly: TransactionAnomaly) -> dict[str, Any]:
@@ -117,23 +141,29 @@ def _anomaly_json(anomaly: TransactionAnomaly) -> dict[str, Any]:
     }
 
 
-def isolation_of(survey: Survey, requested: Level, model: str) -> Isolation:
+def isolation_of(survey: Survey, claim: Claim, model: str) -> Isolation:
     """Explain what a survey found."""
     operations, (_, committed, _) = survey.analysis.operations, survey.analysis.counts
     wording = Wording(operations, model)
+    forbidden = {found.name: found for level in claim.levels for found in survey.refutations(level)}
     examples = [
-        (found.name, example)
-        for found in survey.refutations(requested)
+        (name, example)
+        for name, found in forbidden.items()
         for example in sorted(found.examples, key=_size)
     ]
-    proved = survey.proof(requested)
-    schedule = None if proved is None else survey.schedules[proved]
+    proofs = map(survey.proof, claim.levels)
+    orders = {level: survey.schedules[level].order for level in proofs if level is not None}
+    unproved = {level for level in claim.levels if not survey.holds(level)}
 
     def evidence() -> Evidence:
-        if schedule is None:
+        if examples:
             return _refutation(*examples[0], operations)
         indices = [operation.index for operation in operations]
-        return Schedule(level=str(proved), order=tuple(indices[at] for at in schedule.order))
+        first, *others = (
+            Schedule(level=str(level), order=tuple(indices[at] for at in order))
+            for level, order in orders.items()
+        )
+        return replace(first, others=tuple(others) or UNSET)
 
     return Isolation(
         anomalies=tuple(wording.explain(name, example) for name, example in examples),
@@ -141,8 +171,11 @@ def isolation_of(survey: Survey, requested: Level, model: str) -> Isolation:
         ruled_out=tuple(level for level in LEVELS if survey.refutations(level)),
         satisfied=tuple(level for level in survey.levels if survey.proof(level) is not None),
         committed=committed,
-        is_unproved=not examples and proved is None and survey.unknown is not None,
+        is_unproved=not examples and bool(unproved) and unproved <= survey.unknown.keys(),
         evidence=evidence,
+        requested={str(level): survey.holds(level) for level in claim.levels},
+        assumed=claim.needed_rules,
+        undecided=tuple(level for level in survey.levels if survey.holds(level) is None),
     )
 
 
@@ -170,10 +203,13 @@ def _refutation(name: str, example: Sighting | Proof, operations: Sequence[Opera
         )
         for cycle in example.cycles
     )
-    lemmas = tuple(
-        tuple(
-            Precedes(value_of(key), index(earlier), index(later)) for key, earlier, later in lemma
-        )
-        for lemma in example.lemmas
+
+    def precedes(order: Assumption) -> Precedes:
+        return Precedes(value_of(order[0]), index(order[1]), index(order[2]))
+
+    lemmas = tuple(tuple(map(precedes, lemma)) for lemma in example.lemmas)
+    premises = tuple(
+        Premise(order=precedes(order), rule=rule, first=index(first), second=index(second))
+        for order, rule, first, second in example.given
     )
-    return Cycles(anomaly=name, cycles=cycles, lemmas=lemmas)
+    return Cycles(anomaly=name, cycles=cycles, lemmas=lemmas, premises=premises or UNSET)

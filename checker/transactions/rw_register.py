@@ -2,8 +2,11 @@
 
 from typing import Final
 
+from gong.checker.isolation import CAUSAL, CycleClass
+from gong.checker.transactions.found import Effort, Found, Open
 from gong.checker.transactions.model import TransactionModel
 from gong.checker.transactions.parsing import RW_REGISTER
+from gong.history import History
 
 
 class RwRegister(TransactionModel):
@@ -13,3 +16,17 @@ class RwRegister(TransactionModel):
 
 
 MODEL: Final = RwRegister()
+
+
+def causal_violation(history: History, engine: str = "auto") -> Found | None:
+    """Return an anomaly that causal consistency forbids, or None. Some transaction must be ok.
+
+    The result numbers the transactions in the order of their invocations.
+    """
+    analysis = MODEL.analyse(history, engine)
+    for found in analysis.anomalies(CycleClass.G1C):
+        if CAUSAL.forbids(found.name):
+            return found
+    result = analysis.attempt(CAUSAL, Effort.FULL)
+    assert not isinstance(result, Open), "causal consistency needs no search"
+    return result if isinstance(result, Found) else None

@@ -32,6 +32,7 @@ from gong.checker.transactions.graph import (
 )
 from gong.checker.transactions.inference import Inferred
 from gong.checker.transactions.learning import Assumptions, Nogood
+from gong.checker.transactions.proofs import assumed_by
 
 
 class ScheduleSearch:
@@ -128,7 +129,7 @@ class ScheduleSearch:
                 return
             for start in search.starts:
                 cycle = search.short_cycle([start])
-                yield Nogood(_assumed_by(cycle), cycle)
+                yield Nogood(assumed_by(cycle), cycle)
 
     def _enqueue(self, key: int) -> None:
         if not self._is_queued[key]:
@@ -145,7 +146,7 @@ class ScheduleSearch:
                     cycle = [edge, *path]
                     # The inference made the other assumptions, which are not choices.
                     made = self._assumptions.depths
-                    return Nogood((one for one in _assumed_by(cycle) if one in made), cycle)
+                    return Nogood((one for one in assumed_by(cycle) if one in made), cycle)
             self._arcs[head].append((tail, edge))
             self._heads[-1].append(head)
         return None
@@ -177,7 +178,3 @@ class ScheduleSearch:
             for key in self._keys_of.get(vertex >> self._is_split, ()):
                 self._enqueue(key)
         return None
-
-
-def _assumed_by(cycle: Sequence[Edge]) -> Iterator[Assumption]:
-    return ((edge.key, edge.assumes, edge.target) for edge in cycle if edge.assumes != NOBODY)

@@ -1,48 +1,79 @@
-"""Decide the requested level, and as many of the other levels as a little effort allows."""
+"""Decide the requested levels, and then as many of the other levels as a little effort allows."""
 
-from gong.checker.isolation import ANOMALIES, CYCLES, LEVELS, Base, Level, Ordering
+from collections.abc import Sequence
+from typing import Final
+
+from gong.checker.isolation import (
+    ANOMALIES,
+    CYCLES,
+    LEVELS,
+    MISSED_WRITES,
+    Base,
+    CycleClass,
+    Level,
+    Ordering,
+)
 from gong.checker.limits import LimitReached
-from gong.checker.transactions.found import Analysis, Found, Open, Scheduled
+from gong.checker.transactions.found import Analysis, Effort, Found, Open, Scheduled
+
+SURVEYED_MAX: Final = 10_000
+"""In a longer history, a check of levels that need no search does not look at stronger levels."""
+
+
+def _may_search(level: Level) -> bool:
+    return level.forbids("G-single-item")
 
 
 class Survey:
     """The anomalies of a history, and the levels that it is proved to satisfy."""
 
-    def __init__(self, analysis: Analysis, requested: Level, *, has_real_time: bool) -> None:
+    def __init__(
+        self, analysis: Analysis, requested: Sequence[Level], *, has_real_time: bool
+    ) -> None:
         """Run the analysis. If a limit is reached, what was found until then stands."""
         self.analysis = analysis
         self.levels = [one for one in LEVELS if has_real_time or one.ordering < Ordering.REALTIME]
         self.found: dict[str, Found] = {}
         self.schedules: dict[Level, Scheduled] = {}
-        self.unknown: str | None = None
-        """What is unknown, if the search for anomalies ended but the requested level is open."""
+        self.unknown: dict[Level, str] = {}
+        """What is unknown about each level for which only the search for a schedule did not end."""
         self.limit: str | None = None
         """The limit that was reached, if any."""
         self._write_cycles: set[str] | None = None
-        """The G0 cycles that also refute read uncommitted, once they have been sought."""
+        """The cycles that also refute read uncommitted, once they have been sought."""
         try:
             self._run(requested)
         except LimitReached as why:
             self.limit = str(why)
 
-    def _run(self, requested: Level) -> None:
-        for found in self.analysis.anomalies():
+    def _run(self, requested: Sequence[Level]) -> None:
+        searched = list(filter(_may_search, requested))
+        is_wide = bool(searched) or len(self.analysis.operations) <= SURVEYED_MAX
+        for found in self.analysis.anomalies(CycleClass.G2 if is_wide else CycleClass.G1C):
             self.found[found.name] = found
-        stronger = []
-        if requested.forbids("G-single-item"):
-            # Such a level may need a search. A stronger one has more edges to guide the search, and
-            # its schedule proves the requested level too.
-            stronger = [one for one in self.levels if one.implies(requested) and one != requested]
-            self.unknown = "the search for a schedule did not end"
-        for level in stronger:
-            self._attempt(level, is_requested=False)
-        self._attempt(requested, is_requested=True)
-        for level in self.levels:
-            if level != requested and level not in stronger:
-                self._attempt(level, is_requested=False)
+        self.unknown = dict.fromkeys(searched, "the search for a schedule did not end")
+        for level in requested:
+            if level not in searched:
+                self._attempt(level, Effort.FULL)
+        # A stronger level has more edges to guide the search, and its schedule is a proof too.
+        guides = [one for one in self.levels if any(map(one.implies, searched))]
+        for level in guides:
+            if any(level.implies(one) and self.holds(one) is None for one in searched):
+                self._attempt(level, Effort.GUIDE)
+        implied = [one for one in self.levels if any(level.implies(one) for level in requested)]
+        for level in searched:
+            for weaker in implied:  # a refutation in polynomial time saves the long search
+                if self.holds(level) is None and not _may_search(weaker):
+                    self._attempt(weaker, Effort.EXTRA)
+            self._attempt(level, Effort.FULL)
+        has_given_up = False
+        for level in self.levels if is_wide else implied:
+            if level not in guides and not (has_given_up and _may_search(level)):
+                self._attempt(level, Effort.EXTRA)
+                has_given_up = has_given_up or self.holds(level) is None
 
-    def _attempt(self, level: Level, *, is_requested: bool) -> None:
-        if self.proof(level) is not None or self.refutations(level):
+    def _attempt(self, level: Level, effort: Effort) -> None:
+        if self.holds(level) is not None:
             return
         if level.base is Base.READ_UNCOMMITTED and self._write_cycles is None:
             cycles = {found.name: found for found in self.analysis.write_cycles()}
@@ -50,13 +81,20 @@ class Survey:
             self._write_cycles = set(cycles)
             if self.refutations(level):
                 return
-        match result := self.analysis.attempt(level, is_requested=is_requested):
+        match result := self.analysis.attempt(level, effort):
             case Scheduled():
                 self.schedules[level] = result
             case Found():
+                for name, stronger in MISSED_WRITES.items():
+                    if stronger.implies(level):  # report a missed write under one name only
+                        self.found.pop(name, None)
                 self.found[result.name] = result
             case Open():
-                self.unknown = result.unknown if is_requested else self.unknown
+                self.unknown[level] = result.unknown
+
+    def holds(self, level: Level) -> bool | None:
+        """Return whether the history satisfies a level, or None if that is not decided."""
+        return True if self.proof(level) is not None else False if self.refutations(level) else None
 
     def proof(self, level: Level) -> Level | None:
         """Return a level that has a schedule and implies this one."""
@@ -66,5 +104,6 @@ class Survey:
         """Return the anomalies that rule out a level, the most serious first."""
         names = [name for name in ANOMALIES if name in self.found and level.forbids(name)]
         if level.base is Base.READ_UNCOMMITTED:
-            names = [n for n in names if n not in CYCLES or n in (self._write_cycles or ())]
+            unconfirmed = {*CYCLES, "cyclic-versions"}.difference(self._write_cycles or ())
+            names = [name for name in names if name not in unconfirmed]
         return [self.found[name] for name in names]

@@ -1,13 +1,13 @@
 """Explain an anomaly: name it, list its transactions, and give the reason for each edge."""
 
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 from gong.checker.explain.explanation import Explanation, TimelineStep
 from gong.checker.explain.wording.timeline import place
-from gong.checker.isolation import CYCLES, CycleClass
-from gong.checker.transactions.found import Proof, Sighting
+from gong.checker.isolation import CYCLES, MISSED_WRITES, Base, CycleClass, KeyRule
+from gong.checker.transactions.found import Given, Proof, Sighting
 from gong.checker.transactions.graph import NOBODY, PROCESS, REALTIME, RW, WR, WW, Edge
 from gong.checker.transactions.parsing import LIST_APPEND, Micro, Transaction, parse
 from gong.checker.values import Value, show, value_of
@@ -21,6 +21,12 @@ KIND_NAMES: Final[dict[int, EdgeKind]] = {
 _CYCLE_MEANINGS: Final = (
     "write cycle", "circular information flow", "read skew", "long fork", "write skew",
 )  # fmt: skip
+
+_MISS_MEANINGS: Final = {
+    Base.MONOTONIC_ATOMIC_VIEW: "observed transaction vanishes",
+    Base.READ_ATOMIC: "fractured read",
+    Base.CAUSAL: "effect seen without its cause",
+}
 
 _OUTCOMES: Final = {
     Outcome.OK: "",
@@ -94,20 +100,26 @@ class Wording:
             summary, reason = words(example)
         else:
             edges = example.cycles[0]
-            numbers = [n for e in edges for n in (e.source, e.assumes) if n != NOBODY]
-            keys = {edge.key for edge in edges}
+            # A missed write has few cases, so the explanation gives all of them.
+            others = example.cycles[1:] if name in MISSED_WRITES else []
+            cited = [edge for one in (edges, *others) for edge in one]
+            numbers = [n for e in cited for n in (e.source, e.assumes) if n != NOBODY]
+            numbers += (n for e in cited if (given := _given(e, example)) for n in given[2:])
+            keys = {edge.key for edge in cited}
             readers = (e.reader for e in edges if e.reader not in (NOBODY, *numbers))
             witnesses = {reader: self._witness(reader, edges) for reader in readers}
-            cycle = tuple(self._step(edge, example) for edge in edges)
+            cycle = tuple(self._step(edge, Proof([]) if others else example) for edge in edges)
             meaning = _meaning(name, edges)
             chain = " before ".join(f"T{step.source}" for step in (*cycle, cycle[0]))
             summary = f"the history requires {chain}, which is impossible."
-            reason = "\n".join((*map(_line_of, cycle), *_cases(example)))
+            cases = self._why_overwritten(example) if others else _cases(example)
+            reason = "\n".join((*map(_line_of, cycle), *cases))
         shown = {number: self._member(number, keys) for number in numbers} | witnesses
         members = tuple(shown[number] for number in sorted(shown))
+        title = name if name.replace("-", " ") == meaning else f"{name} ({meaning})"
         explanation = Explanation(
             anomaly=name,
-            headline=f"{name} ({meaning}): {summary}",
+            headline=f"{title}: {summary}",
             steps=tuple(map(_timeline_step, members)),
             reason=reason,
         )
@@ -187,7 +199,7 @@ class Wording:
         first, second = (self._transaction(n).writes.get(edge.key, []) for n in edge[:2])
         if edge.kind == WR:
             reads = self._reads(edge.target, edge.key)
-            value = next(read[-1] for read in reads if read and read[-1] in first)
+            value = next(value for read in reads for value in reversed(read) if value in first)
             return f"{target} read {_shown(value)} from {key}, which {source} {self._wrote}"
         if edge.kind == RW:
             return self._missed_write(edge, second)
@@ -223,8 +235,41 @@ class Wording:
             f"{_shown(written[-1])}"
         )
 
+    def _why_overwritten(self, proof: Proof) -> Iterator[str]:
+        """Say why the write that a read missed is newer than the version that it returned."""
+        *misses, cycle = proof.cycles
+        forced = {}
+        for miss in misses:
+            read, *path = _starting_at(miss, next(edge for edge in miss if edge.kind == RW))
+            forced[Edge(read.target, read.assumes, WW, read.key, assumes=read.target)] = read, path
+        reversal, *chain = _starting_at(cycle, next(iter(forced)))
+        yield f"{self._name(reversal.source)}'s write came after {self._name(reversal.target)}'s:"
+        for edge in chain:
+            line = _line_of(self._step(edge, proof._replace(cycles=[])))
+            if edge in forced:
+                read, path = forced[edge]
+                line += (
+                    f" {self._name(read.source)} read the latter although {self._name(edge.source)} "
+                    f"was visible to it: {'; '.join(map(self._reason, path))}."
+                )
+            yield f"  {line}"
+
+    def _why_given(self, given: Given) -> str:
+        (key, earlier, later), rule, first, second = given
+        uses = [
+            f"{self._name(user)} {'wrote' if user == writer else 'read'} "
+            f"{_shown(self._transaction(writer).writes[key][-1])}"
+            for user, writer in ((first, earlier), (second, later))
+        ]
+        if rule is KeyRule.WFR:
+            return " before ".join(uses)
+        order = Edge(first, second, PROCESS if rule is KeyRule.SEQUENTIAL else REALTIME)
+        return f"{', '.join(uses)}, and {self._reason(order)}"
+
     def _why_assumed(self, edge: Edge, proof: Proof) -> str:
         """Say why two writes cannot have happened in the other order."""
+        if given := _given(edge, proof):
+            return f" That order follows from {given.rule}, because {self._why_given(given)}."
         reversal = edge.key, edge.target, edge.assumes
         others = [
             (cycle, other)
@@ -253,6 +298,7 @@ class Wording:
             "garbage-read": ("read of a value never written", self._garbage),
             "duplicate-elements": ("duplicate write", self._duplicate),
             "misordered-appends": ("reordered writes", self._misordered),
+            "cyclic-versions": ("stale read", self._reverted),
             "G1a": ("aborted read", self._aborted),
             "dirty-update": ("write on top of an aborted write", self._dirty_update),
             "G1b": ("intermediate read", self._intermediate),
@@ -286,6 +332,15 @@ class Wording:
         return (
             f"{self._saw(sighting)} ahead of a value that {self._name(writer)} appended earlier.",
             f"{self._name(writer)} appended {self._result(appends)}, in that order.",
+        )
+
+    def _reverted(self, sighting: Sighting) -> tuple[str, str]:
+        first, second = (self._name(number) for number, _ in sighting.reads)
+        is_write, key, values = self._read(sighting)
+        used = f"{'written' if is_write else 'read'} {self._result(values)}"
+        return (
+            f"{second} read key {_shown(key)} as nil after {first} had {used}.",
+            "The assumed order of versions puts nil after that value, but nil is the first version.",
         )
 
     def _aborted(self, sighting: Sighting) -> tuple[str, str]:
@@ -357,9 +412,20 @@ def _shown(value: Hashable) -> str:
     return str(value) if is_keyword else show(value)
 
 
+def _given(edge: Edge, proof: Proof) -> Given | None:
+    return next((g for g in proof.given if g.order == (edge.key, edge.assumes, edge.target)), None)
+
+
+def _starting_at(cycle: list[Edge], edge: Edge) -> list[Edge]:
+    at = cycle.index(edge)
+    return cycle[at:] + cycle[:at]
+
+
 def _meaning(name: str, cycle: Sequence[Edge]) -> str:
-    cycle_class, _ = CYCLES[name]
     kinds = {edge.kind for edge in cycle}
+    if name in MISSED_WRITES:
+        return _MISS_MEANINGS[MISSED_WRITES[name].base] if WR in kinds else "stale read"
+    cycle_class, _ = CYCLES[name]
     is_one_key = len({edge.key for edge in cycle if edge.key is not None}) == 1
     if cycle_class is CycleClass.G_SINGLE and is_one_key:
         if kinds & {PROCESS, REALTIME}:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from gong.history import Operation, Outcome
 
 PREFIXES = ("", "strong-session-", "strong-")
-LEVEL_COUNT = 15
+LEVEL_COUNT = 20
 
 
 class Read(NamedTuple):
@@ -39,7 +39,9 @@ def _txn(operation: Operation, has_lists: bool) -> Txn:
     return txn
 
 
-def satisfied_levels(operations: Sequence[Operation], *, has_lists: bool) -> set[str]:
+def satisfied_levels(
+    operations: Sequence[Operation], *, has_lists: bool, rules: Sequence[str] = ()
+) -> set[str]:
     """Return the names of all levels that some execution of the history satisfies."""
     txns = [_txn(operation, has_lists) for operation in operations]
     if not all(_is_made_of_writes(read, txns, has_lists) for txn in txns for read in txn.reads):
@@ -49,7 +51,9 @@ def satisfied_levels(operations: Sequence[Operation], *, has_lists: bool) -> set
     outcomes = (chosen for n in range(len(unknown) + 1) for chosen in combinations(unknown, n))
     levels: set[str] = set()
     for order in (order for chosen in outcomes for order in permutations((*ok, *chosen))):
-        levels.update(Execution(order, has_lists).levels())
+        execution = Execution(order, has_lists)
+        if all(map(execution.obeys, rules)):
+            levels.update(execution.levels())
         if len(levels) == LEVEL_COUNT:
             break
     if "strong-serializable" in levels:
@@ -100,6 +104,8 @@ class Execution:
             if not is_committed:
                 continue
             yield f"{prefix}read-committed"
+            if prefix != "strong-":
+                yield from self.visibility_levels(prefix)
             if is_serial:
                 yield f"{prefix}serializable"
                 yield "repeatable-read"
@@ -112,6 +118,56 @@ class Execution:
             yield "cursor-stability"
             if self.has_consistent_views():
                 yield "consistent-view"
+
+    def precedes(self, first: int, second: int, *, in_session: bool) -> bool:
+        earlier, later = self.order[first].operation, self.order[second].operation
+        is_related = earlier.process == later.process or not in_session
+        return is_related and earlier.return_ is not None and earlier.return_ < later.call
+
+    def obeys(self, rule: str) -> bool:
+        """Whether the versions of registers are in an order that one of Elle's options allows."""
+        uses = [(at, key, at + 1) for at, txn in enumerate(self.order) for key in txn.writes]
+        for at, txn in enumerate(self.order):
+            for key, read in {read.key: read for read in reversed(txn.reads)}.items():
+                states = [self.state(key, n) for n in range(len(self.states))]
+                if not read.own and read.result in states:
+                    uses.append((at, key, states.index(read.result)))
+        if rule == "wfr-keys":
+            return all(n <= at + 1 for at, key, n in uses if key in self.order[at].writes)
+        return not any(
+            key == other and n > m and self.precedes(a, b, in_session=rule == "sequential-keys")
+            for (a, key, n), (b, other, m) in permutations(uses, 2)
+        )
+
+    def visibility_levels(self, prefix: str) -> set[str]:
+        """The levels at which every read takes place after the commits that are visible to it."""
+        view, atomic = f"{prefix}monotonic-atomic-view", f"{prefix}read-atomic"
+        levels = {view, atomic, "causal"} if prefix else {view, atomic}
+        pasts: list[set[int]] = []
+        for at, txn in enumerate(self.order):
+            shown = [
+                {n for n in range(at) if {*read.result} & {*self.order[n].writes.get(read.key, ())}}
+                for read in txn.reads
+            ]
+            session = {n for n in range(at) if prefix and self.precedes(n, at, in_session=True)}
+            direct = session.union(*shown)
+            pasts.append(direct.union(*(pasts[n] for n in direct)))
+            for position, read in enumerate(txn.reads):
+                latest = max(self.commits_seen(at, read))
+                visible = {
+                    view: set().union(*shown[:position]),
+                    atomic: direct,
+                    "causal": pasts[at],
+                }
+                missed = {n for n in range(latest, at) if read.key in self.order[n].writes}
+                levels -= {name for name, seen in visible.items() if seen & missed}
+                same_key = [other for other in txn.reads if other.key == read.key]
+                if not any(
+                    all(other.result == self.state(read.key, n, other.own) for other in same_key)
+                    for n in range(at + 1)
+                ):
+                    levels -= {atomic, "causal"}
+        return levels
 
     def earliest_start(self, txn: Txn, strength: int) -> int:
         """The number of commits that must precede the start of a transaction."""

@@ -1,5 +1,6 @@
 """Compare the transaction checker with enumeration, and verify its certificates."""
 
+import random
 from collections.abc import Sequence
 from typing import Any
 
@@ -27,18 +28,22 @@ def certified(
     return verdict
 
 
-def compare(seed: int, model: Model, size_max: int = 5) -> Isolation | None:
+def compare(
+    seed: int, model: Model, size_max: int = 5, rules: Sequence[str] = ()
+) -> Isolation | None:
     """Require the right answer for all levels, of which the seed chooses the one to certify.
 
     Returns the findings, or None for a history in which nothing committed.
     """
     operations = small_history(seed, has_lists=model is LISTS, size_max=size_max)
-    level = LEVEL_NAMES[seed % len(LEVEL_NAMES)]
+    level = random.Random(f"level {seed}").choice(LEVEL_NAMES)
+    if rules:  # the weakest level implies no rule, so requesting it too keeps them all in use
+        level = "+".join((f"{level},read-uncommitted", *rules))
     found = certified(operations, model, level, "reference").findings
     if found is None:
         return None
     assert isinstance(found, Isolation)
-    expected = satisfied_levels(operations, has_lists=model is LISTS)
+    expected = satisfied_levels(operations, has_lists=model is LISTS, rules=rules)
     assert set(map(str, found.satisfied)) == expected, seed
     undecided = set(LEVEL_NAMES) - expected - set(map(str, found.ruled_out))
     assert expected.isdisjoint(map(str, found.ruled_out)), seed

@@ -6,53 +6,79 @@ for a path that continues with `ww` edges, which can only make the true cycle a 
 
 from collections.abc import Hashable, Iterable, Sequence
 
-from gong.checker.isolation import CYCLES, Base, CycleClass, Level, Ordering
+from gong.checker.isolation import CYCLES, MISSED_WRITES, Base, CycleClass, KeyRule, Level, Ordering
 from gong.checker.values import token
 from gong.checker.verifier.transactions.evidence import Cycles, Dependency
+from gong.checker.verifier.transactions.key_rules import verify_premise
 from gong.checker.verifier.transactions.recorded import Recorded, require
-from gong.history import Outcome
 
 _Assumption = tuple[Hashable, int, int]
 """A key, and two transactions in the order in which they wrote it."""
 
 
-def verify_cycles(history: Recorded, evidence: Cycles, level: Level) -> None:
+def verify_cycles(
+    history: Recorded, evidence: Cycles, level: Level, rules: Sequence[KeyRule]
+) -> None:
     """Raise `Unsound` unless the cycles prove the anomaly, or a more serious one, at this level."""
-    require(evidence.anomaly in CYCLES, f"{evidence.anomaly} is not a cycle")
-    claimed_class, claimed_ordering = CYCLES[evidence.anomaly]
+    require(evidence.anomaly in (*CYCLES, *MISSED_WRITES), f"{evidence.anomaly} is not a cycle")
     ruled_out = _Combinations()
+    for premise in evidence.premises or ():
+        require(premise.rule in rules, f"the verdict does not assume {premise.rule}")
+        verify_premise(history, premise, level)
+        ruled_out.add([(token(premise.order.key), premise.order.later, premise.order.earlier)])
     for number, cycle in enumerate(evidence.cycles, start=1):
         is_closed = all(cycle[at - 1].target == edge.source for at, edge in enumerate(cycle))
         require(cycle and is_closed, f"the edges of cycle {number} do not form a cycle")
         for edge in cycle:
-            _require_committed(history, edge.source, level)
+            history.require_committed(edge.source, level)
         for edge in cycle:
             require(
                 edge.source != edge.target and _is_justified(history, edge, level),
                 f"the history does not show the {edge.kind} edge from transaction {edge.source} "
                 f"to transaction {edge.target}",
             )
-        found_class, ordering = _classify([edge.kind for edge in cycle])
-        require(
-            found_class <= claimed_class and ordering <= claimed_ordering,
-            f"cycle {number} is {found_class.anomaly(ordering)}, not {evidence.anomaly}",
-        )
+        _require_anomaly(history, cycle, evidence.anomaly, number)
         ruled_out.add((token(e.key), e.assumes, e.target) for e in cycle if e.assumes is not None)
     for number, lemma in enumerate(evidence.lemmas, start=1):
         assumptions = [(token(one.key), one.earlier, one.later) for one in lemma]
         require(ruled_out.contradict(assumptions), f"lemma {number} does not follow")
         ruled_out.add(assumptions)
+    require(evidence.cycles, "the evidence has no cycle")
     require(ruled_out.contradict([]), "the cycles do not cover every order of the writes")
 
 
-def _require_committed(history: Recorded, index: int, level: Level) -> None:
-    outcome = history.outcome(index)
-    # Read uncommitted allows dirty reads, so there a read does not prove that the writer committed.
-    may_be_proved = outcome is Outcome.UNKNOWN and level.base is not Base.READ_UNCOMMITTED
+def _require_anomaly(
+    history: Recorded, cycle: Sequence[Dependency], anomaly: str, number: int
+) -> None:
+    """Raise `Unsound` unless the cycle is the anomaly or a more serious one."""
+    found_class, ordering = _classify([edge.kind for edge in cycle])
+    if anomaly in CYCLES:
+        claimed_class, claimed_ordering = CYCLES[anomaly]
+    else:
+        base, claimed_ordering = MISSED_WRITES[anomaly]
+        is_miss = found_class is CycleClass.G_SINGLE and _is_visible(history, cycle, base)
+        claimed_class = CycleClass.G_SINGLE if is_miss else CycleClass.G1C
     require(
-        outcome is Outcome.OK or (may_be_proved and index in history.observed),
-        f"transaction {index} is not known to have committed",
+        found_class <= claimed_class and ordering <= claimed_ordering,
+        f"cycle {number} is {found_class.anomaly(ordering)}, not {anomaly}",
     )
+
+
+def _is_visible(history: Recorded, cycle: Sequence[Dependency], base: Base) -> bool:
+    """Whether the rest of a cycle makes the target of its only `rw` edge visible to that read."""
+    path = [edge.kind for edge in cycle if edge.kind != "rw"]
+    if base is not Base.MONOTONIC_ATOMIC_VIEW:
+        return "ww" not in path and (base is Base.CAUSAL or len(path) == 1)
+    missed = next(edge for edge in cycle if edge.kind == "rw")
+    has_observed = False
+    for is_write, key, values in history.accesses[missed.source]:
+        writers = [history.writer.get((key, value)) for value in values]
+        if has_observed and not is_write and key == token(missed.key):
+            version = [] if missed.assumes is None else [missed.assumes]
+            if missed.target not in writers if history.has_lists else writers == version:
+                return True
+        has_observed = has_observed or missed.target in writers
+    return False
 
 
 def _is_justified(history: Recorded, edge: Dependency, level: Level) -> bool:
@@ -61,7 +87,7 @@ def _is_justified(history: Recorded, edge: Dependency, level: Level) -> bool:
     of_source = set(history.writes[edge.source].get(key, ()))
     of_target = set(history.writes[edge.target].get(key, ()))
     if edge.assumes is not None:
-        _require_committed(history, edge.assumes, level)
+        history.require_committed(edge.assumes, level)
         assumed = history.writes[edge.assumes].get(key, ())
         is_shown = (edge.kind == "ww" and edge.assumes == edge.source) or (
             edge.kind == "rw" and not history.has_lists and assumed[-1:] in reads
@@ -81,22 +107,13 @@ def _is_justified(history: Recorded, edge: Dependency, level: Level) -> bool:
                 _shows(read, of_source, of_target) for read in history.reads(edge.reader, key)
             )
         case _:
-            return _is_earlier(history, edge)
+            return history.precedes(edge.source, edge.target, in_process=edge.kind == "process")
 
 
 def _shows(read: Sequence[Hashable], first: set[Hashable], second: set[Hashable]) -> bool:
     """Whether the list has an element of `first`, and one of `second` later or not at all."""
     at = next((at for at, value in enumerate(read) if value in first), None)
     return at is not None and bool(second.difference(read[:at]))
-
-
-def _is_earlier(history: Recorded, edge: Dependency) -> bool:
-    source, target = history.operations[edge.source], history.operations[edge.target]
-    if source.outcome is not Outcome.OK or source.return_ is None:
-        return False
-    if edge.kind == "process":
-        return source.process == target.process and source.call < target.call
-    return source.return_ < target.call
 
 
 def _classify(kinds: Sequence[str]) -> tuple[CycleClass, Ordering]:

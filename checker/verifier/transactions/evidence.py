@@ -2,7 +2,9 @@
 
 from typing import Any, Literal, Protocol, runtime_checkable
 
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
+
+from gong.checker.isolation import KeyRule
 
 EdgeKind = Literal["ww", "wr", "rw", "process", "realtime"]
 
@@ -17,6 +19,8 @@ class Schedule(Struct, frozen=True, kw_only=True, tag="schedule", forbid_unknown
 
     Under snapshot isolation each appears twice: first where it begins, then where it commits.
     """
+    others: "tuple[Schedule, ...] | UnsetType" = UNSET
+    """More schedules, if several levels were requested and this one does not prove them all."""
 
 
 class BadReads(Struct, frozen=True, kw_only=True, tag="reads", forbid_unknown_fields=True):
@@ -51,6 +55,17 @@ class Precedes(Struct, frozen=True, array_like=True):
     later: int
 
 
+class Premise(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """An order of two writes that follows from a rule that the user assumes."""
+
+    order: Precedes
+    rule: KeyRule
+    first: int
+    """A transaction that read or wrote the earlier version."""
+    second: int
+    """A transaction that read or wrote the later version, and that the rule puts after `first`."""
+
+
 class Cycles(Struct, frozen=True, kw_only=True, tag="cycles", forbid_unknown_fields=True):
     """The evidence that every possible order of the writes leads to a cycle.
 
@@ -65,6 +80,7 @@ class Cycles(Struct, frozen=True, kw_only=True, tag="cycles", forbid_unknown_fie
     """More combinations that are ruled out. Each follows from the cycles and the earlier lemmas by
     unit propagation.
     """
+    premises: tuple[Premise, ...] | UnsetType = UNSET
 
 
 Evidence = Schedule | BadReads | Cycles

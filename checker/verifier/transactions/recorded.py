@@ -4,6 +4,7 @@ from collections.abc import Hashable, Iterable, Iterator
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from gong.checker.isolation import Base, Level
 from gong.checker.limits import watched
 from gong.checker.values import show, token
 from gong.history import Operation, Outcome
@@ -79,6 +80,25 @@ class Recorded:
         if index not in self.operations:
             raise Unsound(f"there is no transaction {index}")
         return self.operations[index].outcome
+
+    def require_committed(self, index: int, level: Level) -> None:
+        """Raise `Unsound` unless the transaction committed in every execution at this level."""
+        outcome = self.outcome(index)
+        # Read uncommitted allows dirty reads, so there a read does not prove that the writer committed.
+        may_be_proved = outcome is Outcome.UNKNOWN and level.base is not Base.READ_UNCOMMITTED
+        require(
+            outcome is Outcome.OK or (may_be_proved and index in self.observed),
+            f"transaction {index} is not known to have committed",
+        )
+
+    def precedes(self, first: int, second: int, *, in_process: bool) -> bool:
+        """Whether `first` is ok and precedes `second`, either in one process or in real time."""
+        source, target = self.operations[first], self.operations[second]
+        if source.outcome is not Outcome.OK or source.return_ is None:
+            return False
+        if in_process:
+            return source.process == target.process and source.call < target.call
+        return source.return_ < target.call
 
     def reads(self, index: int, key: Hashable) -> Iterator[list[Hashable]]:
         """Yield the results of a transaction's reads of a key."""

@@ -1,9 +1,10 @@
 """Replay a schedule, and verify that it explains every read in the way that its level requires."""
 
+from bisect import bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 
-from gong.checker.isolation import Base, Level, Ordering
+from gong.checker.isolation import VISIBILITY_LEVELS, Base, Level, Ordering
 from gong.checker.limits import watched
 from gong.checker.verifier.transactions.reads import Read
 from gong.checker.verifier.transactions.recorded import Recorded, Unsound, require
@@ -19,7 +20,7 @@ def verify_schedule(history: Recorded, level: Level, order: Sequence[int]) -> No
     _verify_ordering(history, level.ordering, events)
     if level.base is Base.READ_UNCOMMITTED:
         _replay_writes(history, order)
-    elif level.forbids("internal"):
+    elif level.forbids("G-nonadjacent-item"):
         _replay_snapshots(history, events)
     else:
         _replay_committed_reads(history, order)
@@ -27,6 +28,8 @@ def verify_schedule(history: Recorded, level: Level, order: Sequence[int]) -> No
             _verify_updates(history)
         if level.base is Base.CONSISTENT_VIEW:
             _verify_views(history, order)
+        if level in VISIBILITY_LEVELS:
+            _verify_visibility(history, level, order)
 
 
 def _events(history: Recorded, level: Level, order: Sequence[int]) -> list[_Event]:
@@ -47,15 +50,21 @@ def _events(history: Recorded, level: Level, order: Sequence[int]) -> list[_Even
     return [(index, last[index] == position) for position, index in enumerate(order)]
 
 
-def _verify_ordering(history: Recorded, ordering: Ordering, events: list[_Event]) -> None:
-    if ordering is Ordering.NONE:
-        return
+def _previous_in_process(history: Recorded) -> dict[int, int | None]:
+    """Return, for each transaction, the latest ok transaction that precedes it in its process."""
     previous: dict[int, int | None] = {}
     latest_ok: dict[int | str, int] = {}
     for index, operation in watched(history.operations.items()):
         previous[index] = latest_ok.get(operation.process)
         if operation.outcome is Outcome.OK:
             latest_ok[operation.process] = index
+    return previous
+
+
+def _verify_ordering(history: Recorded, ordering: Ordering, events: list[_Event]) -> None:
+    if ordering is Ordering.NONE:
+        return
+    previous = _previous_in_process(history)
     committed: set[int | None] = {None}
     latest_call = min(operation.call for operation in history.operations.values())
     for index, is_commit in watched(events):
@@ -169,6 +178,37 @@ def _verify_views(history: Recorded, order: Sequence[int]) -> None:
             raise Unsound(f"transaction {index} misses a write of one that it depends on")
         for key, writer in replaced:
             overwriter[key, writer], latest[key] = index, index
+
+
+def _verify_visibility(history: Recorded, level: Level, order: Sequence[int]) -> None:
+    """No read returns a version that a transaction visible to it had overwritten."""
+    positions = {index: position for position, index in enumerate(order)}
+    is_atomic = level.base is not Base.MONOTONIC_ATOMIC_VIEW
+    previous = _previous_in_process(history)
+    writers: defaultdict[Hashable, list[int]] = defaultdict(list)
+    causes: dict[int, list[int]] = {}
+    for index in watched(order):
+        observed: set[int] = set()
+        missed: set[int] = set()
+        for position, key, values, _ in _reads(history, index):
+            version = positions[history.writer[key, values[-1]]] if values else -1
+            newer = writers[key][bisect_right(writers[key], version, key=positions.__getitem__) :]
+            is_internal = is_atomic and Read(history, index, position).is_internally_inconsistent()
+            if is_internal or not observed.isdisjoint(newer):
+                raise _unexplained(index, position)
+            observed.update(history.writer[key, value] for value in values)
+            missed.update(newer)
+        causes[index] = [one for one in (*observed, previous[index]) if one is not None]
+        if missed and level.base is Base.CAUSAL:
+            observed = _past(
+                index, causes, positions, since=min(map(positions.__getitem__, missed))
+            )
+        elif level.ordering:
+            observed.update(one for one in missed if history.precedes(one, index, in_process=True))
+        if is_atomic and not missed.isdisjoint(observed):
+            raise Unsound(f"transaction {index} misses a write of one that is visible to it")
+        for key in history.writes[index]:
+            writers[key].append(index)
 
 
 def _past(

@@ -1,12 +1,13 @@
 """Verify that a certificate's evidence proves its verdict on a history of transactions."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from gong.checker.errors import UnsupportedError
-from gong.checker.isolation import ANOMALIES, level_named
+from gong.checker.isolation import ANOMALIES, Claim, KeyRule, Level, claim_named, level_named
 from gong.checker.verifier.transactions.cycles import verify_cycles
-from gong.checker.verifier.transactions.evidence import BadReads, Evidence, Schedule
+from gong.checker.verifier.transactions.evidence import BadReads, Cycles, Evidence, Schedule
+from gong.checker.verifier.transactions.key_rules import verify_reverted, verify_rules
 from gong.checker.verifier.transactions.reads import verify_reads
 from gong.checker.verifier.transactions.recorded import Recorded, Unsound, require
 from gong.checker.verifier.transactions.schedules import verify_schedule
@@ -33,19 +34,39 @@ def flaw_of(
             is_valid is isinstance(evidence, Schedule),
             "the certificate has the wrong kind of evidence for its verdict",
         )
-        level = level_named(level_name)
+        claim = claim_named(level_name)
         history = Recorded(operations, has_lists=_HAS_LISTS[model])
+        require(not (claim.rules and history.has_lists), "assumptions apply only to registers")
         if isinstance(evidence, Schedule):
-            proved = level_named(evidence.level)
-            require(proved.implies(level), f"a schedule for {proved} does not prove {level}")
-            verify_schedule(history, proved, evidence.order)
-            return None
-        is_forbidden = evidence.anomaly in ANOMALIES and level.forbids(evidence.anomaly)
-        require(is_forbidden, f"{level} does not forbid {evidence.anomaly}")
-        if isinstance(evidence, BadReads):
-            verify_reads(history, evidence)
+            _verify_schedules(history, (evidence, *(evidence.others or ())), claim)
         else:
-            verify_cycles(history, evidence, level)
+            for level in claim.levels:
+                _verify_anomaly(history, evidence, level, claim.rules)
     except (Unsound, UnsupportedError) as why:
         return str(why)
     return None
+
+
+def _verify_schedules(history: Recorded, schedules: Sequence[Schedule], claim: Claim) -> None:
+    proved = [level_named(schedule.level) for schedule in schedules]
+    for level in claim.levels:
+        require(
+            any(one.implies(level) for one in proved),
+            f"a schedule for {' or '.join(map(str, proved))} does not prove {level}",
+        )
+    for level, schedule in zip(proved, schedules, strict=True):
+        verify_schedule(history, level, schedule.order)
+        verify_rules(history, claim.rules, schedule.order)
+
+
+def _verify_anomaly(
+    history: Recorded, evidence: BadReads | Cycles, level: Level, rules: Sequence[KeyRule]
+) -> None:
+    is_forbidden = evidence.anomaly in ANOMALIES and level.forbids(evidence.anomaly)
+    require(is_forbidden, f"{level} does not forbid {evidence.anomaly}")
+    if isinstance(evidence, Cycles):
+        verify_cycles(history, evidence, level, rules)
+    elif evidence.anomaly == "cyclic-versions":
+        verify_reverted(history, evidence, level, rules)
+    else:
+        verify_reads(history, evidence)

@@ -7,6 +7,7 @@ import pytest
 
 from gong.checker import Invalid, Valid
 from gong.checker.columnar.operations import IS_NATIVE
+from gong.checker.isolation import KeyRule
 from gong.checker.transactions import native
 from tests.support.transactions import LISTS, REGISTERS, Database, forked_history, operations_of
 from tests.support.transactions_agreement import certified, compare, facts
@@ -19,6 +20,13 @@ MODELS = pytest.mark.parametrize("model", [LISTS, REGISTERS], ids=["lists", "reg
 def test_every_level_agrees_with_enumeration(model):
     results = [found for seed in range(300) if (found := compare(seed, model)) is not None]
     assert len({found.satisfied for found in results}) > 12
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("rules", [*([rule] for rule in KeyRule), list(KeyRule)], ids="+".join)
+def test_every_assumption_agrees_with_enumeration(rules):
+    results = [compare(seed, REGISTERS, size_max=4, rules=rules) for seed in range(150)]
+    assert any(found.assumed and found.anomalies for found in results if found is not None)
 
 
 @pytest.mark.slow

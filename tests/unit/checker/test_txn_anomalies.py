@@ -17,7 +17,7 @@ from gong.checker import (
     find_model,
 )
 from gong.checker.isolation import LEVEL_NAMES
-from gong.checker.transactions import reference
+from gong.checker.transactions import found as budgets
 from gong.history import load
 from tests.support.brute_force_transactions import satisfied_levels
 from tests.support.transactions import LISTS, REGISTERS, Database, operations_of, written
@@ -25,6 +25,7 @@ from tests.support.transactions_agreement import certified
 
 RU, RC, CS = "read-uncommitted", "read-committed", "cursor-stability"
 CV, SI, RR = "consistent-view", "snapshot-isolation", "repeatable-read"
+MAV, RA = "monotonic-atomic-view", "read-atomic"
 
 # The transactions of a case all overlap, unless it is in IN_SEQUENCE.
 CONCURRENT = [
@@ -47,11 +48,20 @@ CONCURRENT = [
     ("G1c", [RC], ["r x 2, w x 1", "r x 1, w x 2"]),
     ("lost-update", [CS], ["r x [], a x 1", "r x nil, a x 2"]),
     ("lost-update", [CS], ["w x 1", "r x 1, w x 2", "r x 1, w x 3"]),
-    ("G-single-item", [CV, RR], ["a x 1, a y 1", "r x [1], r y []"]),
-    ("G-single-item", [CV, RR], ["info 0: w x 1, w y 1", "r x 1, r y nil"]),
-    ("G-single-item", [CV, RR], ["w x 1, w y 1", "w x 2, w y 2", "r x 1, r y 2"]),
-    ("internal", [SI, RR], ["a x 1, r x []"]),
-    ("internal", [SI, RR], ["w x 1, w x 2, r x 1"]),
+    ("non-monotonic-read", [MAV], ["a x 1, a y 1", "r x [1], r y []"]),
+    ("non-monotonic-read", [MAV], ["a x 1, a y 1", "a x 2", "r x [1 2], r y []"]),
+    ("non-monotonic-read", [MAV], ["info 0: w x 1, w y 1", "r x 1, r y nil"]),
+    ("non-monotonic-read", [MAV], ["w x 1", "w x 2", "r x 1, r x 2, r x 1"]),
+    ("fractured-read", [RA, CV], ["a x 1, a y 1", "r y [], r x [1]"]),
+    ("fractured-read", [RA, CV], ["w x 1, w y 1", "w x 2, w y 2", "r x 1, r y 2"]),
+    ("causality-violation", ["causal", CV, RR], ["a x 1", "r x [1], a y 1", "r y [1], r x []"]),
+    (
+        "causality-violation",
+        ["causal", CV, RR],
+        ["w x 1", "r x 1, w x 2", "r x 2, w y 1", "r y 1, r x 1"],
+    ),
+    ("internal", [RA], ["a x 1, r x []"]),
+    ("internal", [RA], ["w x 1, w x 2, r x 1"]),
     ("G-nonadjacent-item", [SI, RR], ["a x 1", "a y 1", "r x [1], r y []", "r x [], r y [1]"]),
     ("G-nonadjacent-item", [SI, RR], ["w x 1", "w y 1", "r x 1, r y nil", "r x nil, r y 1"]),
     ("G2-item", [RR], ["r x [], a y 1", "r y [], a x 1"]),
@@ -66,7 +76,9 @@ IN_SEQUENCE = [
     ("G0-realtime", [RU], ["a x 1", "a x 2", "r x [2 1]"]),
     ("G1c-process", [RC], ["ok 0: r x 1", "ok 0: w x 1"]),
     ("G1c-realtime", [RC], ["r x [1]", "a x 1"]),
-    ("G-single-item-process", [SI], ["ok 0: a x 1", "ok 0: r x []"]),
+    ("non-monotonic-read-process", [MAV], ["ok 0: w x 1", "ok 0: w x 2", "r x 2, r x 1"]),
+    ("fractured-read-process", [RA], ["ok 0: a x 1", "ok 0: r x []"]),
+    ("G-single-item-process", [SI], ["a x 1, a y 1", "ok 0: a x 2", "ok 0: r y []", "r x [1 2]"]),
     ("G-single-item-realtime", [SI], ["a x 1", "r x nil"]),
     ("G-single-item-realtime", [SI], ["w x 1", "w x 2", "r x 1"]),
 ]
@@ -181,9 +193,9 @@ def test_a_history_in_which_nothing_committed_is_undecided():
 
 
 def test_a_search_that_gives_up_says_what_is_unknown(monkeypatch):
-    operations = written("w x 1, w y 1", "w x 2, w y 2", "r x 1, r y 2")
-    monkeypatch.setattr(reference, "STEPS", 0)
-    monkeypatch.setattr(reference, "STEPS_PER_TRANSACTION", 0)
+    operations = written("w x 1, w y 1", "w x 2, w y 2", "r x 1", concurrent=False)
+    monkeypatch.setattr(budgets, "STEPS", 0)
+    monkeypatch.setattr(budgets, "STEPS_PER_TRANSACTION", 0)
     verdict = check(operations, REGISTERS)
     assert isinstance(verdict, Undecided)
     assert verdict.reason == "no anomaly found; the order of 4 writes to 2 keys is unknown"
@@ -206,7 +218,7 @@ def test_a_level_has_the_names_that_elle_gives_it(name):
     assert verdict.guarantee == "strict-serializable" == LEVEL_NAMES[0]
 
 
-@pytest.mark.parametrize("name", ["read-atomic", "causal-cerone", "linearizable"])
+@pytest.mark.parametrize("name", ["update-atomic", "causal-cerone", "linearizable"])
 def test_another_level_is_refused_by_name(name):
     with pytest.raises(UnsupportedError, match=f"at the level '{name}'; expected one of strict-"):
         check(written("w x 1"), find_model("rw-register"), consistency=name)

@@ -6,7 +6,14 @@ import pytest
 from msgspec.structs import replace
 
 from gong.checker import VerdictKind, check
-from gong.checker.isolation import ANOMALIES, LEVEL_NAMES
+from gong.checker.isolation import (
+    ANOMALIES,
+    CYCLES,
+    LEVEL_NAMES,
+    MISSED_WRITES,
+    KeyRule,
+    level_named,
+)
 from gong.checker.verifier.certificate import (
     Certificate,
     CertificateError,
@@ -121,7 +128,7 @@ def random_evidence(operations, level, is_valid, rng):
         return Schedule(level=level, order=tuple(rng.sample(chosen, len(chosen))))
     if rng.random() < 0.3:
         reads = tuple((rng.choice(numbers), rng.randrange(3)) for _ in range(rng.randint(1, 2)))
-        return BadReads(anomaly=rng.choice(ANOMALIES[:13]), reads=reads)
+        return BadReads(anomaly=rng.choice(ANOMALIES[:14]), reads=reads)
     cycles = []
     for _ in range(rng.choice((1, 1, 2))):
         members = rng.sample(numbers, 2)
@@ -135,17 +142,18 @@ def random_evidence(operations, level, is_valid, rng):
                 for source, target in (members, members[::-1])
             )
         )  # fmt: skip
-    return Cycles(
-        anomaly=rng.choice(("G0", "G1c", "G-single-item", "G2-item-realtime")), cycles=tuple(cycles)
+    anomaly = rng.choice(
+        [name for name in (*CYCLES, *MISSED_WRITES) if level_named(level).forbids(name)]
     )
+    return Cycles(anomaly=anomaly, cycles=tuple(cycles))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("model", [LISTS, REGISTERS], ids=["lists", "registers"])
 def test_no_random_evidence_proves_a_wrong_verdict(model):
     rng, accepted = random.Random(0), {True: 0, False: 0}
-    for seed in range(0, 400, 4):
-        operations = small_history(seed, has_lists=model is LISTS, size_max=3)
+    for seed in range(150):
+        operations = small_history(seed, has_lists=model is LISTS, size_max=4)
         satisfied = satisfied_levels(operations, has_lists=model is LISTS)
         for level in rng.choices((*LEVEL_NAMES, *LEVEL_NAMES[:1] * 10), k=100):
             is_valid = rng.random() < 0.3
@@ -156,3 +164,56 @@ def test_no_random_evidence_proves_a_wrong_verdict(model):
                 assert is_valid == (level in satisfied), (seed, level)
                 accepted[is_valid] += 1
     assert all(accepted.values())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("model", [LISTS, REGISTERS], ids=["lists", "registers"])
+def test_a_refutation_cannot_be_renamed_to_refute_a_visibility_level_that_holds(model):
+    forged = 0
+    for seed in range(200):
+        operations = small_history(seed, has_lists=model is LISTS)
+        found = check(operations, model, consistency="causal,serializable").findings
+        for name, level in MISSED_WRITES.items() if found and found.anomalies else ():
+            if level in found.satisfied:
+                assert flaw(operations, str(level), replace(found.evidence(), anomaly=name), model)
+                forged += 1
+    assert forged > 50
+
+
+@pytest.mark.parametrize(
+    ("rule", "anomaly", "transactions"),
+    [
+        ("wfr-keys", "G0", ["w x 1, r y 1, w y 2", "w y 1, r x 1, w x 2"]),
+        ("sequential-keys", "G0", ["ok 0: w x 1", "ok 0: w x 2", "ok 0: r x 1"]),
+        ("sequential-keys", "cyclic-versions", ["w x 1", "ok 0: r x 1", "ok 0: r x nil"]),
+        ("linearizable-keys", "G0", ["w x 1", "w x 2", "r x 1"]),
+        ("linearizable-keys", "cyclic-versions", ["w x 1", "r x nil"]),
+    ],
+)
+def test_evidence_holds_only_with_the_assumption_that_the_verdict_names(
+    rule, anomaly, transactions
+):
+    operations = written(*transactions, concurrent=rule == KeyRule.WFR)
+    level = "read-uncommitted"
+    verdict = check(operations, REGISTERS, consistency=f"{level}+{rule}")
+    assert (verdict.guarantee, verdict.counterexample.anomaly) == (f"{level}+{rule}", anomaly)
+    assert rule in verdict.findings.summary[0]
+    refutation = verdict.findings.evidence()
+    schedule = check(operations, REGISTERS, consistency=level).findings.evidence()
+    assert flaw(operations, verdict.guarantee, refutation, REGISTERS) is None
+    assert flaw(operations, level, refutation, REGISTERS)
+    assert f"contradicts {rule}" in flaw(operations, verdict.guarantee, schedule, REGISTERS)
+
+
+def test_a_premise_must_follow_from_its_rule():
+    transactions, level = ("w x 1", "w x 2", "r x 1"), "read-committed+linearizable-keys"
+    verdict = check(written(*transactions, concurrent=False), REGISTERS, consistency=level)
+    evidence = verdict.findings.evidence()
+    assert "does not put" in flaw(written(*transactions), level, evidence, REGISTERS)
+
+
+def test_each_of_several_levels_needs_a_schedule():
+    levels = "serializable,strong-read-committed"
+    evidence = check(STALE, LISTS, consistency=levels).findings.evidence()
+    assert flaw(STALE, levels, evidence) is None
+    assert "does not prove strong-read" in flaw(STALE, levels, replace(evidence, others=()))

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from gong.checker.transactions import reference
+from gong.checker.transactions import found as budgets
 from gong.harness.report.coverage import coverage
 from gong.history import load
 from tests.support.command_line import caller
@@ -136,9 +136,32 @@ def test_wrong_input_gets_one_error_with_its_line(check, wrong, complaint, engin
     assert complaint in err
 
 
+def test_several_levels_each_get_a_verdict_and_the_first_violated_one_is_the_headline(check):
+    text = edn("[[:append 1 1] [:append 2 1]]", "[[:r 1 []] [:r 2 [1]]]")
+    code, out, _ = check(text, "--consistency", "monotonic-atomic-view,read-atomic,PL-2+")
+    assert code == 1
+    assert out.startswith("NOT read-atomic (")
+    assert "\n  fractured-read: the history requires T0 before T1 before T0" in out
+    assert "monotonic-atomic-view holds, read-atomic is violated and consistent-view is" in out
+
+
+@pytest.mark.parametrize(
+    ("name", "complaint"),
+    [
+        ("causal+wfr", "no assumption 'wfr'"),
+        ("causal+wfr-keys", "only to registers"),
+        ("causal,", "level ''"),
+    ],
+)
+def test_a_wrong_assumption_or_list_of_levels_is_refused(check, name, complaint):
+    code, _, err = check(edn("[[:append 1 1]]"), "--consistency", name)
+    assert code == 254
+    assert complaint in err
+
+
 def test_an_option_makes_no_anomaly_found_pass_but_nothing_else(check, monkeypatch):
-    monkeypatch.setattr(reference, "STEPS", 0)
-    monkeypatch.setattr(reference, "STEPS_PER_TRANSACTION", 0)
+    monkeypatch.setattr(budgets, "STEPS", 0)
+    monkeypatch.setattr(budgets, "STEPS_PER_TRANSACTION", 0)
     text, option = edn("[[:w 1 1]]", "[[:w 1 2]]", "[[:r 1 1]]"), "--pass-if-no-anomaly"
     for arguments, expected in (((), 2), ((option,), 0)):
         code, out, _ = check(text, *arguments, model="rw-register")
