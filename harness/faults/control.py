@@ -7,6 +7,7 @@ from inspect import iscoroutinefunction
 from typing import Any, Final
 
 import trio
+from msgspec import to_builtins
 
 from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.disk.mount import Disk
@@ -293,4 +294,5 @@ class ClusterControl:
         names = [self._cluster.named(node) for node in nodes]
         if len(names) > 1:
             names = [{f"{field}s": [name[field] for name in names] for field in names[0]}]
-        self.run.recorder.annotate("nemesis", f, {**dict(*names), **details})
+        value = to_builtins({**dict(*names), **details}, enc_hook=repr)
+        self.run.recorder.annotate("nemesis", f, value)

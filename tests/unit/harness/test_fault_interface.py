@@ -51,12 +51,12 @@ async def test_a_fault_gets_its_target_and_lasts_as_planned(autojump_clock):
         role = Role.LEADER
 
         async def inject(self, cluster, _random):
-            cluster.results["saw"] = cluster.targets
+            cluster.results["saw"] = [*cluster.targets, range(3)]
 
     run = run_of(Note, 3)
     await run.schedule.run(60)
     assert run.events == [(0, "note", "n2"), (3, "heal-note", "n2")]
-    assert run.values[1]["saw"] == [2]
+    assert run.values[1]["saw"] == [2, "range(0, 3)"]
 
 
 async def test_a_bug_is_reported_with_its_line_and_the_fault_is_healed():
