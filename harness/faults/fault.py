@@ -71,8 +71,8 @@ class Fault:
     """Whether `--nemesis all` includes it. Correct systems must survive such a fault."""
     variant_of: str = ""
     """Another kind. Leaving that kind out of `all` leaves this one out too."""
-    affects: str = "requests"
-    """What the fault counts with `cluster.count_effect`, for messages."""
+    affects: str = "activity"
+    """What a built-in fault counts with `cluster.count_effect`, for messages."""
     marks_start: bool = False
     """Whether the fault starts only when `inject` calls `cluster.begin`, `kill` or `pause`. If it
     calls none of them, it is not counted. Otherwise the fault starts just before `inject`."""
