@@ -205,7 +205,8 @@ def _replacement(register: _Register, after: float, culprit: Operation) -> Opera
     for operations in (register.other_writes, register.other_reads):
         between = [o for o in operations if after < o.call and end(o) < culprit.call]
         if between:
-            return min(between, key=end)
+            # A read of null suggests lost data, and the latest write shows best when it was lost.
+            return (max if register.value is None else min)(between, key=end)
     return None
 
 
