@@ -63,7 +63,14 @@ def guide_of(table: Table, lowered: Lowered) -> Guide | None:
     """
     if table.model.nondeterministic:
         return None
-    revealed = [_revealed(table, lowered, kind) for kind in watched(range(len(lowered.kinds)))]
+    # A guess may not be a state of the model at all, so guesses stay out of the search's table.
+    declared, table = table.states, Table(table.model, table.actions, table.observers)
+    revealed = []
+    for kind, state in enumerate(watched(lowered.only_in)):
+        if state < 0:
+            revealed.append(_guessed(table, kind))
+        else:
+            revealed.append(table.number(declared[state]) if lowered.targets[kind] == state else -1)
     seen = list(dict.fromkeys(state for state in revealed if state >= 0))
     if not seen:
         return None
@@ -155,15 +162,13 @@ def _hashed(name: int | str) -> int:
 _weight: Final = lru_cache(maxsize=4096)(_hashed)
 
 
-def _revealed(table: Table, lowered: Lowered, kind: int) -> int:
+def _guessed(table: Table, kind: int) -> int:
     """Return the state that a read returned, or -1 for any other action.
 
     If the model has no `only_in`, the result itself may be the state. That guess is tested, and a
     model that fails on it has merely been given something that is not one of its states.
     """
-    state, output = lowered.only_in[kind], table.actions[kind].output
-    if state >= 0:
-        return state if lowered.targets[kind] == state else -1
+    output = table.actions[kind].output
     initial = table.states[0]
     if isinstance(initial, tuple) and isinstance(output, list | dict):
         output = tuple(sorted(output.items(), key=repr) if isinstance(output, dict) else output)
