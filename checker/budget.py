@@ -4,17 +4,14 @@ Reaching a limit results in the verdict "undecided", never in an exception or in
 out of memory.
 """
 
-import os
-import resource
-import sys
 import time
 from typing import Final
 
 from msgspec import Struct
 
-_STATM: Final = "/proc/self/statm"
+from gong.history.memory import MEGABYTE, limit_reason, peak_resident_mb, resident_mb
 
-_MEGABYTE: Final = 1024 * 1024
+__all__ = ["Budget", "Meter", "is_resident_below", "peak_resident_mb", "resident_mb"]
 
 _MEMORY_EVERY_S: Final = 0.002
 """The minimum interval between two memory readings. The meter is polled hundreds of times per
@@ -94,42 +91,18 @@ class Meter:
         limit_mb = self._budget.memory_limit_mb
         if limit_mb is not None and now >= self._had_room_until:
             if not is_resident_below(limit_mb):
-                return _memory_reason(limit_mb)
+                return limit_reason(limit_mb)
             self._had_room_until = now + _MEMORY_EVERY_S
         return None
 
     def refuses(self, size: int) -> str | None:
         """Why `size` more bytes may not be allocated, or None if they fit under the memory limit."""
         limit_mb = self._budget.memory_limit_mb
-        if limit_mb is None or is_resident_below(limit_mb - size / _MEGABYTE):
+        if limit_mb is None or is_resident_below(limit_mb - size / MEGABYTE):
             return None
-        return _memory_reason(limit_mb)
-
-
-def _memory_reason(limit_mb: float) -> str:
-    return f"the memory limit of {limit_mb:g} MB was reached"
+        return limit_reason(limit_mb)
 
 
 def is_resident_below(limit_mb: float) -> bool:
     """Whether resident memory is below the limit. The peak is tried first, as it is cheaper."""
     return peak_resident_mb() < limit_mb or resident_mb() < limit_mb
-
-
-def resident_mb() -> float:
-    """Return the current resident memory of this process, or its peak if /proc is missing."""
-    try:
-        file = os.open(_STATM, os.O_RDONLY)  # a file object would take four times as long
-        try:
-            pages = int(os.read(file, 256).split()[1])
-        finally:
-            os.close(file)
-    except (OSError, IndexError, ValueError):
-        return peak_resident_mb()
-    return pages * os.sysconf("SC_PAGE_SIZE") / _MEGABYTE
-
-
-def peak_resident_mb() -> float:
-    """Return the peak resident memory of this process so far, in megabytes."""
-    peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-    # Kilobytes on Linux, bytes on macOS: getrusage(2) of either.
-    return peak / _MEGABYTE if sys.platform == "darwin" else peak / 1024

@@ -423,13 +423,15 @@ def shrink(decision: Verdict | Unshrunk, options: Options) -> Verdict:
     from gong.checker.localize.latest_write import with_latest_write  # noqa: PLC0415 - see above
     from gong.checker.shrink.cut_down import cut_down_within  # noqa: PLC0415 - see above
 
-    meter, model = task.meter, task.model
+    meter, model, started = task.meter, task.model, perf_counter()
     if excerpt is not None:
         verdict = cut_down_within(meter, excerpt.operations, verdict, model, excerpt.steps)
         verdict = with_later_results(task, excerpt.operations, verdict)
     if options.shrink and not verdict.counterexample.core:
         verdict = cut_down_within(meter, _scope(task, found), verdict, model)
-    return with_latest_write(task, verdict) if options.shrink else verdict
+    if options.shrink:
+        verdict = with_latest_write(task, verdict)
+    return replace(verdict, shrinking_s=perf_counter() - started)
 
 
 def _scope(task: Task, found: Violated) -> Iterator[Operation]:

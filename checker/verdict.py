@@ -193,6 +193,8 @@ class NotLinearizable(_Failed):
     caveat: str | None = field(default=None, compare=False)
     """A note, if the violation disappears when the history is split by a field that gong ignores.
     """
+    shrinking_s: float = field(default=0.0, compare=False, repr=False)
+    """The part of the check's time that was spent on shrinking the counterexample."""
 
 
 class Findings(Protocol):

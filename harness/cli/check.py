@@ -1,10 +1,6 @@
 """`gong check`: check recorded histories and explain the verdict."""
 
-import gc
-import os
-import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -14,22 +10,14 @@ import click
 from gong.checker import (
     ENGINES,
     Budget,
-    CheckerError,
     GuaranteeModel,
-    Linearizable,
     Model,
-    NotLinearizable,
-    Valid,
-    Verdict,
     VerdictKind,
-    check,
-    lint,
-    peak_resident_mb,
 )
 from gong.checker.input.interpretation import interpreted
 from gong.checker.models.by_name import BUILT_IN_NAMES
-from gong.checker.pipeline import tracing
 from gong.harness.cli import ExitCode, InputError
+from gong.harness.cli.file_check import Checked, check_files
 from gong.harness.cli.files import (
     FORMAT,
     KEY_FIELDS,
@@ -39,11 +27,10 @@ from gong.harness.cli.files import (
     keep_apart,
     load_history,
 )
-from gong.harness.cli.models import Specification, named_model, reporting_errors_of, specification
+from gong.harness.cli.models import Specification, named_model, specification
 from gong.harness.cli.numbers import POSITIVE
 from gong.harness.cli.scheduler import connect, portable_name, scheduler_options
-from gong.harness.cli.verdict_text import as_json, in_words
-from gong.history import History
+from gong.history.memory import physical_mb
 
 _EXIT_CODES: Final = {
     VerdictKind.LINEARIZABLE: ExitCode.VALID,
@@ -54,6 +41,10 @@ _EXIT_CODES: Final = {
 }
 
 _WORST_FIRST: Final = (ExitCode.WRONG_INPUT, ExitCode.NOT_VALID, ExitCode.UNDECIDED, ExitCode.VALID)
+
+_Command = Callable[..., ExitCode]
+
+_REGISTERS: Final = "txn-rw-register"
 
 _MEMORY_SHARE: Final = 0.75
 """The default limit as a share of physical memory. "Undecided" is better than an OOM kill."""
@@ -67,6 +58,10 @@ Exit status: 0 the guarantee holds, 1 it is violated, 2 undecided, 254 invalid
 arguments or input. With several files, the status is the worst one, in the
 order 254, 1, 2, 0.
 """
+
+
+def _assumption(name: str, claim: str) -> Callable[[_Command], _Command]:
+    return click.option(f"--{name}", is_flag=True, help=f"For {_REGISTERS}: assume that {claim}.")
 
 
 @click.command("check", epilog=_EPILOG)
@@ -105,7 +100,8 @@ order 254, 1, 2, 0.
         "respects both, and an operation takes effect only if all earlier operations of its "
         "session do. Some models have other guarantees instead. For transactions, it is an "
         "isolation level, such as read-committed, snapshot-isolation, serializable or their "
-        "default, strict-serializable.  [default: linearizable, or the model's own guarantee]"
+        "default, strict-serializable. Separate several levels with commas.  "
+        "[default: linearizable, or the model's own guarantee]"
     ),
 )
 @click.option(
@@ -134,7 +130,8 @@ order 254, 1, 2, 0.
     "memory_limit_mb",
     metavar="MB",
     type=POSITIVE,
-    help="The limit on the resident memory of this process.  [default: 75% of physical memory]",
+    help="The limit on the resident memory of this process, also while a file loads.  "
+    "[default: 75% of physical memory]",
 )
 @click.option(
     "--keyed/--no-keyed",
@@ -163,6 +160,9 @@ order 254, 1, 2, 0.
     help="For transactions: exit with status 0 if no anomaly was found, as Elle does, even if no "
     "schedule proves the level. The verdict is still printed as undecided.",
 )
+@_assumption("wfr-keys", "a transaction's write to a key follows the version that it read")
+@_assumption("sequential-keys", "each process sees the versions of a key in order")
+@_assumption("linearizable-keys", "the versions of a key are seen in real-time order")
 @TOGETHER
 @scheduler_options
 @click.option("--json", "is_json", is_flag=True, help="Print the result as one JSON object.")
@@ -186,6 +186,7 @@ def command(
     scheduler: str | None,
     send: tuple[Path, ...],
     is_json: bool,
+    **assumed: bool,
 ) -> ExitCode:
     """Check whether recorded histories are linearizable, or have the guarantee of their model.
 
@@ -205,6 +206,7 @@ def command(
         format_name, keyed, key_fields, model_name, initial, consistency, engine, trace_engines,
         time_limit_s, memory_limit_mb, needs_certificate=certificate_path is not None,
         passes_unproved=passes_unproved,
+        assumptions=tuple(name.replace("_", "-") for name in assumed if assumed[name]),
     )  # fmt: skip
     judge = options.checker()
     if not is_one and scheduler is not None:
@@ -218,13 +220,30 @@ def command(
     if scheduler is not None:
         click.echo("--scheduler distributes files, so one history is checked here", err=True)
     judged = judge(files)
-    options.warn_of_unused(judged)
-    history, verdict, result, (model, _, initial, _) = judged
+    options.print_warnings(" + ".join(files), judged)
     if is_json:
-        _print_json(result)
+        _print_json(judged.result)
     else:
         click.echo(judged.in_words())
     # Print the verdict first, so that it is not lost if an output file cannot be written.
+    if certificate_path or html_path:
+        _write_files(judged, files, certificate_path, html_path, keyed=keyed)
+    return options.exit_code(judged)
+
+
+def _write_files(
+    judged: Checked,
+    files: Sequence[str],
+    certificate_path: Path | None,
+    html_path: Path | None,
+    *,
+    keyed: bool | None,
+) -> None:
+    history, verdict, result, specified = judged
+    if specified is None:
+        click.echo("no file was written, because the history was not loaded", err=True)
+        return
+    model, initial = specified.model, specified.initial
     if certificate_path is not None:
         from gong.harness.cli.outputs import write_certificate  # noqa: PLC0415 - if asked
 
@@ -234,30 +253,6 @@ def command(
 
         write_html(
             html_path, files, interpreted(history, model), result, keyed=keyed, initial=initial
-        )
-    return options.exit_code(judged)
-
-
-def _certifiable(header: Mapping[str, Any], source: str, **arguments: Any) -> Specification:  # noqa: ANN401
-    """Like `specification`, but refuse a model that has no certificates before the check starts."""
-    specified = specification(header, source, **arguments)
-    model = specified.model
-    if isinstance(model, GuaranteeModel) and not model.has_certificates:
-        raise InputError(f"--certificate: there are no certificates for the model {model.name}")
-    return specified
-
-
-class _Checked(NamedTuple):
-    history: History
-    verdict: Verdict
-    result: dict[str, Any]
-    """What `--json` prints."""
-    specification: Specification
-
-    def in_words(self) -> str:
-        result = self.result
-        return in_words(
-            self.verdict, result["consistency"], result["seconds"], self.history.operations
         )
 
 
@@ -276,39 +271,60 @@ class _Options(NamedTuple):
     memory_limit_mb: float | None
     needs_certificate: bool
     passes_unproved: bool
+    assumptions: tuple[str, ...]
 
-    def checker(self) -> Callable[[Sequence[str]], _Checked]:
+    def checker(self) -> Callable[[Sequence[str]], Checked]:
         """Load the model, and return a function that checks the history in some files."""
         name, initial = self.model_name, self.initial
         return partial(
-            _check_files,
+            check_files,
             load=partial(
                 load_history,
                 format_name=self.format_name,
                 keyed=self.keyed,
                 key_fields=self.key_fields,
             ),
-            specify=partial(
-                _certifiable if self.needs_certificate else specification,
-                model=None if name is None else named_model(name, initial),
-                model_name=name,
-                initial=initial,
-                consistency=self.consistency,
-            ),
+            specify=partial(self._specify, None if name is None else named_model(name, initial)),
             engine=self.engine,
             trace=_print_trace if self.trace_engines else None,
             budget=Budget(
                 time_limit_s=self.time_limit_s,
-                memory_limit_mb=self.memory_limit_mb or _default_memory_limit_mb(),
+                memory_limit_mb=self.memory_limit_mb or physical_mb() * _MEMORY_SHARE,
             ),
         )
+
+    def _specify(
+        self, named: Model | None, header: Mapping[str, Any], source: str
+    ) -> Specification:
+        """Complete the options from a header, and refuse those that the model cannot follow."""
+        specified = specification(
+            header, source, model=named, model_name=self.model_name, initial=self.initial,
+            consistency=self.consistency,
+        )  # fmt: skip
+        model = specified.model
+        if (
+            self.needs_certificate
+            and isinstance(model, GuaranteeModel)
+            and not model.has_certificates
+        ):
+            raise InputError(f"--certificate: there are no certificates for the model {model.name}")
+        if not self.assumptions:
+            return specified
+        if model.name != _REGISTERS:
+            raise InputError(f"--{self.assumptions[0]} applies only to the model {_REGISTERS}")
+        guarantee = "+".join((specified.consistency, *self.assumptions))
+        return specified._replace(consistency=model.guarantee(guarantee))
 
     def report(self, file: str) -> FileReport:
         """Check one of several files."""
         return _report(self, self.checker(), file)
 
-    def warn_of_unused(self, judged: _Checked) -> None:
-        """Name the options that the model does not use. Another file's model may use them."""
+    def print_warnings(self, name: str, judged: Checked) -> None:
+        """Print the history's warnings, and name the options that its model does not use."""
+        for warning in judged.result["warnings"]:
+            click.echo(f"{name}: warning: {warning}", err=True)
+        if judged.specification is None:
+            return
         model = judged.specification.model
         if self.trace_engines and isinstance(model, GuaranteeModel):
             click.echo(f"--trace-engines has no effect on the model {model.name}", err=True)
@@ -320,13 +336,13 @@ class _Options(NamedTuple):
                     f"--pass-if-no-anomaly has no effect on the model {model.name}", err=True
                 )
 
-    def exit_code(self, judged: _Checked) -> ExitCode:
+    def exit_code(self, judged: Checked) -> ExitCode:
         """Return the exit status for one history."""
         is_passed = self.passes_unproved and judged.result.get("unproved")
         return ExitCode.VALID if is_passed else _EXIT_CODES[judged.verdict.kind]
 
 
-def _report(options: _Options, judge: Callable[[Sequence[str]], _Checked], file: str) -> FileReport:
+def _report(options: _Options, judge: Callable[[Sequence[str]], Checked], file: str) -> FileReport:
     """Check one of several files. A file that cannot be read does not affect the others."""
     from gong.history.formats.merge import span_of  # noqa: PLC0415 - only for several files
 
@@ -335,7 +351,7 @@ def _report(options: _Options, judge: Callable[[Sequence[str]], _Checked], file:
     except InputError as why:
         click.echo(f"gong: {why}", err=True)
         return FileReport(ExitCode.WRONG_INPUT, {"file": file, "verdict": None, "error": str(why)})
-    options.warn_of_unused(judged)
+    options.print_warnings(file, judged)
     code, result = options.exit_code(judged), {"file": file, **judged.result}
     return FileReport(code, result, judged.in_words(), span_of(judged.history))
 
@@ -372,129 +388,3 @@ def _print_json(result: dict[str, Any]) -> None:
     from gong.history.rich_values import spelled  # noqa: PLC0415
 
     click.echo(json.dumps(result, ensure_ascii=False, default=spelled))
-
-
-def _check_files(
-    files: Sequence[str],
-    *,
-    load: Callable[[str | Sequence[str]], History],
-    specify: Callable[[Mapping[str, Any], str], Specification],
-    engine: str,
-    trace: Callable[[str], None] | None,
-    budget: Budget,
-) -> _Checked:
-    """Load one history and check it. Warnings go to stderr."""
-    started = time.perf_counter()
-    name = " + ".join(files)
-    with _without_gc():
-        history = load(files[0] if len(files) == 1 else files)
-        loaded = time.perf_counter()
-        specified = specify(history.header, name)
-        model, model_name, _, consistency = specified
-        try:
-            with reporting_errors_of(model):
-                checking, begun = time.perf_counter(), time.monotonic()
-                with tracing(trace):
-                    verdict = check(
-                        history, model, engine=engine, budget=budget, consistency=consistency,
-                        shrink=False,
-                    )  # fmt: skip
-                ended = time.perf_counter()
-                if isinstance(verdict, NotLinearizable):
-                    verdict = _analyse_violation(
-                        history,
-                        verdict,
-                        model,
-                        consistency=consistency,
-                        engine=engine,
-                        budget=budget,
-                        started=begun,
-                    )
-                verdict = _with_faults(verdict, history)
-                cut = time.perf_counter()
-                warnings = _warnings(history, model, verdict)
-        except CheckerError as why:
-            raise InputError(f"{name}: {why}") from why
-    for warning in warnings:
-        click.echo(f"{name}: warning: {warning}", err=True)
-    result = {
-        **as_json(verdict),
-        "model": model_name,
-        "consistency": consistency,
-        "load_seconds": round(loaded - started, 6),
-        "seconds": round(ended - checking, 6),
-        "evidence_seconds": round(cut - ended, 6),
-        "total_seconds": round(cut - started, 6),
-        "peak_rss_mb": round(peak_resident_mb(), 1),
-        "warnings": warnings,
-        **({"key_fields": list(history.key_fields)} if history.key_fields else {}),
-        **({"together": list(files)} if len(files) > 1 else {}),
-    }
-    return _Checked(history, verdict, result, specified)
-
-
-def _with_faults(verdict: Verdict, history: History) -> Verdict:
-    if not history.annotations:
-        return verdict
-    from gong.harness.report.fault_context import with_faults  # noqa: PLC0415 - only with faults
-
-    return with_faults(verdict, history)
-
-
-def _warnings(history: History, model: Model, verdict: Verdict) -> list[str]:
-    warnings = [*history.warnings, *lint(history, model, verdict)]
-    if history.annotations and isinstance(verdict, Linearizable | Valid):
-        from gong.harness.run.fault_coverage import fault_warnings  # noqa: PLC0415 - only with faults
-
-        warnings += fault_warnings(interpreted(history, model))
-    return warnings
-
-
-@contextmanager
-def _without_gc() -> Iterator[None]:
-    """Disable the cyclic garbage collector, because operations contain no reference cycles.
-
-    A pass over millions of operations takes half a second, during which the time limit cannot be
-    enforced.
-    """
-    was_on = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_on:
-            gc.enable()
-
-
-def _analyse_violation(
-    history: History,
-    verdict: NotLinearizable,
-    model: Model,
-    *,
-    consistency: str,
-    engine: str,
-    budget: Budget,
-    started: float,
-) -> NotLinearizable:
-    """Shrink the counterexample, and check the weaker orders and the other keys.
-
-    `operations` may be a view of columns. If the columnar engine has already found the core, this
-    function does not create an object for every operation.
-    """
-    from gong.checker import cut_down, with_weaker_orders  # noqa: PLC0415 - of a violation only
-    from gong.checker.other_keys import with_violated_keys  # noqa: PLC0415
-
-    operations = history.operations
-    if consistency == "linearizable" and not verdict.counterexample.core:
-        verdict = cut_down(operations, verdict, model, budget=budget, started=started)
-    if consistency != "sequential":
-        verdict = with_weaker_orders(
-            operations, verdict, model, budget=budget, started=started, engine=engine
-        )
-    if consistency == "linearizable":  # under the other conditions, keys are not independent
-        verdict = with_violated_keys(history, verdict, model, budget=budget, started=started)
-    return verdict
-
-
-def _default_memory_limit_mb() -> float:
-    return os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**20 * _MEMORY_SHARE

@@ -60,7 +60,9 @@ def meanings(spellings: Mapping[str, int], *, has_decimal_point: bool) -> dict[s
         for text, line in spellings.items()
         if text.startswith(("[", '"')) and (value := _json(text, line)) is not None
     }
-    plain = {text: line for text, line in spellings.items() if text not in found | lists}
+    plain = {
+        text: line for text, line in spellings.items() if text not in found and text not in lists
+    }
     numbers = _numbers(plain, has_decimal_point=has_decimal_point)
     _check_digits(numbers or {}, plain)
     if numbers is not None and all(type(atom) is not str for atom in _atoms(lists.values())):

@@ -9,7 +9,6 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from io import StringIO
 from itertools import islice
 from typing import Any, BinaryIO, Final
 
@@ -28,6 +27,8 @@ NAME: Final = "csv"
 _DELIMITERS: Final = (",", ";", "\t")
 _DECLARED: Final = re.compile(r'"?sep=(.)"?\r?\n', re.IGNORECASE)
 """The optional first line with which Excel declares the delimiter."""
+
+_LINE: Final = re.compile(r"[^\r\n]+\r?\n?|\r\n?|\n")
 
 _HEAD_CHARACTERS: Final = 1 << 16
 _TITLE_ROWS_MAX: Final = 30
@@ -103,9 +104,8 @@ def _header(text: str) -> _Header | None:
 
 def _rows(text: str, delimiter: str) -> Iterator[tuple[int, list[str]]]:
     """Yield each row with the line in which it begins."""
-    reader = csv.reader(
-        StringIO(text, newline=""), delimiter=delimiter, skipinitialspace=True, strict=True
-    )
+    lines = (line[0] for line in _LINE.finditer(text))  # a StringIO takes four bytes per character
+    reader = csv.reader(lines, delimiter=delimiter, skipinitialspace=True, strict=True)
     line = 1
     try:
         for row in reader:

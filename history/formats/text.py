@@ -5,15 +5,19 @@ from typing import BinaryIO, Final
 
 from gong.history.errors import HistoryError
 from gong.history.files.opening import not_utf8
+from gong.history.memory import MEGABYTE, physical_mb, reserve
 
-WHOLE_BYTES_MAX: Final = min(
-    1 << 30, os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // 16
-)
+WHOLE_BYTES_MAX: Final = min(1 << 30, int(physical_mb()) * MEGABYTE // 16)
 """A guess: the parsed history takes several times as much memory as the file itself."""
 
 
 def whole(file: BinaryIO, source: str | None) -> bytes:
     """Read the rest of a file, and raise `HistoryError` if it exceeds `WHOLE_BYTES_MAX`."""
+    if file.seekable():
+        start = file.tell()
+        size = file.seek(0, os.SEEK_END) - start
+        file.seek(start)
+        reserve(min(size, WHOLE_BYTES_MAX))
     data = file.read(WHOLE_BYTES_MAX + 1)
     if len(data) > WHOLE_BYTES_MAX:
         raise HistoryError(
@@ -27,6 +31,7 @@ def whole(file: BinaryIO, source: str | None) -> bytes:
 
 def decoded(data: bytes, source: str | None) -> str:
     """Decode UTF-8; an error names the line."""
+    reserve(len(data))
     try:
         return data.decode()
     except UnicodeDecodeError as why:

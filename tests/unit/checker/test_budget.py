@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from gong.checker import budget, peak_resident_mb
+from gong.checker import peak_resident_mb
 from gong.checker.budget import Budget, Meter, resident_mb
 
 
@@ -37,5 +37,5 @@ def test_resident_memory_is_measured_with_and_without_proc(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     assert 1 < resident_mb() <= peak_resident_mb() + 1
-    monkeypatch.setattr(budget, "_STATM", Path("/nowhere/statm"))
+    monkeypatch.setattr("gong.history.memory._STATM", Path("/nowhere/statm"))
     assert resident_mb() == peak_resident_mb()

@@ -1,0 +1,180 @@
+"""Load a history within the limits, call `gong.check`, and collect what `gong check` reports."""
+
+import gc
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from time import monotonic
+from typing import Any, NamedTuple
+
+from gong.checker import (
+    Budget,
+    CheckerError,
+    Linearizable,
+    Model,
+    NotLinearizable,
+    Undecided,
+    Valid,
+    Verdict,
+    check,
+    lint,
+    peak_resident_mb,
+)
+from gong.checker.input.interpretation import interpreted
+from gong.checker.pipeline import tracing
+from gong.harness.cli import InputError
+from gong.harness.cli.models import Specification, reporting_errors_of
+from gong.harness.cli.verdict_text import as_json, in_words
+from gong.history import History
+from gong.history.memory import MemoryLimitReached, memory_limited
+
+
+class Checked(NamedTuple):
+    """A history and its verdict."""
+
+    history: History
+    verdict: Verdict
+    result: dict[str, Any]
+    """What `--json` prints."""
+    specification: Specification | None
+    """None if the history did not fit into memory."""
+
+    def in_words(self) -> str:
+        """Return the verdict and its explanation for the terminal."""
+        result = self.result
+        if self.specification is None:
+            return f"undecided: {result['reason']}"
+        return in_words(
+            self.verdict, result["consistency"], result["seconds"], self.history.operations
+        )
+
+
+@contextmanager
+def _without_gc() -> Iterator[None]:
+    """Disable the cyclic garbage collector, because operations contain no reference cycles.
+
+    A pass over millions of operations takes half a second, during which the time limit cannot be
+    enforced.
+    """
+    was_on = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_on:
+            gc.enable()
+
+
+@_without_gc()
+def check_files(
+    files: Sequence[str],
+    *,
+    load: Callable[[str | Sequence[str]], History],
+    specify: Callable[[Mapping[str, Any], str], Specification],
+    engine: str,
+    trace: Callable[[str], None] | None,
+    budget: Budget,
+) -> Checked:
+    """Check the one history that these files hold.
+
+    Raises:
+        InputError: the history cannot be read or does not fit the model, or the model failed.
+    """
+    name, started = " + ".join(files), monotonic()
+    try:
+        with memory_limited(budget.memory_limit_mb):
+            history = load(files[0] if len(files) == 1 else files)
+    except MemoryLimitReached as why:
+        verdict: Verdict = Undecided(f"{why} while the history was loaded")
+        result = _result(verdict, None, [], load_s=monotonic() - started)
+        return Checked(History(operations=()), verdict, result, None)
+    load_s = monotonic() - started
+    specified = specify(history.header, name)
+    model, consistency = specified.model, specified.consistency
+    try:
+        with reporting_errors_of(model):
+            started = monotonic()
+            with tracing(trace):
+                verdict = check(
+                    history, model, engine=engine, budget=budget, consistency=consistency
+                )
+            check_s = monotonic() - started
+            if isinstance(verdict, NotLinearizable):
+                check_s -= verdict.shrinking_s
+                verdict = _with_extent(
+                    verdict, history, specified, engine=engine, budget=budget, started=started
+                )
+            verdict = _with_faults(verdict, history)
+            evidence_s = monotonic() - started - check_s
+            warnings = _warnings(history, model, verdict)
+    except CheckerError as why:
+        raise InputError(f"{name}: {why}") from why
+    result = {
+        **_result(
+            verdict, specified, warnings, load_s=load_s, check_s=check_s, evidence_s=evidence_s
+        ),
+        **({"key_fields": list(history.key_fields)} if history.key_fields else {}),
+        **({"together": list(files)} if len(files) > 1 else {}),
+    }
+    return Checked(history, verdict, result, specified)
+
+
+def _result(
+    verdict: Verdict,
+    specified: Specification | None,
+    warnings: list[str],
+    *,
+    load_s: float,
+    check_s: float = 0.0,
+    evidence_s: float = 0.0,
+) -> dict[str, Any]:
+    return {
+        **as_json(verdict),
+        "model": specified and specified.model_name,
+        "consistency": specified and specified.consistency,
+        "load_seconds": round(load_s, 6),
+        "seconds": round(check_s, 6),
+        "evidence_seconds": round(evidence_s, 6),
+        "total_seconds": round(load_s + check_s + evidence_s, 6),
+        "peak_rss_mb": round(peak_resident_mb(), 1),
+        "warnings": warnings,
+    }
+
+
+def _with_extent(
+    verdict: NotLinearizable,
+    history: History,
+    specified: Specification,
+    *,
+    engine: str,
+    budget: Budget,
+    started: float,
+) -> NotLinearizable:
+    """Add whether a weaker guarantee holds, and how many keys have a violation."""
+    from gong.checker import with_weaker_orders  # noqa: PLC0415 - only for a violation
+    from gong.checker.other_keys import with_violated_keys  # noqa: PLC0415
+
+    model, consistency = specified.model, specified.consistency
+    if consistency != "sequential":
+        verdict = with_weaker_orders(
+            history.operations, verdict, model, budget=budget, started=started, engine=engine
+        )
+    if consistency == "linearizable":  # under the other conditions, keys are not independent
+        verdict = with_violated_keys(history, verdict, model, budget=budget, started=started)
+    return verdict
+
+
+def _with_faults(verdict: Verdict, history: History) -> Verdict:
+    if not history.annotations:
+        return verdict
+    from gong.harness.report.fault_context import with_faults  # noqa: PLC0415 - only with faults
+
+    return with_faults(verdict, history)
+
+
+def _warnings(history: History, model: Model, verdict: Verdict) -> list[str]:
+    warnings = [*history.warnings, *lint(history, model, verdict)]
+    if history.annotations and isinstance(verdict, Linearizable | Valid):
+        from gong.harness.run.fault_coverage import fault_warnings  # noqa: PLC0415 - only with faults
+
+        warnings += fault_warnings(interpreted(history, model))
+    return warnings

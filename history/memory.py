@@ -1,0 +1,118 @@
+"""Measure the memory of this process on any operating system, and limit it while a file loads."""
+
+import mmap
+import os
+import signal
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from pathlib import Path
+from typing import Final
+
+MEGABYTE: Final = 1 << 20
+
+_STATM: Final = "/proc/self/statm"
+
+_POLL_S: Final = 0.004
+"""The processor time between two readings. A reader allocates at most a few megabytes in it."""
+
+_limit_mb: Final[ContextVar[float | None]] = ContextVar("memory limit", default=None)
+
+
+class MemoryLimitReached(BaseException):
+    """Like `KeyboardInterrupt`, this can arise in any line, so `except Exception` must not catch it."""
+
+
+@contextmanager
+def memory_limited(limit_mb: float | None) -> Iterator[None]:
+    """Raise `MemoryLimitReached` in this block once the resident memory reaches the limit.
+
+    A timer interrupts the block, so that the limit covers every loop of every reader. Windows and
+    threads other than the main one have no such timer, and only `reserve` enforces the limit there.
+    """
+
+    def poll(*_: object) -> None:
+        if _limit_mb.get() is not None:
+            reserve(0)
+            signal.setitimer(signal.ITIMER_VIRTUAL, _POLL_S)
+
+    try:
+        handler, has_timer = signal.signal(signal.SIGVTALRM, poll), True
+    except (AttributeError, ValueError):  # on Windows, and outside the main thread
+        handler, has_timer = None, False
+    outer = _limit_mb.set(limit_mb)
+    try:
+        if has_timer:
+            signal.setitimer(signal.ITIMER_VIRTUAL, _POLL_S)
+        yield
+    finally:
+        _limit_mb.reset(outer)
+        if has_timer:
+            signal.setitimer(signal.ITIMER_VIRTUAL, 0)
+            signal.signal(signal.SIGVTALRM, handler or signal.SIG_DFL)
+
+
+def reserve(size: int) -> None:
+    """Raise `MemoryLimitReached` unless `size` more bytes fit. Call it before a large allocation."""
+    limit_mb = _limit_mb.get()
+    if limit_mb is not None and resident_mb() + size / MEGABYTE >= limit_mb:
+        raise MemoryLimitReached(limit_reason(limit_mb))
+
+
+def limit_reason(limit_mb: float) -> str:
+    """Return the reason for a verdict that the memory limit left undecided."""
+    return f"the memory limit of {limit_mb:g} MB was reached"
+
+
+if sys.platform == "win32":
+    import psutil
+
+    def physical_mb() -> float:
+        """Return the physical memory of this machine."""
+        return float(psutil.virtual_memory().total / MEGABYTE)
+
+    def resident_mb() -> float:
+        """Return the current resident memory of this process."""
+        return float(psutil.Process().memory_info().rss / MEGABYTE)
+
+    def peak_resident_mb() -> float:
+        """Return the peak resident memory of this process so far, in megabytes."""
+        return float(psutil.Process().memory_info().peak_wset / MEGABYTE)
+
+else:
+    try:
+        import resource
+    except ImportError:
+        _has_resource = False
+    else:
+        _has_resource = True
+
+    def physical_mb() -> float:
+        """Return the physical memory of this machine."""
+        if not hasattr(os, "sysconf"):
+            return _listed_mb("/proc/meminfo", "MemTotal:")
+        return os.sysconf("SC_PHYS_PAGES") * mmap.PAGESIZE / MEGABYTE
+
+    def resident_mb() -> float:
+        """Return the current resident memory of this process, or its peak if /proc is missing."""
+        try:
+            file = os.open(_STATM, os.O_RDONLY)  # a file object would take four times as long
+            try:
+                pages = int(os.read(file, 256).split()[1])
+            finally:
+                os.close(file)
+        except (OSError, IndexError, ValueError):
+            return peak_resident_mb()
+        return pages * mmap.PAGESIZE / MEGABYTE
+
+    def peak_resident_mb() -> float:
+        """Return the peak resident memory of this process so far, in megabytes."""
+        if not _has_resource:
+            return _listed_mb("/proc/self/status", "VmHWM:")
+        peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+        # Kilobytes on Linux, bytes on macOS: getrusage(2) of either.
+        return peak / MEGABYTE if sys.platform == "darwin" else peak / 1024
+
+    def _listed_mb(file: str, label: str) -> float:
+        return int(Path(file).read_text().partition(label)[2].split()[0]) / 1024
