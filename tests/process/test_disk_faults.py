@@ -166,6 +166,8 @@ async def test_a_power_cut_shows_the_missing_fsync_that_a_kill_hides(tmp_path):
     assert (killed.code, cut.code) == (0, 1), killed.out + cut.out
     result = json.loads(cut.out)
     assert result["verdict"] == "not-linearizable"
+    assert "ext4 disk model" in cut.out
+    assert "Power cut 1 of n1 lost" in cut.out
     assert "power-cut" in json.dumps(result["coverage"])
     assert (Path(result["run"]) / "data" / "n1" / "values").is_file()
     assert not mounts_in(tmp_path)
@@ -173,9 +175,10 @@ async def test_a_power_cut_shows_the_missing_fsync_that_a_kill_hides(tmp_path):
 
 async def test_replicas_survive_disk_faults_unless_they_skip_fsync(tmp_path, monkeypatch):
     options = ["--replicas=3", "--clients=10", "--rate=200", "--out", tmp_path, "--json"]
-    faults = "--nemesis=disk-error,power-cut-all,corrupt"
-    done = await gong("run", *options, faults, "--nemesis-interval=2", "--time-limit=5")
-    assert done.code == 0, done.out
+    # In a single run, a slow restart could leave no time for the next fault.
+    for fault in ("disk-error", "power-cut-all", "corrupt"):
+        done = await gong("run", *options, f"--nemesis={fault}", "--time-limit=3", "--seed=4")
+        assert done.code == 0, done.out
     (tmp_path / "sitecustomize.py").write_text("import os; os.fdatasync = lambda file: None")
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     done = await gong("run", *options, "--nemesis=power-cut-all", "--time-limit=3")

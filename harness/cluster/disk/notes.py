@@ -1,14 +1,14 @@
 """What a run's verdict says about its disks."""
 
 from collections.abc import Mapping, Sequence
-from itertools import chain
 from typing import Final
 
 from gong.harness.cluster.disk.volume import Loss
 
 _SHOWN_CUTS: Final = 3
 _SHOWN_DETAILS: Final = 3
-_POSIX_CAVEAT: Final = " Unlike ext4, it makes a name durable only when its directory is synced."
+_SYNC_CAVEAT: Final = "Calls of sync() and syncfs() do not reach gong's file system."
+_POSIX_CAVEAT: Final = "Unlike ext4, it makes a name durable only when its directory is synced."
 
 
 def describe_losses(model: str, losses: Mapping[str, Sequence[Loss]], log: str) -> list[str]:
@@ -24,11 +24,11 @@ def describe_losses(model: str, losses: Mapping[str, Sequence[Loss]], log: str) 
     opening = f"Power cuts followed the {model} disk model"
     if not cuts:
         return [f"{opening}, and lost nothing."]
-    has_caveat = model == "posix" and any(loss.names for loss in chain(*losses.values()))
-    return [
-        f"{opening}.{_POSIX_CAVEAT if has_caveat else ''} {log} lists what each one lost.",
-        *(describe_loss(*cut, _SHOWN_DETAILS) for cut in cuts[:_SHOWN_CUTS]),
-    ]
+    sentences = [f"{opening}.", f"{log} lists what each one lost.", _SYNC_CAVEAT]
+    if model == "posix" and any(loss.names for _, _, loss in cuts):
+        sentences.insert(1, _POSIX_CAVEAT)
+    first = [describe_loss(*cut, _SHOWN_DETAILS) for cut in cuts[:_SHOWN_CUTS]]
+    return [" ".join(sentences), *first]
 
 
 def describe_loss(number: int, node: str, loss: Loss, shown: int | None = None) -> str:

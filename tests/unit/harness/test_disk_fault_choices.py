@@ -1,0 +1,35 @@
+"""The disk faults of a run use every kind of failure that a disk offers."""
+
+from random import Random
+from unittest.mock import AsyncMock, MagicMock
+
+from gong.harness.cluster.disk.volume import Loss
+from gong.harness.faults.disk import DiskErrors, PowerCut
+
+
+def cluster_with(disk):
+    cluster = MagicMock(kill=AsyncMock(), start=AsyncMock(), sleep=AsyncMock())
+    cluster.running.return_value, cluster.disks.return_value = [1], [disk]
+    return cluster
+
+
+async def test_errors_may_be_transient_and_only_read_errors_begin_with_a_restart():
+    cluster, seen = cluster_with(disk := AsyncMock()), set()
+    for seed in range(150):
+        starts = cluster.start.await_count
+        await DiskErrors().inject(cluster, Random(seed))
+        (error,), settings = disk.inject.await_args
+        assert cluster.start.await_count - starts == (error == "read-error")
+        seen.add(("short" if settings["is_short"] else error, settings["times"] is None))
+    kinds = "short", "write-error", "sync-error", "read-error"
+    assert seen == {(kind, lasts) for kind in kinds for lasts in (False, True)}
+
+
+async def test_the_first_power_cut_loses_everything_and_the_next_two_a_random_part():
+    disk = AsyncMock(losses=[])
+    disk.cut_power.return_value = nothing = Loss(0, 0, is_torn=False)
+    for _ in range(4):
+        await PowerCut().heal(cluster_with(disk))
+        disk.losses.append(nothing)
+    is_total = [call.args == (None,) for call in disk.cut_power.await_args_list]
+    assert is_total == [True, False, False, True]
