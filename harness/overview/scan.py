@@ -177,9 +177,10 @@ def _read_run(path: Path, relative: str, files: set[str]) -> Run:
 
 
 def _caveats(result: _Result) -> str:
-    skipped = result.faults_skipped and f"not tested: {', '.join(result.faults_skipped)}"
-    warnings = result.warnings and count_of(len(result.warnings), "warning")
-    return "; ".join(str(each) for each in (warnings, skipped) if each)
+    caveats = [count_of(len(result.warnings), "warning")] if result.warnings else []
+    if result.faults_skipped:
+        caveats.append(f"{count_of(len(result.faults_skipped), 'kind')} of fault not tested")
+    return "; ".join(caveats)
 
 
 def _read_shrinking(path: Path, relative: str, files: set[str]) -> Run:

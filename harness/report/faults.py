@@ -116,11 +116,6 @@ class Faults:
     marks: list[Mark] = field(default_factory=list)
     leaders: list[Leader] = field(default_factory=list)
 
-    @property
-    def kills(self) -> int:
-        """The number of replicas killed, according to the names of the annotations."""
-        return sum(_words(band.kind)[0] in CRASHES for band in self.bands)
-
 
 def read_faults(annotations: Iterable[Event]) -> Faults:
     """Sort annotations into bands, events and leaders; those without a time are left out."""

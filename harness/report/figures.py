@@ -5,7 +5,6 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from typing import Any, Final
 
-from gong.harness.plurals import count_of
 from gong.harness.report.coverage import faults_of
 from gong.harness.report.faults import Faults
 from gong.harness.report.latency import Series
@@ -208,7 +207,7 @@ def _faults(history: History, faults: Faults, judged: Mapping[str, Any]) -> list
         figures.append(Figure(name="leader changes", value=detail_text(changes)))
     counted = Counter(fault.name for fault in faults_of(history))
     if counted or "faults" in judged:
-        kinds = ", ".join(counted) if len(counted) <= 2 else f"of {count_of(len(counted), 'kind')}"
+        kinds = ", ".join(counted) if len(counted) <= 2 else f"({len(counted)} kinds)"
         figures.append(Figure(name="faults", value=f"{counted.total():,}", note=kinds))
     return figures
 

@@ -1,7 +1,8 @@
 """Render the report of a history and its verdict."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import islice
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -27,6 +28,7 @@ SCRIPTS: Final = (
     *("data", "view", "ink", "summary", "faults", "rows", "timeline", "charts", "details"),
     "main",
 )
+_BLOCK_ROWS_MAX: Final = 1_000
 EVENTS_LISTED_MAX: Final = 300
 EVENTS_DRAWN_MAX: Final = 2_000
 """The number of faults, of single events, of leaders and of outages that the timeline draws."""
@@ -271,15 +273,16 @@ def _concurrency(header: Mapping[str, Any]) -> int | None:
 
 def table_block(title: str, values: Mapping[str, Any]) -> dict[str, Any]:
     """Return a table for the foot of the page. Nested mappings become dotted names."""
-    return {"title": title, "rows": _flat(values)}
+    rows = list(islice(_flat(values), _BLOCK_ROWS_MAX + 1))
+    if len(rows) > _BLOCK_ROWS_MAX:
+        rows[-1] = ("…", "The remaining fields are not shown.")
+    return {"title": title, "rows": rows}
 
 
-def _flat(values: Mapping[str, Any], prefix: str = "") -> list[tuple[str, str]]:
-    rows: list[tuple[str, str]] = []
+def _flat(values: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, str]]:
     for name, value in values.items():
-        dotted = f"{prefix}{visible(str(name))}"
+        dotted = f"{prefix}{name_text(str(name))}"
         if isinstance(value, Mapping) and value:
-            rows += _flat(value, f"{dotted}.")
+            yield from _flat(value, f"{dotted}.")
         else:
-            rows.append((dotted, name_text(value)))
-    return rows
+            yield dotted, name_text(value)

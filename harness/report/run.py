@@ -3,7 +3,7 @@
 import os
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Annotated, Any, Final, TypeVar
 
 import msgspec
 
@@ -19,6 +19,8 @@ from gong.history.history import History
 
 _T = TypeVar("_T")
 
+_FEW: Final = msgspec.Meta(max_length=100_000)
+"""More remarks or errors than any run has. The page shows all of them."""
 _UNNAMED: Final = "<unnamed>"
 """The header's name for a model that a command line cannot refer to."""
 _SHOWN_ELSEWHERE: Final = frozenset(
@@ -47,11 +49,11 @@ class _Result(msgspec.Struct):
     """The fields of `result.json` whose types the page relies on."""
 
     reason: str | None = None
-    failures: list[str] = []
-    faults_skipped: dict[str, str] = {}
-    warnings: list[str] = []
-    notes: list[str] = []
-    errors: list[_ErrorGroup] = []
+    failures: Annotated[list[str], _FEW] = []
+    faults_skipped: Annotated[dict[str, str], _FEW] = {}
+    warnings: Annotated[list[str], _FEW] = []
+    notes: Annotated[list[str], _FEW] = []
+    errors: Annotated[list[_ErrorGroup], _FEW] = []
     throughput: float | None = None
     seconds: float | None = None
     healing_s: float = 0.0
@@ -156,7 +158,7 @@ def _subtitle(history: History, options: Mapping[str, Any]) -> str:
             words.append(f"{count} {noun}{'' if count == 1 else 's'}")
     nemesis = known.get("nemesis")
     nemesis = ", ".join(map(str, nemesis)) if isinstance(nemesis, list) else nemesis
-    words.append("all faults" if nemesis == "all" else nemesis)
+    words.append("--nemesis all" if nemesis == "all" else nemesis)
     return " · ".join(str(word) for word in words if word)
 
 

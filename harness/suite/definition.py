@@ -1,12 +1,13 @@
 """What a suite runs: its cells, their seeds, and when it ends."""
 
+import re
 import tomllib
 from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Mapping, Sequence
 from itertools import product
 from math import prod
 from pathlib import Path
-from typing import Annotated, Final, TypeAlias
+from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
 from msgspec import Meta, Struct
@@ -67,7 +68,7 @@ class SuiteFile(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, r
 def read_suite_file(path: Path) -> SuiteFile:
     """Read a TOML file. Raises InputError."""
     try:
-        content = tomllib.loads(_text_of(path))
+        content = _parse(_text_of(path))
         if isinstance(content.get("matrix"), dict):
             content["matrix"] = [content["matrix"]]
         file = msgspec.convert(content, SuiteFile)
@@ -86,6 +87,17 @@ def read_suite_file(path: Path) -> SuiteFile:
     if not any(file.matrix) and replace(file, matrix=[]) == SuiteFile():
         raise InputError(f"{path} defines nothing; expected entries under [options] or [[matrix]]")
     return file
+
+
+def _parse(text: str) -> dict[str, Any]:
+    """Parse TOML. An error quotes its line, which reveals a character such as a no-break space."""
+    try:
+        return tomllib.loads(text)
+    except tomllib.TOMLDecodeError as error:
+        if not (place := re.search(r"at line (\d+), column \d+\)$", str(error))):
+            raise
+        line = text.split("\n")[int(place[1]) - 1]
+        raise ValueError(f"{error}: {line[:100]!r}; expected TOML") from error
 
 
 def _text_of(path: Path) -> str:

@@ -3,7 +3,7 @@
 import re
 from collections import Counter
 from collections.abc import Iterator
-from itertools import groupby
+from itertools import groupby, islice
 from typing import Final
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
@@ -12,8 +12,8 @@ from gong.harness.suite.results import OUTCOMES, CellResult, FailureGroup, Suite
 
 _UNPRINTABLE: Final = re.compile("[\x00-\x09\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 """Characters that XML forbids or that a terminal would obey. Reasons may quote a server's log."""
-_REMARKS_MAX: Final = 12
-"""The number of remarks that a summary shows for each cell. JSON and JUnit have all of them."""
+_REMARKS_MAX: Final = 8
+"""The number of remarks with each label that a summary shows for a cell. JSON and JUnit have all."""
 _MARKUP: Final = re.compile(r"[\\`*_\[\]<>|&~$#@!]")
 
 
@@ -120,7 +120,8 @@ def _rate(group: FailureGroup) -> str:
 
 def _remarks(cell: CellResult, limit: int | None = None) -> list[str]:
     lines = []
-    for remark in cell.remarks[:limit]:
+    by_label = groupby(cell.remarks, lambda remark: remark.label)
+    for remark in (each for _, same in by_label for each in islice(same, limit)):
         where = f" ({remark.runs} of {cell.runs} runs, first with seed {remark.seed})"
         lines.append(f"{remark.label}{where if remark.runs < cell.runs else ''}: {remark.text}")
     if left_out := len(cell.remarks) - len(lines):

@@ -163,14 +163,19 @@ def _cell_result(cell: Cell, runs: Sequence[RunRecord]) -> CellResult:
 
 def _remarks(runs: Sequence[RunRecord]) -> list[CellRemark]:
     similar: dict[str, dict[int, Remark]] = {}
+    # Seeds choose different faults, so a cell has tested a fault if any of its runs has.
+    skipped = [r.faults_skipped for r in runs if r.faults_skipped or r.outcome != "undecided"]
+    never = {kind for first in skipped[:1] for kind in first}.intersection(*skipped)
     for run in runs:
-        for remark in remarks_of(asdict(run)):
+        untested = {kind: why for kind, why in run.faults_skipped.items() if kind in never}
+        for remark in remarks_of(asdict(run) | {"faults_skipped": untested}):
             similar.setdefault(_NUMBER.sub("", str(remark)), {}).setdefault(run.seed, remark)
     found = []
     for by_seed in similar.values():
         seed, (label, text) = next(iter(by_seed.items()))
         found.append(CellRemark(label=label, text=text, runs=len(by_seed), seed=seed))
-    return sorted(found, key=lambda remark: get_args(Label).index(remark.label))
+    # Within a label, the remarks that quote a log come first, so that a summary has room for them.
+    return sorted(found, key=lambda r: (get_args(Label).index(r.label), "\n" not in r.text))
 
 
 def _failures(cell: Cell, runs: Sequence[RunRecord]) -> list[FailureGroup]:

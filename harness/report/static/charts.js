@@ -181,7 +181,7 @@ function drawRate(canvas) {
   pen.translate(0, 8);
   const { perSecond } = rateBars(pen, view.from, view.to, (t) => view.x(t), RATE_HEIGHT - 14, bucketPixels());
   pen.translate(0, -8);
-  pen.fillStyle = ink.down;
+  pen.fillStyle = ink.text;
   for (const [start, end] of data.unavailable) {
     const from = view.x(start);
     pen.fillRect(from, RATE_HEIGHT - 4, Math.max(view.x(end) - from, 2), 4);

@@ -10,7 +10,7 @@ function readInk() {
   const style = getComputedStyle(document.documentElement);
   const names = [
     "paper", "text", "muted", "grid", "ok", "read", "fail", "unknown", "suspect", "leader",
-    "leader-other", "down", "window", "row", "on-ok", "on-read",
+    "leader-other", "window", "row", "on-ok", "on-read",
     ...data.series.map((_, series) => "series-" + series),
     ...new Set(data.bands.map((band) => "fault-" + band.family)),
   ];

@@ -61,6 +61,13 @@ def test_a_field_of_the_wrong_type_is_shown_or_refused(tmp_path, value):
             assert b"1 run: " in render_overview(tmp_path)
 
 
+def test_a_report_lists_a_limited_number_of_fields(tmp_path):
+    result = judged(tmp_path)
+    run = RunDirectory(tmp_path / "latest")
+    run.write_result(result | {"x" * 9999: {f"field{n}": n for n in range(5000)}})
+    assert write_run_report(run.path).stat().st_size < 1_000_000
+
+
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_a_suite_file_from_windows_is_read(tmp_path, encoding):
     (tmp_path / "s.toml").write_bytes('[options]\r\nsystem = "é.py"\r\n'.encode(encoding))
@@ -75,10 +82,11 @@ def test_a_suite_file_from_windows_is_read(tmp_path, encoding):
         ("seeds = " + "[" * 5000, "nested"),
         ("repeat = " + "9" * 5000, "digits"),
         ("#" * (2 << 20), "limit of 1 MB"),
+        ("\nrepeat =\xa03", r"line 2.*repeat =\\xa03"),
     ],
-    ids=["empty", "no entries", "nested", "long number", "large"],
+    ids=["empty", "no entries", "nested", "long number", "large", "no-break space"],
 )
-def test_an_empty_or_excessive_suite_file_is_refused(tmp_path, text, problem):
+def test_an_empty_or_invalid_suite_file_is_refused(tmp_path, text, problem):
     (tmp_path / "s.toml").write_bytes(text.encode())
     with pytest.raises(InputError, match=rf"s\.toml.*{problem}"):
         read_suite_file(tmp_path / "s.toml")

@@ -89,6 +89,13 @@ async def test_a_suite_counts_the_runs_with_similar_warnings(tmp_path):
     assert "warning (2 of 3 runs, first with seed 2): kill missed once\n\n" in as_text(suite.result)
 
 
+async def test_a_cell_has_tested_a_fault_if_any_of_its_runs_has(tmp_path):
+    skipped = [{"kill": "no time", "lag": "no time"}, {"pause": "no time", "lag": "no time"}]
+    runs = [{"outcome": "passed", "faults_skipped": each} for each in skipped]
+    suite = await suite_of(tmp_path, *runs, {"outcome": "undecided"})
+    assert [remark.text for remark in suite.result.cells[0].remarks] == ["lag: no time"]
+
+
 def test_a_panic_is_a_warning_unless_the_adapter_forbids_it(tmp_path):
     result = judged(tmp_path, log="panic: bad page\n")
     assert result["outcome"] == "passed"

@@ -110,7 +110,7 @@ def test_a_killed_replica_is_down_until_its_own_restart() -> None:
         Band(kind="kill-leader", target="replica 3", start=10, end=20, detail="ballot 1.3"),
         Band(kind="kill", target="replica 1", start=12, end=40, heal=30),
     ]
-    assert faults.kills == 2
+    assert [band.family for band in faults.bands].count("crash") == 2
     assert faults.marks == []
 
 
