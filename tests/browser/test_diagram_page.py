@@ -106,7 +106,7 @@ def test_keys_step_through_a_lane_and_over_a_message(hands: Hands) -> None:
     assert hands.look(f"{ROOT}.selected") == ""
 
 
-def test_types_hosts_and_words_can_be_picked(hands: Hands) -> None:
+def test_events_can_be_filtered_by_type_host_and_text(hands: Hands) -> None:
     everything = number(hands, "shown")
     hands.look("document.querySelector('input[data-type]').click()")
     without = number(hands, "shown")
@@ -124,7 +124,7 @@ def test_types_hosts_and_words_can_be_picked(hands: Hands) -> None:
     assert not hands.look("document.getElementById('matches').textContent").startswith("0 ")
 
 
-def test_a_click_on_a_dot_tells_everything(hands: Hands) -> None:
+def test_clicking_an_event_shows_its_details(hands: Hands) -> None:
     left, top, width = hands.place("diagram")
     hands.press("0")
     hands.press("f")

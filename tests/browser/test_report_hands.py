@@ -1,4 +1,4 @@
-"""Does the report answer to a person's hands? Real pointer, wheel and key events."""
+"""The report responds to real pointer, wheel and key events."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -47,7 +47,7 @@ def test_wheel_drag_and_keys_move_the_axis(hands: Hands) -> None:
     assert drawn(hands) < 1500
 
 
-def test_a_stretch_is_chosen_on_the_overview(hands: Hands) -> None:
+def test_dragging_on_the_overview_selects_a_time_range(hands: Hands) -> None:
     left, top, _ = hands.place("overview")
     hands.mouse("mousePressed", left + 300, top + 20)
     hands.mouse("mouseMoved", left + 380, top + 20, buttons=1)
@@ -74,7 +74,7 @@ def test_a_click_opens_an_operation_and_n_the_next(hands: Hands) -> None:
     assert hands.look(f"{ROOT}.selected") == ""
 
 
-def test_filters_keep_what_they_say(hands: Hands) -> None:
+def test_filters_show_only_matching_operations(hands: Hands) -> None:
     hands.look("document.querySelector('input[data-outcome=\"0\"]').click()")
     shown = int(hands.look(f"{ROOT}.shown"))
     assert 0 < shown < 200

@@ -69,7 +69,7 @@ def test_the_counterexample_is_shown_with_its_key_only(tmp_path: Path, browse: O
     assert len(evidence["operations"]) <= drawn < shown < 2000
 
 
-def test_an_empty_history_is_a_page_too(tmp_path: Path, browse: Open) -> None:
+def test_an_empty_history_has_a_report(tmp_path: Path, browse: Open) -> None:
     document = browse(write_run_report(write_sample(tmp_path / "run", 0, violated=False)))
     assert document.text["verdict"] == "Linearizable"
     assert document.root["data-rendered"] == "0"

@@ -32,11 +32,11 @@ RESULT: dict[str, Any] = {
 }
 
 
-def test_before_the_load_begins_the_phase_says_it_all() -> None:
+def test_only_the_phase_is_shown_before_the_load() -> None:
     assert progress_line(Progress(), 5.0) == "starting …"
 
 
-def test_a_line_says_how_far_the_run_is() -> None:
+def test_the_progress_line_has_the_time_and_the_counts() -> None:
     progress = Progress(
         phase="loading",
         started_at=100.0,
@@ -52,7 +52,7 @@ def test_a_line_says_how_far_the_run_is() -> None:
     assert line.endswith("leader: replica 2, ballot 4.2")
 
 
-def test_where_no_leaders_are_known_nothing_is_said_of_them() -> None:
+def test_the_leader_is_omitted_if_it_is_unknown() -> None:
     progress = Progress(
         phase="loading", started_at=1.0, leader="", fault_stats=FaultStats(faults={"kill": 2})
     )
@@ -61,7 +61,7 @@ def test_where_no_leaders_are_known_nothing_is_said_of_them() -> None:
     assert lines[4] == "  faults       kill-leader 6"
 
 
-async def test_where_stderr_is_no_terminal_there_is_a_line_now_and_then(
+async def test_progress_is_printed_periodically_without_a_terminal(
     autojump_clock: MockClock, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with trio.move_on_after(3.5 * LINE_EVERY_S):

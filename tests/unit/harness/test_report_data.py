@@ -29,7 +29,7 @@ def note(time: int, f: str, value: object = msgspec.UNSET, **fields: Any) -> Eve
 
 
 @pytest.mark.parametrize("hostile", ["\x1b[31m", "\u2028", "\u202e", "\x00", "\ud800", "\ufeff"])
-def test_what_cannot_be_seen_is_spelled_out(hostile: str) -> None:
+def test_invisible_characters_are_escaped(hostile: str) -> None:
     for words in (value_text(hostile), name_text(hostile), detail_text({hostile: hostile})):
         assert words.isprintable()
         assert "\\u" in words
@@ -43,7 +43,7 @@ def test_a_key_is_named_without_quotes_unless_it_could_be_mistaken() -> None:
     assert name_text(" x") == '" x"'
 
 
-def test_a_long_value_is_cut_and_says_so() -> None:
+def test_a_long_value_is_truncated_and_labelled() -> None:
     words = value_text(list(range(1000)))
     assert len(words) < LENGTH_MAX + 40
     assert words.endswith("characters)")
@@ -60,7 +60,7 @@ def test_no_value_can_end_the_data_block() -> None:
 # Columns
 
 
-def test_columns_are_differences_durations_and_numbers_of_texts() -> None:
+def test_columns_hold_deltas_durations_and_string_indices() -> None:
     strings = Strings()
     made = columns(
         [
@@ -156,7 +156,7 @@ def test_an_invocation_and_its_completion_are_one_event() -> None:
     assert faults.marks == []
 
 
-def test_leaders_are_stretches_and_repetitions_are_none() -> None:
+def test_a_repeated_leader_does_not_start_a_new_period() -> None:
     faults = read_faults([note(t, "leader", {"replica": r}) for t, r in ((1, 1), (2, 1), (3, 2))])
     assert [(each.name, each.time) for each in faults.leaders] == [
         ("replica 1", 1),

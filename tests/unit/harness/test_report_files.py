@@ -56,7 +56,7 @@ def test_a_broken_file_is_named(run: Path, name: str) -> None:
         write_run_report(run)
 
 
-def test_the_command_says_it_in_one_sentence(tmp_path: Path) -> None:
+def test_a_missing_run_is_refused_in_one_sentence(tmp_path: Path) -> None:
     result = CliRunner().invoke(command, [str(tmp_path / "none")], standalone_mode=False)
     assert isinstance(result.exception, InputError)
     assert "\n" not in str(result.exception)
@@ -79,7 +79,7 @@ def test_the_command_says_it_in_one_sentence(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_the_verdict_stands_on_top_in_words(
+def test_the_report_begins_with_the_verdict(
     tmp_path: Path, said: dict[str, object], word: str, sentence: str
 ) -> None:
     (tmp_path / "h.jsonl").write_text("")
@@ -132,7 +132,7 @@ def test_check_writes_a_report_that_says_how_to_check_again(run: Path, tmp_path:
         ("store.py:System", "store.py:System · kv · 1 node · 20 clients"),
     ],
 )
-def test_the_protocol_is_that_of_our_own_replicas_only(system: str, expected: str) -> None:
+def test_the_protocol_is_shown_only_for_the_built_in_store(system: str, expected: str) -> None:
     options = {
         "system": system, "protocol": "multipaxos", "workload": "kv", "replicas": 1, "clients": 20
     }  # fmt: skip
