@@ -13,6 +13,7 @@ from gong.checker.budget import Budget
 from gong.checker.check import check
 from gong.checker.errors import CheckerError
 from gong.checker.guarantee import GuaranteeModel
+from gong.checker.input.beginning import LOOKED_AT
 from gong.checker.input.coverage import coverage_warnings
 from gong.checker.input.interpretation import doubtful_failures, interpreted
 from gong.checker.input.scope import remarks_of
@@ -20,7 +21,7 @@ from gong.checker.model import Model
 from gong.checker.models.names import GETS, OVERWRITES, PUTS
 from gong.checker.models.traits import traits_of
 from gong.checker.values import show, token
-from gong.checker.verdict import Linearizable, Verdict
+from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Verdict
 from gong.history import History, Operation, Outcome
 from gong.history.operation import READS
 
@@ -74,8 +75,6 @@ def lint(
     Raises:
         OperationError: an event could be either an annotation or an operation, as in `check`.
     """
-    if isinstance(model, GuaranteeModel):
-        return []  # these warnings concern the search for an order
     if not isinstance(history, History):
         history = (
             History(operations=history.operations, has_times=history.has_times)
@@ -83,6 +82,10 @@ def lint(
             else History(operations=list(history), has_times=False)
         )
     history = interpreted(history, model)
+    if isinstance(model, GuaranteeModel):  # the other warnings concern the search for an order
+        first = list(history.operations[:LOOKED_AT])
+        clocks = _mixed_clocks(first) if history.has_times else ()
+        return [*clocks, *_failed_timeouts(history, verdict)]
     operations, horizon = _beginning(history)
     remarks = _remarks(history, model)
     operations = [operation for operation in operations if operation.process not in remarks]
@@ -99,10 +102,19 @@ def lint(
     if horizon is None and traits_of(model).is_register:
         found += _missing_read_results(operations)
     found += _values(operations, model, horizon)
+    if not _returns_written_values(model):  # otherwise `_values` knows which failures took effect
+        found += _failed_timeouts(history, verdict)
     found += doubtful_failures(history, model)
     if isinstance(verdict, Linearizable):
         found += coverage_warnings(history, model)
     return found
+
+
+def _failed_timeouts(history: History, verdict: Verdict | None) -> Iterator[str]:
+    if isinstance(verdict, NotLinearizable | Invalid):
+        from gong.checker.input.guards import timeout_warnings  # noqa: PLC0415 - only for a violation
+
+        yield from timeout_warnings(history, verdict.counterexample)
 
 
 def _beginning(history: History) -> tuple[list[Operation], int | None]:

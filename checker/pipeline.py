@@ -28,12 +28,13 @@ from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.arguments import validate_operations
 from gong.checker.input.interpretation import interpreted
 from gong.checker.input.scope import judged, nothing_judged, place_of_incomparable
-from gong.checker.input.suspect_answers import reject_ambiguous_results, reject_sentinel_values
+from gong.checker.input.suspect_answers import reject_ambiguous_results
 from gong.checker.input.unkeyed import ObjectNames
 from gong.checker.limits import LimitReached, is_over, limited, watched
 from gong.checker.model import Model, is_ours
 from gong.checker.values import IncomparableError
 from gong.checker.verdict import (
+    Invalid,
     Linearizable,
     NotLinearizable,
     Statistics,
@@ -99,7 +100,7 @@ def run(
     if isinstance(decision, Unshrunk | NotLinearizable):
         # These mistakes in the input can only cause a false violation, so other verdicts skip the work.
         names.refuse_violation()
-        reject_sentinel_values(names.history, model)
+        _guard(names.history, model, decision.found if isinstance(decision, Unshrunk) else decision)
     verdict = shrink(decision, options)
     if isinstance(verdict, NotLinearizable) and isinstance(history, History):
         verdict = _with_caveat(verdict, history, model, meter, options)
@@ -124,6 +125,8 @@ def _check_guarantee(
         verdict = Undecided(f"{why} before the check ended")
     except IncomparableError as why:
         raise OperationError(f"{place_of_incomparable(_listed(valid))}: {why}") from why
+    if isinstance(verdict, Invalid):
+        _guard(valid, model, verdict)
     return with_counts(verdict, valid)
 
 
@@ -397,6 +400,14 @@ def _replayed(task: Task, found: Ordered) -> Sequence[int]:
 
 
 # Reject ambiguous input
+
+
+def _guard(
+    history: History | list[Operation], model: Model, found: Violated | NotLinearizable | Invalid
+) -> None:
+    from gong.checker.input.guards import refuse_false_violation  # noqa: PLC0415 - see above
+
+    refuse_false_violation(history, model, found.counterexample)
 
 
 def _may_rest_on_ambiguity(task: Task, result: Ordered | Violated | Undecided) -> bool:

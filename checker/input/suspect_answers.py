@@ -69,6 +69,11 @@ def placeholders_as_values() -> Iterator[list[Operation]]:
         _literal_reads.reset(previous)
 
 
+def are_results_literal() -> bool:
+    """Whether the caller is inside `placeholders_as_values`, and so trusts its own recording."""
+    return _literal_reads.get() is not None
+
+
 def reject_ambiguous_results(history: History | list[Operation], model: Model) -> None:
     """Reject ambiguous results, if `model` is a built-in model that returns what was written.
 

@@ -1,0 +1,177 @@
+"""The guards that every violation passes, whatever its model, before it is reported.
+
+A recorder can cause a false violation in three ways: it records a timeout as a failure, it records an
+error or a placeholder as a result, or it reads values back in another type or encoding. A history is
+refused if such a mistake explains the counterexample, and gets a warning if it merely might.
+
+Registers and collections also meet these guards before a search, which the mistakes would make slow;
+see `gong.checker.input.suspect_answers`.
+"""
+
+import re
+from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Sequence
+from itertools import chain
+from typing import Final
+
+from gong.checker.answers import Answer, problem, says_not_done
+from gong.checker.errors import OperationError
+from gong.checker.guarantee import GuaranteeModel
+from gong.checker.input.beginning import Row, beginning, place_of, row_of
+from gong.checker.input.encoding_mismatch import EncodingMismatches
+from gong.checker.input.interpretation import interpreted
+from gong.checker.input.suspect_answers import (
+    LOOKED_AT,
+    are_results_literal,
+    is_timeout,
+    is_word,
+    of_lost,
+    refuse_other_kind,
+    reject_sentinel_values,
+)
+from gong.checker.input.value_flow import FLOWS, Flow, may_update
+from gong.checker.model import Model
+from gong.checker.values import Value, show, token
+from gong.checker.verdict import Counterexample
+from gong.checker.versioned.stores import VersionedStore
+from gong.history import History, Operation, Outcome
+
+_ACKNOWLEDGED: Final = frozenset({"add", "broadcast", "enqueue", "transfer"})
+"""The updates of the weaker guarantees, whose results the models do not read."""
+
+_RETURN_ANY_VALUE: Final = frozenset({"generate", "echo"})
+
+_ABORTED: Final = re.compile(r"lock[ _-]?(wait[ _-]?)?time|statement[ _-]?time", re.IGNORECASE)
+"""Timeouts that a database reports after it has rolled the statement back."""
+
+_ADVICE: Final = "A timeout has an unknown outcome: record it as info, not as fail"
+
+_Recorded = History | list[Operation]
+
+
+def refuse_false_violation(history: _Recorded, model: Model, found: Counterexample) -> None:
+    """Raise `OperationError` if a mistake in the recording explains the counterexample."""
+    reject_sentinel_values(history, model)
+    flow = FLOWS.get(model.name) if type(model).__module__.startswith("gong.checker.") else None
+    if flow is None or are_results_literal():
+        return
+    history = interpreted(history, model)
+    cited = _cited(history, found)
+    _refuse_errors_as_results(history, cited)
+    _refuse_unwritten(history, model, flow, cited)
+
+
+def timeout_warnings(history: History, found: Counterexample) -> Iterator[str]:
+    """Warn if an update that failed with a timeout could have affected the counterexample."""
+    cited = _cited(history, found)
+    keys = {token(operation.key) for operation in cited}
+    end = max((operation.return_ or operation.call for operation in cited), default=0)
+    for update in _timed_out(history):
+        if update.call <= end and token(update.key) in keys:
+            yield (
+                f"{update.f} ({place_of(update)}) failed with {show(update.error)}, and the "
+                f"violation may be false if it took effect. {_ADVICE}"
+            )
+            return
+
+
+def _cited(history: _Recorded, found: Counterexample) -> list[Operation]:
+    indices = {found.operation, *found.operations[-LOOKED_AT:]}
+    if isinstance(history, History) and history.columns is not None:
+        return [history.operations[index] for index in sorted(indices)]
+    return [operation for operation in _operations(history) if operation.index in indices]
+
+
+def _operations(history: _Recorded) -> Sequence[Operation]:
+    return history.operations if isinstance(history, History) else history
+
+
+def _ended_with(
+    history: _Recorded,
+    outcome: Outcome,
+    test: Callable[[Value], bool],
+    names: Container[str] | None = None,
+) -> Iterable[Operation]:
+    """Return the operations whose result, or whose error if they failed, passes the test."""
+    is_ok = outcome is Outcome.OK
+    columns = history.columns if isinstance(history, History) else None
+    if columns is None:
+        return (
+            o
+            for o in _operations(history)
+            if o.outcome is outcome
+            and (names is None or o.f in names)
+            and test(o.output if is_ok else o.error)
+        )
+    column = columns.native.output if is_ok else columns.native.error
+    if column is None:
+        return ()
+    names = names or columns.native.names
+    words = [word for word in columns.words(column, names, outcome) if test(columns.value(word))]
+    return map(columns.operation, columns.find(words, column, names, outcome))
+
+
+def _timed_out(history: _Recorded) -> Iterator[Operation]:
+    def is_unknown(error: Value) -> bool:
+        return is_timeout(error) and not _ABORTED.search(show(error))
+
+    return filter(may_update, _ended_with(history, Outcome.FAILED, is_unknown))
+
+
+def _refuse_errors_as_results(history: _Recorded, cited: list[Operation]) -> None:
+    for o in _ended_with(history, Outcome.OK, says_not_done, _ACKNOWLEDGED):
+        if token(o.output) != token(o.value):
+            raise OperationError(f"{place_of(o)}: {problem(Answer.DONE, o.f, o.output)}")
+    for o in cited:
+        is_text = o.f in _RETURN_ANY_VALUE and isinstance(o.output, str)
+        if is_text and o.output != o.value and says_not_done(o.output):
+            raise OperationError(
+                f"{place_of(o)}: {o.f} returned {show(o.output)}, which looks like an error. "
+                "Record a timeout as info, and an operation that had no effect as fail"
+            )
+
+
+def _refuse_unwritten(history: _Recorded, model: Model, flow: Flow, cited: list[Operation]) -> None:
+    """Refuse a cited result that nobody wrote, if its form or a timeout accounts for it."""
+    timed_out = {
+        (token(key), token(value)): write
+        for write in _timed_out(history)
+        # A weaker guarantee may tolerate a failed write that took effect. If not, it cites the write.
+        if not isinstance(model, GuaranteeModel) or any(o.index == write.index for o in cited)
+        for key, value in flow.written(row_of(write))
+    }
+    initial: list[Hashable] = [
+        None,
+        model.initial[1].value if isinstance(model, VersionedStore) else model.initial,
+    ]
+    written: set[tuple[Hashable, Hashable]] = set()
+    encodings = EncodingMismatches(initial, model)
+
+    def learn(rows: Iterable[Row]) -> None:
+        for row in rows:
+            for key, value in () if row.outcome is Outcome.FAILED else flow.written(row):
+                written.add((token(key), token(value)))
+                encodings.put(key, value)
+
+    def refuse() -> None:
+        for read in (o for o in cited if o.outcome is Outcome.OK):
+            for key, value in flow.read(row_of(read)):
+                name = token(key), token(value)
+                if name in written or name[1] in initial:
+                    continue
+                if name in timed_out:
+                    raise of_lost(timed_out[name], read)
+                row = Row("read", key, None, value, place_of(read), Outcome.OK)
+                refuse_other_kind(row, written, initial, model)
+                encodings.refuse(row, written)
+                if is_word(value):
+                    raise OperationError(
+                        f"{row.place}: {read.f} returned {show(value)}, which was never written. "
+                        "Record a missing value as null and a timeout as info"
+                    )
+
+    learn(chain(beginning(history, LOOKED_AT), map(row_of, cited)))
+    try:
+        refuse()
+    except OperationError:  # only a suspicion justifies reading the whole history
+        learn(beginning(history, len(_operations(history))))
+    refuse()

@@ -1,0 +1,121 @@
+"""Which values an operation writes and reads, for models that nest them in arguments and results.
+
+Arguments may be malformed, because a check stops at the first key that has a violation.
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from typing import Final, NamedTuple
+
+from gong.checker.input.beginning import Row
+from gong.checker.values import Value
+from gong.history import Operation
+from gong.history.operation import READS, is_transaction
+
+_Pair = tuple[Value, Value]
+"""A key and a value."""
+
+_STORES: Final = frozenset({"add", "append", "broadcast", "enqueue", "put", "set", "write"})
+
+_OBSERVERS: Final = READS | {"final-read", "final-poll", "peek", "contains", "echo", "generate"}
+
+
+class Flow(NamedTuple):
+    """The values that an operation tries to write, and those that it read if it succeeded."""
+
+    written: Callable[[Row], Iterable[_Pair]]
+    read: Callable[[Row], Iterable[_Pair]]
+
+
+def may_update(operation: Operation) -> bool:
+    """Whether the operation could change what other operations return."""
+    if is_transaction(operation.value):
+        return any(_steps(operation.value, "w", "write", "append"))
+    return operation.f not in _OBSERVERS
+
+
+def _items(value: Value) -> Iterable[Value]:
+    return value if isinstance(value, list | tuple | set | frozenset) else ()
+
+
+def _steps(micro_operations: Value, *names: str) -> Iterator[_Pair]:
+    for step in _items(micro_operations):
+        match step:
+            case [str(name), key, value] if name.removeprefix(":") in names:
+                yield key, value
+            case _:
+                pass
+
+
+def _argument(row: Row) -> Iterator[_Pair]:
+    if row.f in _STORES:
+        yield row.key, row.value
+    elif row.f == "cas" and isinstance(row.value, list | tuple):
+        yield from ((row.key, value) for value in row.value[1:])
+
+
+def _elements(row: Row) -> Iterator[_Pair]:
+    if row.f.endswith("dequeue"):
+        yield row.key, row.output
+    elif row.f not in _STORES:
+        yield from ((row.key, item) for item in _items(row.output))
+
+
+def _without_version(row: Row) -> Iterator[_Pair]:
+    if row.f in READS and row.output:
+        yield row.key, row.output[0]
+
+
+def _result(row: Row) -> Iterator[_Pair]:
+    if row.f in READS:
+        yield row.key, row.output
+    elif (
+        row.f == "cas" and row.output is not False and row.value
+    ):  # a put and the value that it replaced
+        yield row.key, row.value[0]
+
+
+def _micro_writes(row: Row) -> Iterator[_Pair]:
+    return _steps(row.value or row.output, "w", "write", "append")
+
+
+def _micro_reads(row: Row) -> Iterator[_Pair]:
+    return _steps(row.output, "r", "read")
+
+
+def _micro_elements(row: Row) -> Iterator[_Pair]:
+    return ((key, item) for key, items in _micro_reads(row) for item in _items(items))
+
+
+def _sent(row: Row) -> Iterator[_Pair]:
+    """Keys become strings, as they are in the JSON object that a poll returns."""
+    sends = [(row.key, row.value)] if row.f == "send" else []
+    return ((str(key), message) for key, message in [*_steps(row.value, "send")] or sends)
+
+
+def _polled(row: Row) -> Iterator[_Pair]:
+    if not row.f.endswith("poll"):
+        return
+    results = [row.output if row.key is None else {row.key: row.output}]
+    if isinstance(results[0], list):  # Jepsen's micro-operations
+        results = [step[1] for step in row.output if len(step) == 2]
+    for result in filter(None, results):
+        for key, entries in result.items():
+            yield from ((str(key), message) for _, message in _items(entries))
+
+
+FLOWS: Final = {
+    **dict.fromkeys(("versioned-kv", "revisioned-kv"), Flow(_argument, _without_version)),
+    **dict.fromkeys(
+        ("offset-log", "at-least-once-queue", "eventual-set", "set-full"),
+        Flow(_argument, _elements),
+    ),
+    **dict.fromkeys(
+        ("eventual-counter", "counter-bounds", "bank", "unique-ids", "echo"),
+        Flow(lambda _: (), lambda _: ()),
+    ),
+    "swap-register": Flow(_argument, _result),
+    "kafka-log": Flow(_sent, _polled),
+    "txn-list-append": Flow(_micro_writes, _micro_elements),
+    "txn-rw-register": Flow(_micro_writes, _micro_reads),
+}
+"""By the name of a built-in model. `gong.checker.models.traits` describes the others."""
