@@ -9,13 +9,17 @@ from collections.abc import Iterable, Iterator
 from heapq import heappop, heappush
 
 from msgspec import UNSET, UnsetType
+from msgspec.structs import asdict, replace
 
 from gong.history.event import Event, Fail, Info, Invocation, Ok, Value
-from gong.history.operation import MISMATCH, READS, WRITES, Operation, Outcome
+from gong.history.marks import MarkedInvocation, Marks
+from gong.history.operation import MISMATCH, READS, TAKES, WRITES, Operation, Outcome
 from gong.history.pairing import NEMESIS
 
 
-def events_of(operations: Iterable[Operation], *, own: bool = False) -> Iterator[Event]:
+def events_of(
+    operations: Iterable[Operation], *, own: bool = False, marks: Marks | None = None
+) -> Iterator[Event]:
     """Yield the invocations and responses of `operations`, numbered from 0.
 
     A process cannot invoke an operation while it waits for a response, or after an unknown outcome
@@ -40,7 +44,9 @@ def events_of(operations: Iterable[Operation], *, own: bool = False) -> Iterator
             yield _response(operation, index, time, process, own=own)
         else:
             process = processes.take(operation)
-            yield _invocation(operation, index, time, process)
+            event = _invocation(operation, index, time, process)
+            flag = marks and marks.get(operation.index)
+            yield replace(MarkedInvocation(**asdict(event)), **{flag: True}) if flag else event
 
 
 def _points(operations: list[Operation]) -> Iterator[tuple[int, float, Operation, bool]]:
@@ -151,8 +157,12 @@ def _response(
 
 def _result(operation: Operation, *, own: bool) -> Value | UnsetType:
     """Return the value for an ok event: the result, or the argument again if there is no result."""
-    if operation.f.lower() == "cas" and operation.output is True:
+    f = operation.f.lower()
+    if f == "cas" and operation.output is True:
         return operation.value
-    if operation.output is not None or operation.f.lower() in READS:
+    if operation.output is not None or f in READS:
         return operation.output
-    return UNSET if own and operation.f.lower() not in WRITES else operation.value
+    # Null can be the real result of these: a put, for example, may return the value that it replaced.
+    if own:
+        return operation.value if f in WRITES and f != "put" else UNSET
+    return None if f in TAKES or f in ("echo", "swap", "final-poll") else operation.value

@@ -9,6 +9,7 @@ from typing import BinaryIO, Final
 import click
 from msgspec.structs import replace
 
+from gong.checker.answers import is_number, says_not_done
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.files import (
     FORMAT,
@@ -23,9 +24,10 @@ from gong.history import History, HistoryError, Operation, Outcome
 from gong.history.files.atomic_file import written_whole
 from gong.history.files.opening import CBOR_SUFFIX
 from gong.history.formats import cbor, jepsen_edn, jsonl as gong, operations as finished
-from gong.history.formats.jepsen import number_twice
+from gong.history.formats.jepsen import number_twice, says_what_was_written
 from gong.history.formats.saving import in_words, write
-from gong.history.schema.fields import in_words as listed
+from gong.history.marks import Marks, marks_of
+from gong.history.schema.fields import in_words as listed, plain
 from gong.history.values import check_value
 
 _TARGETS: Final = (gong.FORMAT, finished.NAME, jepsen_edn.NAME, cbor.NAME)
@@ -106,9 +108,14 @@ def command(
     for warning in history.warnings:
         click.echo(f"{source}: warning: {warning}", err=True)
     decisive = list(_decisive_losses(history, name))
+    try:
+        marks = marks_of(history)
+    except HistoryError as why:
+        marks = {}
+        decisive.append(f"marks such as `final` cannot be kept: {why.message}")
     if decisive and not lossy:
         raise InputError(f"{source}: {'; '.join(decisive)}; pass --lossy to convert it anyway")
-    for loss in (*decisive, *_losses(history, name)):
+    for loss in (*decisive, *_losses(history, name, marks)):
         click.echo(f"{source}: lost: {loss}", err=True)
     try:
         with (
@@ -116,7 +123,7 @@ def command(
             if str(target) != STDIN
             else nullcontext(sys.stdout.buffer) as file
         ):
-            _WRITERS[name](file, history)
+            _WRITERS[name](file, history, marks)
     except OSError as why:
         raise InputError(f"{target}: {why.strerror}") from why
     except (ValueError, TypeError) as why:
@@ -138,29 +145,29 @@ def _by_ending(target: Path) -> str:
     )
 
 
-def _write_gong(file: BinaryIO, history: History) -> None:
-    write(file, history, is_lossy=True)
+def _write_gong(file: BinaryIO, history: History, marks: Marks) -> None:
+    write(file, history, is_lossy=True, marks=marks)
 
 
-def _write_cbor(file: BinaryIO, history: History) -> None:
-    write(file, history, cbor.NAME)
+def _write_cbor(file: BinaryIO, history: History, marks: Marks) -> None:
+    write(file, history, cbor.NAME, marks=marks)
 
 
-def _write_finished(file: BinaryIO, history: History) -> None:
-    finished.write(file, _in_json(history))
+def _write_finished(file: BinaryIO, history: History, marks: Marks) -> None:
+    finished.write(file, _in_json(history), marks)
 
 
-def _write_jepsen(file: BinaryIO, history: History) -> None:
+def _write_jepsen(file: BinaryIO, history: History, marks: Marks) -> None:
     # Jepsen pairs events by process alone. Once the sessions are removed, the writer gives
     # overlapping operations separate process numbers.
-    jepsen_edn.write(file, [replace(o, session=None, seq=None) for o in _in_json(history)])
+    jepsen_edn.write(file, [replace(o, session=None, seq=None) for o in _in_json(history)], marks)
 
 
 def _in_json(history: History) -> Sequence[Operation]:
     return in_words(history.operations) if history.format == cbor.NAME else history.operations
 
 
-_WRITERS: Final[dict[str, Callable[[BinaryIO, History], None]]] = {
+_WRITERS: Final[dict[str, Callable[[BinaryIO, History, Marks], None]]] = {
     gong.FORMAT: _write_gong,
     finished.NAME: _write_finished,
     jepsen_edn.NAME: _write_jepsen,
@@ -170,6 +177,10 @@ _WRITERS: Final[dict[str, Callable[[BinaryIO, History], None]]] = {
 
 def _decisive_losses(history: History, name: str) -> Iterator[str]:
     """Describe the losses that could change the verdict."""
+    if not history.has_invocations:
+        yield f"the history has no invocations, so {name} would give it a real-time order"
+    if name not in _WITH_ANNOTATIONS and history.header.get("initial") is not None:
+        yield f"{name} has no header for the initial state"
     if name == cbor.NAME:
         return
     if history.format == cbor.NAME and (strange := _non_json_value(history.operations)) is not None:
@@ -191,6 +202,8 @@ def _decisive_losses(history: History, name: str) -> Iterator[str]:
             f"{name} cannot say that a read found nothing ({_places(empty)}), only that its "
             f"result is unknown"
         )
+    if results := _writes_with_results(history.operations):
+        yield f"{name} cannot hold the result of a {results[0].f} ({_places(results)})"
     sessions = [o for o in history.operations if o.session is not None]
     if sessions:
         yield (
@@ -201,6 +214,21 @@ def _decisive_losses(history: History, name: str) -> Iterator[str]:
     if len(keys) == 2:
         without = [o for o in history.operations if o.key is None]
         yield f"{name} requires a key on all operations or on none (no key at {_places(without)})"
+
+
+def _writes_with_results(operations: Sequence[Operation]) -> list[Operation]:
+    """Return the writes whose result Jepsen's format drops: a version, a sum, a value or an error."""
+    dropped = [
+        o
+        for o in operations
+        if o.f.lower() != "cas" and says_what_was_written(o.f, o.value, o.output)
+    ]
+    values = {repr(o.value) for o in operations} if dropped else ()
+    return [
+        o
+        for o in dropped
+        if is_number(o.output) or repr(o.output) in values or says_not_done(o.output)
+    ]
 
 
 def _non_json_value(operations: Sequence[Operation]) -> str | None:
@@ -214,9 +242,10 @@ def _non_json_value(operations: Sequence[Operation]) -> str | None:
     return None
 
 
-def _losses(history: History, name: str) -> Iterator[str]:
+def _losses(history: History, name: str, marks: Marks) -> Iterator[str]:
     """Describe the losses that cannot change the verdict."""
-    if ignored := _ignored_fields(history):
+    kept = {plain(flag) for flag in marks.values()}
+    if ignored := [field for field in _ignored_fields(history) if plain(field) not in kept]:
         yield f"{listed(ignored)}; pass --key-fields if one of them is part of the key"
     if history.annotations and not (name in _WITH_ANNOTATIONS and history.has_times):
         yield f"{len(history.annotations)} annotations (such as faults)"

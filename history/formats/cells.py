@@ -2,8 +2,9 @@
 
 Columns that hold the same sort of thing, such as arguments and results, are interpreted together.
 An empty cell is null, TRUE and FALSE are booleans, and `[1, 2]` is a list. The other cells are
-numbers if all of them are numeric, and otherwise strings. One spelling therefore always means one
-value.
+numbers if all of them are numeric, and otherwise strings. Integers remain numbers among strings
+if lists quote their strings and never an integer, as in `["red", 1]`, a value with its version. One
+spelling always means one value.
 """
 
 import json
@@ -37,6 +38,12 @@ _CONSTANTS: Final = {"": None, "TRUE": True, "True": True, "true": True} | dict.
     ("FALSE", "False", "false"), False
 )
 
+_FLAGS: Final = {
+    "": None,
+    **dict.fromkeys(("true", "t", "yes", "y", "x", "1", "1.0"), True),
+    **dict.fromkeys(("false", "f", "no", "n", "0", "0.0"), False),
+}
+
 
 class _Number(str):
     """A number inside a list, in its original spelling."""
@@ -58,7 +65,7 @@ def meanings(spellings: Mapping[str, int], *, has_decimal_point: bool) -> dict[s
     lists = {
         text: value
         for text, line in spellings.items()
-        if text.startswith(("[", '"')) and (value := _json(text, line)) is not None
+        if text.startswith(("[", "{", '"')) and (value := _json(text, line)) is not None
     }
     plain = {
         text: line for text, line in spellings.items() if text not in found and text not in lists
@@ -68,8 +75,25 @@ def meanings(spellings: Mapping[str, int], *, has_decimal_point: bool) -> dict[s
     if numbers is not None and all(type(atom) is not str for atom in _atoms(lists.values())):
         return found | numbers | {text: _mapped(value, _number) for text, value in lists.items()}
     _reject_near_duplicates(plain)
+    quoted = {atom for atom in _atoms(lists.values()) if type(atom) is str}
+    integers = {text: int(text) for text in plain if _PLAIN.fullmatch(text)}
+    if integers and quoted and not any(map(_PLAIN.fullmatch, quoted)):
+        nested = {text: _mapped(value, _integer) for text, value in lists.items()}
+        return found | dict(zip(plain, plain, strict=True)) | integers | nested
     texts = {text: _mapped(value, str) for text, value in lists.items()}
     return found | dict(zip(plain, plain, strict=True)) | texts
+
+
+def flags(spellings: Mapping[str, int]) -> dict[str, Any]:
+    """Like `meanings`, for a column that marks some rows, such as `final`."""
+    for text, line in spellings.items():
+        if text.strip().lower() not in _FLAGS:
+            raise HistoryError(
+                f"the cell {text!r} is in a column such as final, which marks rows; expected TRUE, "
+                "FALSE or an empty cell",
+                line,
+            )
+    return {text: _FLAGS[text.strip().lower()] for text in spellings}
 
 
 def _check(text: str, line: int) -> None:
@@ -163,8 +187,12 @@ def _number(text: str) -> int | float:
     return int(number) if number.is_integer() and abs(number) < _EXACT_MAX else number
 
 
+def _integer(text: str) -> int | str:
+    return int(text) if _PLAIN.fullmatch(text) else str(text)
+
+
 def _json(text: str, line: int) -> Any:  # noqa: ANN401 - JSON
-    """Parse a JSON list or string, keeping the spelling of numbers. Otherwise return `None`."""
+    """Parse a JSON list, object or string, keeping the spelling of numbers. Otherwise return `None`."""
     if is_too_deep(text.encode(errors="replace")):
         raise HistoryError(TOO_DEEP, line)
     try:

@@ -19,11 +19,12 @@ from msgspec import UNSET, structs
 
 from gong.history.columns import Columns, OperationsView
 from gong.history.errors import HistoryError
-from gong.history.event import KINDS, Event
+from gong.history.event import Event
 from gong.history.files.columnar import IS_NATIVE, feed_all, start_of
 from gong.history.formats import edn, jepsen
 from gong.history.formats.text import decoded, whole
 from gong.history.history import History, history_of
+from gong.history.marks import FLAGS, Marks
 from gong.history.operation import MISMATCH, Operation, is_transaction
 from gong.history.schema.fields import (
     ANSWER,
@@ -59,8 +60,6 @@ _Filter = Callable[[Iterator[tuple[int, Any]]], Iterator[tuple[int, Any]]]
 
 _HEAD_BYTES: Final = 1 << 18
 """How much of a file to scan for unknown fields, which usually appear early."""
-
-_TYPES: Final[dict[type[Event], str]] = {kind: f":{name}" for name, kind in KINDS.items()}
 
 
 def recognises(head: str) -> bool:
@@ -152,7 +151,7 @@ def _read(file: BinaryIO, source: str | None, unread: Unread, through: _Filter) 
     return history_of(events, source=source, format=NAME, warnings=warnings, ranked_by_time=False)
 
 
-def write(file: BinaryIO, operations: Iterable[Operation]) -> None:
+def write(file: BinaryIO, operations: Iterable[Operation], marks: Marks | None = None) -> None:
     """Write a stream of maps, one per line, in rank order.
 
     If an operation has a key, its values are written as `[key value]` pairs, to be read with
@@ -160,27 +159,38 @@ def write(file: BinaryIO, operations: Iterable[Operation]) -> None:
     read found nothing, so such a read has an unknown result when it is read back. The result of a
     write is omitted if it would be mistaken for the value that was written.
     """
+    operations = list(operations)
+    # A reader could not tell the pairs of these operations from their ordinary values.
+    as_pairs = not any(o.f in ("send", "echo") for o in operations)
     told = (
         structs.replace(o, output=None)
         if jepsen.says_what_was_written(o.f, o.value, o.output) and o.f.lower() != "cas"
         else o
         for o in operations
     )
-    lines = [f"{edn.write_one(_as_map(event))}\n" for event in events_of(told)]
+    lines = [
+        f"{edn.write_one(_as_map(event, as_pairs=as_pairs))}\n"
+        for event in events_of(told, marks=marks)
+    ]
     file.write("".join(lines).encode())
 
 
-def _as_map(event: Event) -> dict[str, Any]:
+def _as_map(event: Event, *, as_pairs: bool) -> dict[str, Any]:
     value = None if event.value is UNSET else event.value
     fields = {
         ":process": event.process,
-        ":type": _TYPES[type(event)],
+        ":type": f":{event.__struct_config__.tag}",
         ":f": f":{event.f}",
         ":value": value if event.key is UNSET else [event.key, value],
         ":time": event.time,
     }
+    if event.key is not UNSET and not as_pairs:
+        fields |= {":key": event.key, ":value": value}
     if event.error is not None:
         fields[":error"] = ":mismatch" if event.error == MISMATCH else event.error
+    for flag in FLAGS.values():
+        if getattr(event, flag, None):
+            fields[f":{flag.replace('_', '-')}?"] = True
     return fields
 
 

@@ -14,11 +14,15 @@ import msgspec
 
 from gong.history.formats.jsonl import Writer, read as read_lines
 from gong.history.history import History
-from gong.history.operation import Operation, Outcome, reports_empty
+from gong.history.marks import Marks
+from gong.history.operation import Operation, Outcome, is_transaction, reports_empty
 from gong.history.schema.fields import Record
 from gong.history.schema.kinds import is_finished
 
 NAME: Final = "operations"
+
+_CHECKED_IF_FAILED: Final = frozenset({"add", "broadcast", "enqueue", "send", "poll", "txn"})
+"""The weaker guarantees tell a value whose write failed from a value that nobody tried to write."""
 
 
 def recognises(head: str) -> bool:
@@ -40,7 +44,7 @@ def read(file: BinaryIO, *, source: str | None = None) -> History:
     return read_lines(file, source=source, format=NAME)
 
 
-def write(file: BinaryIO, operations: Iterable[Operation]) -> None:
+def write(file: BinaryIO, operations: Iterable[Operation], marks: Marks | None = None) -> None:
     """Write operations in the given order, leaving out those for which `is_dropped` is true.
 
     Their own times are written if those reproduce the order of the ranks. Otherwise the ranks are
@@ -50,14 +54,21 @@ def write(file: BinaryIO, operations: Iterable[Operation]) -> None:
     use_ranks = not _times_tell_order(operations)
     Writer(file).append_all(
         _as_line(operation, use_ranks=use_ranks)
+        | ({marks[operation.index]: True} if marks and operation.index in marks else {})
         for operation in operations
         if not is_dropped(operation)
     )
 
 
 def is_dropped(operation: Operation) -> bool:
-    """Return whether the operation failed without observing anything, so no verdict depends on it."""
-    return operation.outcome is Outcome.FAILED and not reports_empty(operation.f, operation.error)
+    """Return whether the operation failed, and no verdict depends on it."""
+    return (
+        operation.outcome is Outcome.FAILED
+        and operation.f.lower() not in _CHECKED_IF_FAILED
+        and operation.seq is None  # later operations of its session must fail too
+        and not is_transaction(operation.value)
+        and not reports_empty(operation.f, operation.error)
+    )
 
 
 def _times_tell_order(operations: list[Operation]) -> bool:

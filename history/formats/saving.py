@@ -1,6 +1,7 @@
 """Save a history from memory to one file, with its annotations among its operations."""
 
 import os
+import warnings
 from collections.abc import Callable, Iterable, Iterator
 from heapq import merge
 from pathlib import Path
@@ -8,6 +9,7 @@ from typing import Any, BinaryIO, Final
 
 from msgspec.structs import replace
 
+from gong.history.errors import HistoryError
 from gong.history.event import Event, Value
 from gong.history.files.atomic_file import written_whole
 from gong.history.files.opening import CBOR_SUFFIX
@@ -15,6 +17,7 @@ from gong.history.formats import cbor, jepsen_edn, jepsen_log
 from gong.history.formats.cbor_codec import encode
 from gong.history.formats.jsonl import FORMAT, Writer, header_line
 from gong.history.history import History
+from gong.history.marks import Marks, marks_of
 from gong.history.operation import Operation
 from gong.history.rich_values import kept
 from gong.history.unpairing import events_of
@@ -31,11 +34,23 @@ def save(path: str | os.PathLike[str], history: History) -> None:
         OSError: the file cannot be written.
         ValueError, TypeError: the format cannot hold some value. The error names the operation.
     """
+    try:
+        marks = marks_of(history)
+    except HistoryError as why:
+        marks = {}
+        warnings.warn(f"marks such as `final` are not saved: {why}", stacklevel=2)
     with written_whole(Path(path)) as file:
-        write(file, history, cbor.NAME if Path(path).suffix == CBOR_SUFFIX else FORMAT)
+        write(file, history, cbor.NAME if Path(path).suffix == CBOR_SUFFIX else FORMAT, marks=marks)
 
 
-def write(file: BinaryIO, history: History, name: str = FORMAT, *, is_lossy: bool = False) -> None:
+def write(
+    file: BinaryIO,
+    history: History,
+    name: str = FORMAT,
+    *,
+    is_lossy: bool = False,
+    marks: Marks | None = None,
+) -> None:
     """Write `history` as JSON lines, or as CBOR if `name` is `cbor`, and leave `file` open.
 
     With `is_lossy`, values that JSON cannot represent are written as their `repr`.
@@ -57,7 +72,7 @@ def write(file: BinaryIO, history: History, name: str = FORMAT, *, is_lossy: boo
         )
     writer = Writer(file, encode if name == cbor.NAME else None)
     writer.append(header_line(header))
-    events: Iterable[Event] = events_of(operations, own=True)
+    events: Iterable[Event] = events_of(operations, own=True, marks=marks)
     if history.has_times:
         events = _interleaved(events, history.annotations)
     writer.append_all(events)

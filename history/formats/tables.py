@@ -15,10 +15,11 @@ from typing import Any, BinaryIO, Final
 import msgspec
 
 from gong.history.errors import HistoryError
-from gong.history.formats.cells import meanings
+from gong.history.formats.cells import flags, meanings
 from gong.history.formats.relined import read_objects
 from gong.history.formats.text import decoded, whole
 from gong.history.history import History
+from gong.history.marks import FLAGS
 from gong.history.schema import fields
 from gong.history.schema.fields import Record
 
@@ -44,6 +45,8 @@ _SORTS: Final = {
     "seq": frozenset({"seq"}),
 }
 """The groups of columns whose cells share an inferred type. All other columns hold strings."""
+
+_FLAGS: Final = frozenset(map(fields.plain, FLAGS.values()))
 
 _PARTS: Final = (*_SORTS.values(), frozenset(fields.NAME), frozenset(fields.TYPE))
 
@@ -157,6 +160,8 @@ def _meanings(
     known = {
         sort: {text: text.strip() or None for text in found}
         if sort is None
+        else flags(found)
+        if sort == "flag"
         else meanings(found, has_decimal_point=header.delimiter == ",")
         for sort, found in spellings.items()
     }
@@ -165,4 +170,6 @@ def _meanings(
 
 def _sort(name: str) -> str | None:
     word = fields.plain(name)
+    if word in _FLAGS:
+        return "flag"
     return next((sort for sort, words in _SORTS.items() if word in words), None)
