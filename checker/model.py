@@ -62,6 +62,10 @@ ANYWHERE: Final = _Marker("ANYWHERE")
 """What `Model.only_in` and `Model.not_in` return if they have no state to name."""
 
 
+CAUSAL: Final = "causal"
+"""The guarantee that the models of registers can check in addition to `Model.guarantees`."""
+
+
 class Several(Struct, frozen=True):
     """The state of a nondeterministic model when the object may be in any one of `states`."""
 

@@ -8,7 +8,7 @@ it if the key is absent. `cas [null, v]` creates an absent key.
 from typing import ClassVar, Final
 
 from gong.checker.answers import Answer, Answers
-from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, State
+from gong.checker.model import ANYWHERE, CAUSAL, ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.models.cas_register import (
     cas_not_in,
     cas_only_in,
@@ -39,6 +39,7 @@ class KeyValue(Model):
         "read",
         "write",
     )
+    guarantees: ClassVar[tuple[str, ...]] = (*Model.guarantees, CAUSAL)
     without_argument = READS | {"delete"}
     answers: ClassVar[Answers] = {
         "put": Answer.DONE,

@@ -3,7 +3,7 @@
 from typing import ClassVar, Final
 
 from gong.checker.answers import Answer, Answers
-from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, State
+from gong.checker.model import ANYWHERE, CAUSAL, ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.values import show, token
 
 
@@ -12,6 +12,7 @@ class Register(Model):
 
     name = "register"
     operations: ClassVar[tuple[str, ...]] = ("read", "write")
+    guarantees: ClassVar[tuple[str, ...]] = (*Model.guarantees, CAUSAL)
     without_argument = frozenset({"read"})
     answers: ClassVar[Answers] = {"write": Answer.DONE}
     state_noun = "value"

@@ -1,0 +1,100 @@
+"""Decide causal consistency by checking each operation as a transaction of its own."""
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final
+
+from gong.checker.causal.explain import Explainer
+from gong.checker.causal.sessions import INITIAL, Sessions
+from gong.checker.errors import UnsupportedError
+from gong.checker.explain.wording.phrases import count_of
+from gong.checker.explain.wording.timeline import place
+from gong.checker.guarantees.tally import Tally
+from gong.checker.limits import watched
+from gong.checker.model import CAUSAL, Model, is_ours
+from gong.checker.search.prepare import validate_against_model
+from gong.checker.transactions.found import Proof
+from gong.checker.transactions.graph import RW
+from gong.checker.transactions.rw_register import causal_violation
+from gong.checker.verdict import Counterexample, Linearizable, Verdict
+from gong.history import History, Operation
+from gong.history.operation import TRANSACTION
+
+_SCOPE: Final = (
+    "Causal consistency allows stale reads, so this does not show that writes reach other sessions."
+)
+
+
+def check_causal(
+    operations: Sequence[Operation], model: Model, engine: str, linearize: Callable[[], Verdict]
+) -> Verdict:
+    """Check a history of registers. `linearize` checks whether it is linearizable.
+
+    Raises:
+        OperationError: an operation does not fit the model.
+        UnsupportedError: the model is a subclass, whose operations may mean something else.
+    """
+    if not is_ours(model):
+        raise UnsupportedError("only the built-in registers and kv can check causal consistency")
+    validate_against_model(operations, model)
+    sessions, tally = Sessions(operations, model), Tally()
+    seen = {read: source for read, source in sessions.sources.items() if source != INITIAL}
+    session = sessions.session
+    tally.add("checked", len(sessions.sources) + len(sessions.unwritten))
+    tally.add("from_another_session", sum(session[r] != session[w] for r, w in seen.items()))
+    tally.add("ambiguous", len(sessions.unchecked))
+    tally.summarize("Reads", "checked", "from_another_session", "ambiguous")
+    if (found := _violation(sessions, model, engine)) is not None:
+        assert found.details is not None
+        tally.counts[found.details.anomaly], tally.examples[found.details.anomaly] = 1, found
+    elif sessions.unchecked:
+        if sessions.follows_real_time and isinstance(linearize(), Linearizable):
+            tally.summary.append("The history is linearizable, which implies causal consistency.")
+        else:
+            tally.cannot_pass(None, _why_ambiguous(sessions))
+    elif not seen:
+        tally.cannot_pass(None, "no read returned a written value, so the history proves nothing")
+    else:
+        tally.summary.append(_SCOPE)
+    return tally.verdict(CAUSAL, len(set(sessions.keys)))
+
+
+def _violation(sessions: Sessions, model: Model, engine: str) -> Counterexample | None:
+    if sessions.unwritten:
+        return Explainer(sessions, model).unwritten(sessions.unwritten[0])
+    if not sessions.sources:
+        return None
+    found = causal_violation(History(operations=[*_transactions(sessions)]), engine)
+    if found is None:
+        return None
+    proof, explainer = found.examples[0], Explainer(sessions, model)
+    assert isinstance(proof, Proof), f"{found.name} needs a transaction of several operations"
+    missed = [(e.target, e.source) for cycle in proof.cycles for e in cycle if e.kind == RW]
+    if not missed:
+        return explainer.cycle(proof.cycles[0][0].source)
+    return explainer.missed_writes(missed, [edge.source for edge in proof.cycles[-1]])
+
+
+def _transactions(sessions: Sessions) -> Iterator[Operation]:
+    """Yield a transaction for each operation. A write writes its own position, which is unique."""
+    numbers = {key: number for number, key in enumerate(dict.fromkeys(sessions.keys))}
+    for at, operation in enumerate(watched(sessions.operations)):
+        key, source = numbers[sessions.keys[at]], sessions.sources.get(at)
+        steps = [] if source is None else [["r", key, None if source == INITIAL else source]]
+        if sessions.writes[at]:
+            steps.append(["w", key, at])
+        is_ok = sessions.is_ok(at)
+        yield Operation(
+            index=at, process=sessions.session[at], f=TRANSACTION, value=steps,
+            output=steps if is_ok else None, outcome=operation.outcome, call=2 * at,
+            return_=2 * at + 1 if is_ok else None, call_time=at, return_time=at if is_ok else None,
+        )  # fmt: skip
+
+
+def _why_ambiguous(sessions: Sessions) -> str:
+    at, why = next(iter(sessions.unchecked.items()))
+    first = sessions.operations[at]
+    return (
+        f"no violation was found, but {count_of(len(sessions.unchecked), 'operation')} could not be "
+        f"checked, such as the {first.f} at {place(first)}: {why}. Use only reads and writes, and "
+        "write each value once"
+    )
