@@ -233,7 +233,7 @@ def _run(settings: Settings, seed: int, out: Path, words: Sequence[str]) -> Fini
     options = RunOptions(
         system=MAELSTROM_TEST,
         workload=settings.workload,
-        consistency=next(iter(settings.consistency_models), None),
+        consistency=",".join(settings.consistency_models) or None,
         replicas=len(settings.nodes),
         clients=settings.clients,
         rate=settings.rate,

@@ -139,8 +139,10 @@ def _availability(text: str | None) -> float | None:
     raise InputError(f"--availability: expected total or a number from 0 to 1, but got {text!r}")
 
 
-def _levels(text: str | None, model: str) -> tuple[str, ...]:
+def _levels(text: str | None, name: str) -> tuple[str, ...]:
+    """Return the levels. For registers, the last one names the assumption that Maelstrom makes."""
+    model, assumption = find_model(name), "+wfr-keys" * (name == "txn-rw-register")
     try:
-        return tuple(dict.fromkeys(map(find_model(model).guarantee, _split(text))))
+        return _split(model.guarantee(model.guarantee(",".join(_split(text)) or None) + assumption))
     except CheckerError as why:
         raise InputError(f"--consistency-models: {why}") from why

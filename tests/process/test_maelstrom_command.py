@@ -77,7 +77,7 @@ LEVELS = "--consistency-models read-uncommitted,read-committed --availability to
         ("kafka", "kafka", f"{PAIR} --key-count 2", "log-consistent"),
         ("lin-kv", "lin_kv", PAIR, "linearizable"),
         ("txn-list-append", "txn_list_append", PAIR, "strict-serializable"),
-        ("txn-rw-register", "txn_rw_register", f"{PAIR} {LEVELS}", "read-uncommitted"),
+        ("txn-rw-register", "txn_rw_register", f"{PAIR} {LEVELS}", "read-uncommitted,read-committed+wfr-keys"),
     ],
 )
 def test_the_correct_node_passes_and_the_broken_node_fails(run, workload, node, options, guarantee):
@@ -119,7 +119,8 @@ for line in sys.stdin:
 def test_every_level_that_is_named_must_hold(run):
     levels = "--consistency-models read-committed,strict-serializable"
     result = run(f"-w txn-rw-register --node-count 1 {levels}", "-c", AMNESIC)
-    assert (result["verdict"], result["consistency"]) == ("invalid", "strict-serializable")
+    assert result["verdict"] == "invalid"
+    assert result["consistency"].endswith("strict-serializable+wfr-keys")
 
 
 def test_a_partition_of_nodes_that_never_talk_is_harmless(run):

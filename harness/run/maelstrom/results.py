@@ -4,8 +4,6 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from msgspec.structs import replace
-
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.exit_codes import ExitCode
 from gong.harness.plurals import count_of
@@ -22,25 +20,14 @@ _TRACEBACK: Final = re.compile(
 )
 """How Python, Java, Rust and Ruby report an exception that ends only one thread or task."""
 _SEARCHED_BYTES: Final = 1 << 20
-_WORST_FIRST: Final = (ExitCode.NOT_VALID, ExitCode.UNDECIDED, ExitCode.VALID)
 
 
 def conclude(
     exercise: Exercise, options: RunOptions, directory: RunDirectory, observed: Observed
 ) -> tuple[dict[str, Any], ExitCode]:
-    """Return the object that `--json` prints, and the exit code.
-
-    If the settings name several guarantees, the result is that of the first one that is violated,
-    or else of the first that is undecided, or else of the first.
-    """
+    """Return the object that `--json` prints, and the exit code."""
     settings = exercise.settings
-    result, code = min(
-        (
-            judge(replace(options, consistency=guarantee), directory, observed)
-            for guarantee in settings.consistency_models or (None,)
-        ),
-        key=lambda judged: _WORST_FIRST.index(judged[1]),
-    )
+    result, code = judge(options, directory, observed)
     required = settings.availability
     required = exercise.binding.availability if required is None else required
     succeeded, operations = result["ok"], result["operations"]

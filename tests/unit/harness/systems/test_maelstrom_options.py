@@ -93,6 +93,11 @@ def test_an_invalid_option_is_refused_by_name(parse, line, error):
     assert error in said
 
 
+def test_register_transactions_assume_that_writes_follow_reads(parse):
+    assert parse("-w txn-rw-register")[0].consistency_models == ("strict-serializable+wfr-keys",)
+    assert parse("-w txn-list-append")[0].consistency_models == ("strict-serializable",)
+
+
 def test_maelstroms_other_commands_are_refused_with_advice(capsys):
     done = caller(capsys)("maelstrom", "serve")
     assert (done.code, "open runs/latest/report.html" in done.err) == (254, True)
