@@ -37,7 +37,10 @@ _LONGER_CHAIN: Final = (
     "causality violation",
     "a session missed a write on which it depended through several other sessions",
 )
-_DIVERGENCE: Final = ("divergent write order", "sessions disagree about which write is the newer one")
+_DIVERGENCE: Final = (
+    "divergent write order",
+    "sessions disagree about which write is the newer one",
+)
 
 
 class Explainer:

@@ -69,6 +69,13 @@ async def test_nodes_that_rest_on_lin_kv_keep_its_promise_through_kills_and_paus
     assert result["ok"] > 0
 
 
+@pytest.mark.parametrize(("service", "verdict"), [("seq-kv", "valid"), ("lww-kv", "invalid")])
+async def test_a_run_checks_causal_consistency(tmp_path, service, verdict):
+    options = ("--consistency", "causal", "--time-limit", 2, "--rate", 500)
+    done, result = await run(tmp_path, f"{NODES} {service}", *options)
+    assert (result["verdict"], result["figures"]["ambiguous_count"]) == (verdict, 0), done.out
+
+
 async def test_nodes_that_rest_on_lww_kv_do_not(tmp_path: Path) -> None:
     done, result = await run(tmp_path, f"{NODES} lww-kv", "--time-limit", 2)
     assert (done.code, result["verdict"]) == (1, "not-linearizable"), done.out

@@ -77,7 +77,12 @@ LEVELS = "--consistency-models read-uncommitted,read-committed --availability to
         ("kafka", "kafka", f"{PAIR} --key-count 2", "log-consistent"),
         ("lin-kv", "lin_kv", PAIR, "linearizable"),
         ("txn-list-append", "txn_list_append", PAIR, "strict-serializable"),
-        ("txn-rw-register", "txn_rw_register", f"{PAIR} {LEVELS}", "read-uncommitted,read-committed+wfr-keys"),
+        (
+            "txn-rw-register",
+            "txn_rw_register",
+            f"{PAIR} {LEVELS}",
+            "read-uncommitted,read-committed+wfr-keys",
+        ),
     ],
 )
 def test_the_correct_node_passes_and_the_broken_node_fails(run, workload, node, options, guarantee):

@@ -127,7 +127,9 @@ def random_history(random, *, is_plain):
     values = [at if is_plain or random.random() < 0.8 else 0 for at in range(len(fs))]
     steps = []
     for at in sorted(range(len(fs)), key=lambda at: at + random.uniform(0, 7)):
-        known = [v for f, k, v in zip(fs, keys, values, strict=True) if k == keys[at] and f != "get"]
+        known = [
+            v for f, k, v in zip(fs, keys, values, strict=True) if k == keys[at] and f != "get"
+        ]
         seen = random.choice([None, *known, *known])
         value, output = {
             "put": (values[at], None), "get": (None, seen), "delete": (None, None),
