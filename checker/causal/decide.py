@@ -93,8 +93,8 @@ def _transactions(sessions: Sessions) -> Iterator[Operation]:
 def _why_ambiguous(sessions: Sessions) -> str:
     at, why = next(iter(sessions.unchecked.items()))
     first = sessions.operations[at]
+    count = count_of(len(sessions.unchecked), "operation")
     return (
-        f"no violation was found, but {count_of(len(sessions.unchecked), 'operation')} could not be "
-        f"checked, such as the {first.f} at {place(first)}: {why}. Use only reads and writes, and "
-        "write each value once"
+        f"no violation was found, but {count} could not be checked, such as the {first.f} at "
+        f"{place(first)}: {why}. Use only reads and writes, and write each value once"
     )

@@ -60,8 +60,7 @@ class Explainer:
         path = self._chain(member, member)
         read = next(b for a, b in pairwise(path) if b < a)
         kind = "causal cycle", "a read returned a write that depends on this very read"
-        reason = f"Each of these operations causally precedes the next: {self._places(path)}."
-        return self._example(kind, path, read, reason)
+        return self._example(kind, path, read, self._in_order(path))
 
     def missed_writes(
         self, missed: Sequence[tuple[int, int]], cycle: Sequence[int]
@@ -94,8 +93,7 @@ class Explainer:
         old = f"the value of {self._places(before[:1])}" if before else "the initial value"
         reason = (
             f"The read at {self._places([read])} returned {old}, which the write at "
-            f"{self._places([write])} had replaced.\n"
-            f"Each of these operations causally precedes the next: {self._places([*before, *path])}."
+            f"{self._places([write])} had replaced.\n{self._in_order([*before, *path])}"
         )
         return self._example(self._kind(path), [*before, *path], read, reason)
 
@@ -108,6 +106,9 @@ class Explainer:
         session, is_ok = self._sessions.session, self._sessions.is_ok
         steps = ("s" if session[a] == session[b] and is_ok(a) else "r" for a, b in pairwise(path))
         return _BY_CHAIN.get("".join(steps), _LONGER_CHAIN)
+
+    def _in_order(self, path: Sequence[int]) -> str:
+        return f"Each of these operations causally precedes the next: {self._places(path)}."
 
     def _places(self, path: Sequence[int]) -> str:
         return ", ".join(place(self._sessions.operations[at]) for at in path)

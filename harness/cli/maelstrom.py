@@ -18,7 +18,7 @@ from gong.harness.adapters.maelstrom.workloads import WORKLOADS
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.maelstrom_options import read_settings
 from gong.harness.cli.numbers import NOT_NEGATIVE, POSITIVE
-from gong.harness.run.display import summary
+from gong.harness.run.display import showing_phase, summary
 from gong.harness.run.launch import FinishedRun, perform, save
 from gong.harness.run.maelstrom.diagram import write_message_diagram
 from gong.harness.run.maelstrom.exercise import Exercise
@@ -245,10 +245,11 @@ def _run(settings: Settings, seed: int, out: Path, words: Sequence[str]) -> Fini
     run = PreparedRun(options=options, plan=plan, system=exercise, model=exercise.workload.model)
     is_logging = settings.log_stderr or settings.log_net_send or settings.log_net_recv
     directory, observed = perform(run, shows_progress=not is_logging)
-    result, code = conclude(exercise, options, directory, observed)
-    result["replay"] = shlex.join(["gong", "maelstrom", "test", f"--seed={seed}", *words])
-    write_message_diagram(directory, settings, result)
-    return save(directory, result, code)
+    with showing_phase("checking"):
+        result, code = conclude(exercise, options, directory, observed)
+        result["replay"] = shlex.join(["gong", "maelstrom", "test", f"--seed={seed}", *words])
+        write_message_diagram(directory, settings, result)
+        return save(directory, result, code)
 
 
 def _as_typed(context: click.Context, given: Collection[str]) -> Iterator[str]:

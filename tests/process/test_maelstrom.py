@@ -45,7 +45,7 @@ async def run(tmp_path: Path, program: str, *options: object) -> tuple[Finished,
     return done, result
 
 
-async def test_the_node_of_the_docs_is_caught_when_the_others_do_not_hear_it(
+async def test_the_node_of_the_docs_fails_during_a_partition(
     tmp_path: Path,
 ) -> None:
     page = (ROOT / "docs" / "maelstrom.md").read_text()
@@ -59,7 +59,7 @@ async def test_the_node_of_the_docs_is_caught_when_the_others_do_not_hear_it(
     assert result["bites"]["partition"] > 0
 
 
-async def test_nodes_that_rest_on_lin_kv_keep_its_promise_through_kills_and_pauses(
+async def test_nodes_that_use_lin_kv_stay_linearizable_during_kills_and_pauses(
     tmp_path: Path,
 ) -> None:
     faults = ("--nemesis", "kill,pause", "--nemesis-interval", 1, "--time-limit", 4)
@@ -76,7 +76,7 @@ async def test_a_run_checks_causal_consistency(tmp_path, service, verdict):
     assert (result["verdict"], result["figures"]["ambiguous_count"]) == (verdict, 0), done.out
 
 
-async def test_nodes_that_rest_on_lww_kv_do_not(tmp_path: Path) -> None:
+async def test_nodes_that_use_lww_kv_are_not_linearizable(tmp_path: Path) -> None:
     done, result = await run(tmp_path, f"{NODES} lww-kv", "--time-limit", 2)
     assert (done.code, result["verdict"]) == (1, "not-linearizable"), done.out
 
@@ -97,7 +97,7 @@ async def test_a_node_finds_its_files_again_after_a_kill(tmp_path: Path) -> None
         ("echo", "does not implement lin-kv, which gong needs: it answered a read with"),
     ],
 )
-async def test_a_bad_node_gets_one_clear_sentence(tmp_path: Path, how: str, reason: str) -> None:
+async def test_a_protocol_violation_is_explained(tmp_path: Path, how: str, reason: str) -> None:
     system = System(f"{NODES} {how}")
     system.init_timeout_s = 1.0 if how == "mute" else TIMEOUT_S  # type: ignore[misc]
     async with (
@@ -109,7 +109,7 @@ async def test_a_bad_node_gets_one_clear_sentence(tmp_path: Path, how: str, reas
     assert reason in str(raised.value)
 
 
-async def test_a_run_ends_also_when_nobody_ever_answers_the_final_reads(
+async def test_a_run_ends_even_if_no_node_responds_to_the_final_reads(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("gong.harness.run.adapter_run.HEAL_TIMEOUT_S", 1.0)
@@ -149,7 +149,7 @@ async def test_a_run_that_is_killed_takes_the_nodes_with_it(tmp_path: Path) -> N
         (("--system", f"maelstrom:{NODES}", "--workload", "unique-ids"), "test -w unique-ids"),
     ],
 )
-async def test_what_cannot_be_run_is_refused(options: tuple[str, ...], reason: str) -> None:
+async def test_an_unsupported_option_is_refused(options: tuple[str, ...], reason: str) -> None:
     done = await gong("run", *options, cwd=ROOT)
     assert done.code == 254
     assert reason in done.err

@@ -10,6 +10,7 @@ import gong
 from gong import Invalid, Operation, Outcome, Undecided, Valid
 
 KV = gong.find_model("kv")
+SEEDS = 700
 
 
 def history(steps):
@@ -143,9 +144,9 @@ def random_history(random, *, is_plain):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_plain", [True, False])
-def test_the_verdict_is_that_of_the_definition(is_plain, seeds=700):
+def test_the_verdict_is_that_of_the_definition(is_plain):
     counts = Counter()
-    for seed in range(seeds):
+    for seed in range(SEEDS):
         operations = random_history(Random(seed), is_plain=is_plain)
         engine = ("auto", "reference")[seed % 2]
         verdict = gong.check(operations, KV, consistency="causal", engine=engine)
@@ -155,4 +156,4 @@ def test_the_verdict_is_that_of_the_definition(is_plain, seeds=700):
         if is_plain and isinstance(verdict, Invalid):
             shown = verdict.counterexample.operations
             assert not is_causal([o for o in operations if o.index in shown or o.f == "put"]), seed
-    assert min(counts[Valid], counts[Invalid]) > seeds / 10
+    assert min(counts[Valid], counts[Invalid]) > SEEDS / 10

@@ -61,7 +61,7 @@ async def until_complaint(messages: Messages) -> str:
     return said
 
 
-async def test_a_client_hears_the_answer_to_its_question() -> None:
+async def test_a_client_receives_the_response_to_its_request() -> None:
     async with open_messages(2, Random(1)) as messages, started(messages, 1) as node:
         asker, answers = messages.asker(), list[Any]()
 
@@ -104,7 +104,7 @@ async def test_what_a_client_may_conclude_when_a_node_is_gone() -> None:
         ('{"src": "n1", "dest": "c0", "body": {"type": "ok"}}', "n1 answered init with 'ok'"),
     ],
 )
-async def test_what_a_node_may_not_print_is_told_in_a_sentence(line: str, complaint: str) -> None:
+async def test_invalid_output_of_a_node_is_explained(line: str, complaint: str) -> None:
     async with open_messages(2, Random(1)) as messages, started(messages, 1) as node:
         assert messages.asker().name == "c1"
         await node.say(line)
@@ -117,7 +117,7 @@ async def test_a_node_has_to_answer_init() -> None:
         assert said == "n1 did not answer init with init_ok within 0.2 s"
 
 
-async def test_who_gave_up_waiting_is_known() -> None:
+async def test_a_late_response_is_not_a_protocol_violation() -> None:
     async with open_messages(2, Random(1)) as messages, started(messages, 1) as node:
         asker = messages.asker()
         messages.forget(asker)
@@ -142,7 +142,7 @@ async def test_a_link_that_is_cut_loses_messages_one_way() -> None:
         assert (await two.hear())["body"] == {"number": 3}
 
 
-async def test_slow_links_keep_the_order_also_of_what_is_sent_after_the_heal() -> None:
+async def test_slow_links_keep_the_order_of_messages_after_healing() -> None:
     async with (
         open_messages(2, Random(1)) as messages,
         started(messages, 1) as one,
@@ -159,7 +159,7 @@ async def test_slow_links_keep_the_order_also_of_what_is_sent_after_the_heal() -
         assert trio.current_time() - began >= 0.02
 
 
-async def test_messages_are_lost_doubled_and_overtaken() -> None:
+async def test_messages_are_lost_duplicated_and_reordered() -> None:
     async with (
         open_messages(2, Random(1)) as messages,
         started(messages, 1) as one,

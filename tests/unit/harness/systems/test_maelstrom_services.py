@@ -21,14 +21,14 @@ def cas(store: Service, key: object, old: object, new: object, **more: bool) -> 
 
 
 @pytest.mark.parametrize("name", ["lin-kv", "seq-kv", "lww-kv"])
-def test_a_store_says_by_number_why_it_refuses(name: str) -> None:
+def test_a_store_rejects_a_request_with_an_error_code(name: str) -> None:
     store = services()[name]
     assert ask(store, "read", key=1)["code"] == 20
     assert cas(store, 1, 1, 2)["code"] == 20
     assert ask(store, "append", key=1)["code"] == 10
 
 
-def test_lin_kv_replaces_what_was_expected_and_nothing_else() -> None:
+def test_lin_kv_replaces_only_the_expected_value() -> None:
     store = services()["lin-kv"]
     assert ask(store, "write", key=[1, "a"], value=1) == {"type": "write_ok"}
     assert cas(store, [1, "a"], True, 2)["code"] == 22, "1 is not true"
@@ -42,7 +42,7 @@ def test_a_cas_creates_a_key_if_it_is_asked_to() -> None:
     assert cas(store, 1, 1, 2, create_if_not_exists=True)["code"] == 22
 
 
-def test_seq_kv_may_show_the_past_and_never_goes_back_in_it() -> None:
+def test_seq_kv_reads_may_be_stale_but_are_monotonic() -> None:
     store, seen, stale = services()["seq-kv"], 0, 0
     ask(store, "write", key=1, value=0)
     for value in range(1, 200):
@@ -58,7 +58,7 @@ def test_seq_kv_may_show_the_past_and_never_goes_back_in_it() -> None:
     assert stale, "else it is lin-kv"
 
 
-def test_lww_kv_forgets_what_others_have_written() -> None:
+def test_lww_kv_may_lose_writes() -> None:
     store = services()["lww-kv"]
     answers = []
     for value in range(50):
