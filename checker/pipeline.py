@@ -31,7 +31,7 @@ from gong.checker.input.scope import judged, nothing_judged, place_of_incomparab
 from gong.checker.input.suspect_answers import reject_ambiguous_results
 from gong.checker.input.unkeyed import ObjectNames
 from gong.checker.limits import LimitReached, is_over, limited, watched
-from gong.checker.model import Model, is_ours
+from gong.checker.model import CAUSAL, Model, is_ours
 from gong.checker.values import IncomparableError
 from gong.checker.verdict import (
     Invalid,
@@ -97,7 +97,7 @@ def run(
     meter = _start_meter(budget, model, options)
     names = ObjectNames(model)
     decision = _decide(history, model, meter, options, names)
-    if isinstance(decision, Unshrunk | NotLinearizable):
+    if isinstance(decision, Unshrunk | NotLinearizable | Invalid):
         # These mistakes in the input can only cause a false violation, so other verdicts skip the work.
         names.refuse_violation()
         _guard(names.history, model, decision.found if isinstance(decision, Unshrunk) else decision)
@@ -232,6 +232,12 @@ def _without_engines(
         return chosen
     if chosen is not model:
         return recheck(chosen, meter.rest(), proposed=options.proposed)
+    if options.consistency == CAUSAL:
+        from gong.checker.causal.decide import check_causal  # noqa: PLC0415 - see above
+
+        reject_ambiguous_results(history, model)
+        linearize = partial(recheck, model, meter, consistency="linearizable", shrink=False)
+        return check_causal(_listed(history), model, options.engine, linearize)
     if options.proposed is not None:
         from gong.checker.proposed import verified  # noqa: PLC0415 - see above
 

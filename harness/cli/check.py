@@ -98,7 +98,8 @@ def _assumption(name: str, claim: str) -> Callable[[_Command], _Command]:
         "The guarantee to check. linearizable: the order respects real time. sequential: it "
         "respects only the order in which each process or session issued its operations. mdl: it "
         "respects both, and an operation takes effect only if all earlier operations of its "
-        "session do. Some models have other guarantees instead. For transactions, it is an "
+        "session do. causal (for registers and kv): no read misses a write that causally precedes "
+        "it. Some models have other guarantees instead. For transactions, it is an "
         "isolation level, such as read-committed, snapshot-isolation, serializable or their "
         "default, strict-serializable. Separate several levels with commas.  "
         "[default: linearizable, or the model's own guarantee]"
@@ -308,6 +309,9 @@ class _Options(NamedTuple):
             and not model.has_certificates
         ):
             raise InputError(f"--certificate: there are no certificates for the model {model.name}")
+        is_causal = specified.consistency == "causal" and not isinstance(model, GuaranteeModel)
+        if self.needs_certificate and is_causal:
+            raise InputError("--certificate: causal has certificates only for transactions")
         if not self.assumptions:
             return specified
         if model.name != _REGISTERS:

@@ -164,7 +164,7 @@ def test_an_engine_or_consistency_that_is_not_there_is_refused() -> None:
     with pytest.raises(UnsupportedError, match="expected one of auto, native, reference"):
         check([], REGISTER, engine="fast")
     with pytest.raises(UnsupportedError, match="expected one of linearizable, sequential, mdl"):
-        check([], REGISTER, consistency="causal")
+        check([], REGISTER, consistency="eventual")
     with pytest.raises(UnsupportedError, match=r"such as Budget\(time_limit_s=5\), not 5"):
         check([], REGISTER, budget=5)  # type: ignore[arg-type]
 

@@ -196,7 +196,7 @@ def test_initial_is_json(gong_check: GongCheck, tmp_path: Path) -> None:
         (("--model", "regster", GOOD), "expected one of register, cas-register, kv"),
         (("--model", "no.such:MODEL", GOOD), "cannot import no.such"),
         (("--model", "register", "--engine", "magic", GOOD), "'magic' is not one of"),
-        (("--model", "register", "--consistency", "causal", GOOD), "no consistency 'causal'"),
+        (("--model", "register", "--consistency", "eventual", GOOD), "no consistency 'eventual'"),
         (("--model", "register", "--time-limit", "0", GOOD), "0.0 is not in the range"),
         (("--model", "register", "--format", "xls", GOOD), "'xls' is not one of"),
     ],
