@@ -16,7 +16,7 @@ from gong.harness.faults.process import KillAll, KillOne, NodeFault
 
 _SYNC_DELAYS_S: Final = (0.02, 0.05, 0.15, 0.5)
 _TRANSIENT_SHARE: Final = 0.6
-_SPARED_READS: Final = (0, 0, 0, 1, 2, 4, 8)
+_SPARED_READS: Final = (0, 1, 2, 4, 8)
 """A recovery may get this far before its reads fail."""
 
 
@@ -69,7 +69,9 @@ class _Failure(NodeFault):
         is_short = error in ("full", "write-error") and random.choice([False, True])
         # The kernel retries a failed read, and most libraries retry the rest of a short write.
         times = (2 if is_read else random.randint(1, 1 + is_short)) if is_transient else None
-        after = random.choice(_SPARED_READS) if is_read else 0
+        spared = random.choice(_SPARED_READS) if is_read else 0
+        # A short recovery may need no further reads, and a run without any effect is undecided.
+        after = spared if cluster.run.fault_stats.effects.get(self.name) else 0
         cluster.begin(
             *nodes, details={"fault": error, "transient": is_transient, "short": is_short}
         )

@@ -25,6 +25,15 @@ async def test_errors_may_be_transient_and_only_read_errors_begin_with_a_restart
     assert seen == {(kind, lasts) for kind in kinds for lasts in (False, True)}
 
 
+async def test_no_read_is_spared_until_the_fault_has_had_an_effect():
+    for effects in ({}, {"disk-error": 1}):
+        cluster = cluster_with(disk := AsyncMock())
+        cluster.run.fault_stats.effects = effects
+        for seed in range(20):
+            await DiskErrors().inject(cluster, Random(seed))
+        assert any(call.kwargs["after"] for call in disk.inject.await_args_list) == bool(effects)
+
+
 async def test_the_first_power_cut_loses_everything_and_the_next_two_a_random_part():
     disk = AsyncMock(losses=[])
     disk.cut_power.return_value = nothing = Loss(0, 0, is_torn=False)
