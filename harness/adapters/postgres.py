@@ -92,6 +92,7 @@ class _Servers(Configurable):
     """A cluster in which the first node is always the primary and the others are standbys."""
 
     runs_remotely = False  # `set_up` runs initdb
+    start_timeout_s = 60.0  # initdb syncs about a thousand files, which is slow with disk faults
     settings: Mapping[str, str] | None = {}
 
     def set_up(self, node: Node) -> None:
