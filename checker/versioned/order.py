@@ -2,16 +2,18 @@
 
 The versions order the writes, and every other operation takes the earliest position that its result and
 real time allow. Only two things are guessed, both greedily: which write with unknown outcome made a
-version that nobody acknowledged, and which one made a cas fail although nobody saw its version.
+version that no write returned, and which one made a cas fail although no client saw its version. If
+the former is a cas, the version that it expected may be unseen too, and then needs a write of its own.
 """
 
-from bisect import bisect_right
+from bisect import bisect_right, insort
 from collections import deque
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
+from heapq import heappop, heappush
 from itertools import accumulate
 from math import inf
 
-from gong.checker.limits import watched
+from gong.checker.limits import check_limits, watched
 from gong.checker.values import token
 from gong.checker.versioned.versions import ANY, Versions, written_by
 from gong.history import Operation, Outcome
@@ -37,20 +39,29 @@ class _Unknown:
         self._writes: dict[Hashable, list[Operation]] = {}
         """By key, expected version (None for a put) and value, in the order of their calls."""
         self._used: set[int] = set()
+        self._expected: dict[Hashable, list[int]] = {}
+        """By key and value, the versions that a cas expected, in order."""
         for write in watched(versions.unknown):
             expected = versions.expected(write) if write.f == "cas" else None
             for value in (written_by(write), ANY):
                 self._writes.setdefault((token(write.key), expected, value), []).append(write)
+                if expected is not None:
+                    insort(self._expected.setdefault((token(write.key), value), []), expected)
+
+    def expected_between(self, key: Hashable, value: Hashable, low: int, high: int) -> list[int]:
+        """Return the versions strictly between two others from which a cas writes `value`."""
+        expected = self._expected.get((key, value), [])
+        return expected[bisect_right(expected, low) : bisect_right(expected, high - 1)]
 
     def candidates(
-        self, key: Hashable, previous: int, value: Hashable, deadline: int
+        self, key: Hashable, bases: Iterable[int | None], value: Hashable, deadline: int
     ) -> Iterator[Operation]:
-        """Yield a cas and a put, called before `deadline`, that can replace `previous` with `value`.
+        """Yield a write of `value`, called before `deadline`, for each expected version or None.
 
         For a known value this is the latest such write, which leaves the earlier ones for the versions
         that any value can fill. Those get the earliest.
         """
-        for expected in (previous, None):
+        for expected in bases:
             writes = self._writes.get((key, expected, value), [])
             count = bisect_right(writes, deadline, key=lambda write: write.call)
             for left in range(count, 0, -1):
@@ -66,15 +77,13 @@ class _Unknown:
 
 class _Order:
     def __init__(self, versions: Versions) -> None:
-        self._versions = versions
+        self._versions = versions.fork()
         self._unknown = _Unknown(versions)
-        self._writers = dict(versions.writers)
+        self._writers = self._versions.writers
         self._positions: dict[int, int] = {}
         """The position of each operation that has been called, by its index."""
         self._last_seen: dict[tuple[Hashable, int], int] = {}
         """The highest position at which a get saw each version of each key."""
-        self._replaced: dict[tuple[Hashable, int], int] = {}
-        """The versions that were replaced by a version that nobody saw, each with that version."""
         self._calls = [operation.call for operation in versions.by_call]
         self._limits: list[float] = []
         """For each operation by call, the lowest `Versions.limit` from that operation on."""
@@ -96,19 +105,26 @@ class _Order:
         versions = self._versions
         least = {o.index: low for o, low in zip(versions.by_call, versions.least, strict=True)}
         reached = list(accumulate((least[o.index] for o in watched(by_return)), max))
-        wanted = []
+        wanted: list[tuple[bool, int, Hashable, Hashable]] = []
         for version in versions.unwritten():
             claim = versions.claims.get(version)
             key, value, _ = claim or (token(versions.by_call[0].key), ANY, None)
-            wanted.append((value is ANY, version, key, value))
-        for _, version, key, value in watched(sorted(wanted, key=lambda one: one[:2])):
+            heappush(wanted, (value is ANY, version, key, value))
+        while wanted:
+            check_limits()
+            _, version, key, value = heappop(wanted)
             proof = by_return[min(bisect_right(reached, version - 1), len(by_return) - 1)]
             previous = versions.previous_on(key, version)
-            write = next(self._unknown.candidates(key, previous, value, proof.return_ or 0), None)
+            unseen = self._unknown.expected_between(key, value, previous, version)
+            bases = previous, None, *(one for one in unseen if one not in versions.claims)
+            write = next(self._unknown.candidates(key, bases, value, proof.return_ or 0), None)
             if write is None:
                 raise _NoOrder
             self._unknown.use(write)
             self._writers[version] = write
+            if write.f == "cas" and (expected := versions.expected(write)) != previous:
+                versions.guess(expected, write)
+                heappush(wanted, (True, expected, key, ANY))
 
     def _sweep(self, by_return: list[Operation]) -> None:
         """Give each operation its position, in the order of time."""
@@ -148,17 +164,18 @@ class _Order:
         """Return a version that replaced `expected` in time for the cas to fail."""
         end = mismatch.return_ or 0
         limit = self._limits[bisect_right(self._calls, end)]
-        known = self._replaced.get((key, expected)) or self._versions.next_on(key, expected)
+        known = self._versions.next_on(key, expected)
         if known < limit:
             return int(known)
         seen = self._last_seen.get((key, expected), expected)
-        for write in self._unknown.candidates(key, expected, ANY, end):
+        for write in self._unknown.candidates(key, (expected, None), ANY, end):
             version = max(seen, self._positions[write.index]) + 1
             while version in self._writers:
                 version += 1
             if version < limit:
                 self._unknown.use(write)
-                self._writers[version], self._replaced[key, expected] = write, version
+                self._writers[version] = write
+                self._versions.guess(version, write)
                 return version
         raise _NoOrder
 

@@ -5,8 +5,9 @@ the position at which it takes effect. A write of version 7 needs a position bel
 position 7. A get that returned version 7 needs a position from 7 up to the next version of its key.
 """
 
-from bisect import bisect_right
+from bisect import bisect_right, insort
 from collections.abc import Hashable, Sequence
+from copy import copy
 from math import inf
 from typing import Final, NamedTuple
 
@@ -56,9 +57,10 @@ class Versions:
             self.least.append(self.first)
             if operation.f not in READS:
                 self.unknown.append(operation)
-        self._of_key: dict[Hashable, list[int]] = {}
+        self.of_key: dict[Hashable, list[int]] = {}
+        """The claimed versions of each key, in order."""
         for version in watched(sorted(self.claims)):
-            self._of_key.setdefault(self.claims[version].key, []).append(version)
+            self.of_key.setdefault(self.claims[version].key, []).append(version)
 
     def _take(self, operation: Operation) -> int:
         """Record the claims of a completed operation, and return the lowest position after it."""
@@ -96,6 +98,19 @@ class Versions:
         elif known.value is ANY:
             self.claims[version] = claim
 
+    def fork(self) -> "Versions":
+        """Return a copy, to which `guess` can add without changing this index."""
+        other = copy(self)
+        other.writers, other.claims = dict(self.writers), dict(self.claims)
+        other.of_key = {key: list(known) for key, known in self.of_key.items()}
+        return other
+
+    def guess(self, version: int, by: Operation) -> None:
+        """Add a version that no completed operation showed, on the key of `by`."""
+        key = token(by.key)
+        self.claims[version] = Claim(key, ANY, by)
+        insort(self.of_key.setdefault(key, []), version)
+
     def expected(self, cas: Operation) -> int:
         """Return the version that a cas expected."""
         assert isinstance(self.model, VersionedStore)
@@ -103,13 +118,13 @@ class Versions:
 
     def next_on(self, key: Hashable, version: int) -> float:
         """Return the lowest known version of the key above `version`, or infinity."""
-        known = self._of_key.get(key, ())
+        known = self.of_key.get(key, ())
         place = bisect_right(known, version)
         return known[place] if place < len(known) else inf
 
     def previous_on(self, key: Hashable, version: int) -> int:
         """Return the highest known version of the key below `version`."""
-        known = self._of_key.get(key, ())
+        known = self.of_key.get(key, ())
         place = bisect_right(known, version - 1)
         return known[place - 1] if place else self.first
 
