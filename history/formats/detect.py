@@ -76,6 +76,8 @@ _MODULES: Final = {
     "gong": "gong.history.formats.jsonl",
     "jepsen-log": "gong.history.formats.jepsen_log",
     "limo-hist": "gong.history.formats.limo",
+    "plume": "gong.history.formats.plume",
+    "awdit": "gong.history.formats.awdit",
     "kv-edn-lines": "gong.history.formats.kv_edn_lines",
     "jepsen-edn": "gong.history.formats.jepsen_edn",
     "csv": "gong.history.formats.tables",

@@ -1,0 +1,44 @@
+"""Read the format of AWDIT's tests, in which each line is `w KEY VALUE` or `r KEY VALUE`.
+
+A line of hyphens ends a transaction, and a line of equals signs also ends its session. Keys have no
+initial value, so the file has a write for every value that it reads.
+"""
+
+import re
+from typing import BinaryIO, Final
+
+from gong.history.errors import HistoryError
+from gong.history.formats.sessions import Listed, history_of_sessions
+from gong.history.formats.text import decoded, whole
+from gong.history.history import History
+
+NAME: Final = "awdit"
+
+_MICRO_OPERATION: Final = re.compile(r"([rw])[ \t]+([0-9]{1,20})[ \t]+([0-9]{1,20})")
+
+
+def recognises(head: str) -> bool:
+    """Return whether the first line after any separators is a micro-operation."""
+    return _MICRO_OPERATION.fullmatch(head.lstrip("=-\n").partition("\n")[0].strip()) is not None
+
+
+def read(file: BinaryIO, *, source: str | None = None) -> History:
+    """Read a whole file."""
+    transactions: list[Listed] = []
+    session, is_open = 0, False
+    lines = decoded(whole(file, source), source).split("\n")
+    for line, text in enumerate(map(str.strip, lines), start=1):
+        if micro := _MICRO_OPERATION.fullmatch(text):
+            if not is_open:
+                transactions.append(Listed(line, session, []))
+            transactions[-1].micro_operations.append([micro[1], int(micro[2]), int(micro[3])])
+            is_open = True
+        elif set(text) in ({"-"}, {"="}):
+            session, is_open = session + text.startswith("="), False
+        elif text:
+            raise HistoryError(
+                "expected `r KEY VALUE` or `w KEY VALUE` with integers, `-----` or `=====`",
+                line,
+                source,
+            )
+    return history_of_sessions(transactions, NAME, source)

@@ -1,0 +1,49 @@
+"""The formats of Plume and AWDIT."""
+
+from io import BytesIO
+
+import pytest
+
+from gong.history import HistoryError, Outcome, load
+
+
+def rows(text):
+    history = load(BytesIO(text.encode()))
+    assert not history.has_invocations
+    return [(o.line, o.process, o.value, o.outcome is Outcome.OK) for o in history.operations]
+
+
+def test_plume_has_interleaved_transactions_aborted_writes_and_keys_that_start_as_zero():
+    text = "w(1,5,0,7)\r\nr(1,0,1,3)\n\nw(2,0,0,7)\nw(1,6,0,-1)\nr(1,6,0,-1)\nr(2,0,1,3)"
+    assert rows(text) == [
+        (1, 0, [["w", 1, 5], ["w", 2, 0]], True),
+        (2, 1, [["r", 1, None], ["r", 2, 0]], True),
+        (5, 0, [["w", 1, 6]], False),
+    ]
+
+
+def test_a_long_plume_file_keeps_its_line_numbers():
+    text = "".join(f"w(1,{n},0,{n})\n" for n in range(1, 9000))
+    assert [row[0] for row in rows(text)] == list(range(1, 9000))
+
+
+def test_awdit_separates_transactions_and_sessions():
+    assert rows("w 0 0\nw 1 1\n-----\nr 0 0\n=====\n\nr 1 1") == [
+        (1, 0, [["w", 0, 0], ["w", 1, 1]], True),
+        (4, 0, [["r", 0, 0]], True),
+        (7, 1, [["r", 1, 1]], True),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("text", "complaint"),
+    [
+        ("w(1,1,0,0)\nr(1,1,0", "four integers"),
+        ("w(1,1,0,0)\nr(1,x,0,0)\n", "four integers"),
+        ("w(1,1,0,0)\nr(1,1,1,0)\n", "line 1 puts it in session 0"),
+        ("w 1 1\nr 1\n", "expected `r KEY VALUE`"),
+    ],
+)
+def test_a_malformed_line_is_refused_with_its_number(text, complaint):
+    with pytest.raises(HistoryError, match=f":2: .*{complaint}"):
+        rows(text)
