@@ -2,6 +2,7 @@
 
     python -m benchmarks.transactions lists [--sizes 100000,1000000] [--format edn] [--keep DIR]
     python -m benchmarks.transactions registers [--sizes 3000,30000]
+    python -m benchmarks.transactions levels [--sizes 10000,100000] [--awdit PROGRAM]
     python -m benchmarks.transactions agreement [--seeds 20000]
 
 `lists` and `registers` write the histories of a simulated database at several settings, and
@@ -9,6 +10,9 @@ run `gong check` on each in a process of its own, at strict-serializable. CPU ti
 those of the whole process, so they include starting Python and loading the file. Only the first
 setting gives a valid history. The second adds a last read that misses all writes to the first key,
 which puts the whole history into one strongly connected component.
+
+`levels` checks valid register histories: those of 200 clients at strict-serializable, and one of a
+million micro-operations in Plume's format at the three levels that AWDIT checks too.
 
 `agreement` checks small random histories of both models. For all levels, the reference must agree with
 enumeration and the native analysis with the reference, and the verifier must accept the certificate.
@@ -31,6 +35,12 @@ from tests.support.transactions_agreement import compare
 
 SETTINGS: Final = ("serializable", "one-stale-read", "standby", "snapshot", "read-committed")
 
+AWDIT_LEVELS: Final = {
+    "strong-session-monotonic-atomic-view": "read-committed",
+    "strong-session-read-atomic": "read-atomic",
+    "causal": "causal",
+}
+
 _TO_EDN: Final = str.maketrans({",": None, '"': None})
 
 
@@ -49,6 +59,19 @@ def lines_of(steps: Iterator[Step], suffix: str) -> Iterator[str]:
         yield "]\n"
 
 
+def plume_lines(steps: Iterator[Step]) -> Iterator[str]:
+    """Yield the ok transactions one session after the other, as AWDIT writes them."""
+    done = sorted((step for step in steps if step[0] == "ok"), key=lambda step: step[1])
+    for number, (_, session, micros) in enumerate(done):
+        yield from (f"{f}({key},{value or 0},{session},{number})\n" for f, key, value in micros)
+
+
+def write_once(path: Path, lines: Iterator[str]) -> None:
+    if not path.exists():
+        with path.open("w") as file:
+            file.writelines(lines)
+
+
 def steps_of(setting: str, size: int, *, has_lists: bool) -> Iterator[Step]:
     is_stale = setting == "one-stale-read"
     yield from Database("serializable" if is_stale else setting, has_lists).run(size)
@@ -56,15 +79,22 @@ def steps_of(setting: str, size: int, *, has_lists: bool) -> Iterator[Step]:
         yield kind, -1, [["r", 0, None]]
 
 
-def measure(path: Path, model: str) -> str:
-    """Run `gong check`, and return the cells of its row."""
-    command = [sys.executable, "-m", "gong", "check", str(path), "--model", model, "--json"]
+def run(*command: str | Path) -> tuple[bytes, float]:
+    """Return the output of a command, and its CPU time in seconds."""
     with subprocess.Popen(command, stdout=subprocess.PIPE) as process:  # noqa: S603 - our own command
         assert process.stdout is not None
-        result = json.loads(process.stdout.read())
+        output = process.stdout.read()
         _, _, usage = os.wait4(process.pid, 0)
+    return output, usage.ru_utime + usage.ru_stime
+
+
+def measure(path: Path, model: str, level: str = "strict-serializable") -> str:
+    """Run `gong check`, and return the cells of its row."""
+    options = "--model", model, "--consistency", level, "--json"
+    output, seconds = run(sys.executable, "-m", "gong", "check", path, *options)
+    result = json.loads(output)
     return (
-        f"{usage.ru_utime + usage.ru_stime:.2f} | {result['peak_rss_mb']:.0f} | "
+        f"{seconds:.2f} | {result['peak_rss_mb']:.0f} | "
         f"{', '.join(result['not']) or 'none'} | {', '.join(result['satisfies'])}"
     )
 
@@ -77,12 +107,33 @@ def speed(args: argparse.Namespace, directory: Path) -> None:
     for size in map(int, (args.sizes or sizes).split(",")):
         for setting in args.settings.split(","):
             path = directory / f"{args.what}-{setting}-{size}.{args.format}"
-            if not path.exists():
-                steps = steps_of(setting, size, has_lists=has_lists)
-                with path.open("w") as file:
-                    file.writelines(lines_of(steps, args.format))
+            write_once(path, lines_of(steps_of(setting, size, has_lists=has_lists), args.format))
             cells = f"{path.stat().st_size / 1e6:.0f} | {measure(path, model.name)}"
             print(f"| {size} | {setting} | {cells} |", flush=True)
+
+
+def levels(args: argparse.Namespace, directory: Path) -> None:
+    print("| history | CPU, s | peak, MB | ruled out | proved | AWDIT's CPU, s |")
+    print("|---|---|---|---|---|---|")
+    for size in map(int, (args.sizes or "10000,100000").split(",")):
+        for name, keys, writes in (("short-lived", 10, 32), ("fixed", 100, None)):
+            database = Database(has_lists=False, clients=200, keys=keys, writes_per_key=writes)
+            path = directory / f"{name}-{size}.{args.format}"
+            write_once(path, lines_of(database.run(size), args.format))
+            print(
+                f"| {size} on {keys} {name} keys | {measure(path, REGISTERS.name)} | |", flush=True
+            )
+    database = Database(
+        has_lists=False, clients=100, keys=10_000, writes_per_key=None, length_max=15, unknown=0
+    )
+    path = directory / "sessions.txt"
+    write_once(path, plume_lines(database.run(125_000)))
+    for level, theirs in AWDIT_LEVELS.items():
+        other = f"{run(args.awdit, 'check', '-i', theirs, path)[1]:.2f}" if args.awdit else ""
+        print(
+            f"| 125000 in 100 sessions | {measure(path, REGISTERS.name, level)} | {other} |",
+            flush=True,
+        )
 
 
 def agreement(seeds: int) -> None:
@@ -99,20 +150,21 @@ def agreement(seeds: int) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("what", choices=("lists", "registers", "agreement"))
+    parser.add_argument("what", choices=("lists", "registers", "levels", "agreement"))
     parser.add_argument("--sizes")
     parser.add_argument("--settings", default=",".join(SETTINGS))
     parser.add_argument("--format", choices=("edn", "jsonl", "json"), default="edn")
     parser.add_argument(
         "--keep", type=Path, help="a directory in which to keep and reuse the files"
     )
+    parser.add_argument("--awdit", type=Path, help="the program to compare with")
     parser.add_argument("--seeds", type=int, default=20_000)
     args = parser.parse_args()
     if args.what == "agreement":
         agreement(args.seeds)
         return
     with tempfile.TemporaryDirectory(prefix="transactions-") as directory:
-        speed(args, args.keep or Path(directory))
+        (levels if args.what == "levels" else speed)(args, args.keep or Path(directory))
 
 
 if __name__ == "__main__":

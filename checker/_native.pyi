@@ -1,6 +1,8 @@
 # Type stubs for the compiled module, with one section for each folder of checker/native.
 
 # native/search/bindings.cpp, called by checker/search/lowering.py
+from typing import TypeAlias
+
 from gong.checker.columnar.operations import View
 from gong.checker.limits import Watch
 from gong.checker.orders.native import Lowered as LoweredOrders, Step as StepOrders
@@ -192,9 +194,18 @@ class Swept:
 def sweep(view: View, narrow_above: int, way: int, watch: Watch, /) -> Swept | None: ...
 
 # native/transactions/bindings.cpp, called by checker/transactions/native.py
-class ListAnalysis:
+# Lists of edges with the fields of `Edge`, in which keys are JSON.
+_EdgeLists: TypeAlias = list[list[tuple[int, int, int, bytes, int, int]]]
+
+class TransactionAnalysis:
     def __init__(
-        self, columns: object, calls: memoryview[int], returns: memoryview[int], watch: Watch, /
+        self,
+        columns: object,
+        calls: memoryview[int],
+        returns: memoryview[int],
+        has_lists: bool,
+        watch: Watch,
+        /,
     ) -> None: ...
     # None if the history was read. Otherwise the transactions that could not be, if any are to blame.
     @property
@@ -205,11 +216,15 @@ class ListAnalysis:
     def anomalies(
         self,
     ) -> list[tuple[str, int, list[tuple[list[tuple[int, int]], int, list[int]]]]]: ...
-    # Each class, ordering, total and examples. An edge has the first fields of `Edge`; keys are JSON.
+    # Each class up to `mildest`, with its ordering, total and examples.
     def cycles(
-        self, is_dirty: bool, watch: Watch, /
-    ) -> list[tuple[int, int, int, list[list[tuple[int, int, int, bytes, int]]]]]: ...
+        self, is_dirty: bool, mildest: int, watch: Watch, /
+    ) -> list[tuple[int, int, int, _EdgeLists]]: ...
     # A key that gives no order at read uncommitted, or null. `cycles` must have run with `is_dirty`.
     def contradictory(self) -> bytes: ...
-    # A replayed schedule as 32-bit integers, or None if it needs a search.
-    def schedule(self, reads: int, ordering: int, watch: Watch, /) -> bytes | None: ...
+    # The numbers of writes whose order is open, and of their keys.
+    def unordered(self) -> tuple[int, int]: ...
+    # A replayed schedule as 32-bit integers, or the cycles and lemmas of a proof, or neither.
+    def attempt(
+        self, reads: int, visible: int | None, ordering: int, steps_max: int, watch: Watch, /
+    ) -> tuple[bytes | None, _EdgeLists, _EdgeLists]: ...

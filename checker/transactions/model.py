@@ -33,8 +33,8 @@ class TransactionModel(GuaranteeModel):
 
     def analyse(self, history: History, engine: str, rules: Sequence[KeyRule] = ()) -> Analysis:
         """Return the fastest analysis that handles the history and the assumptions."""
-        is_native = self.name == LIST_APPEND and engine != "reference"
-        native = native_analysis(history) if is_native else None
+        is_native = engine != "reference" and not rules
+        native = native_analysis(history, self.name) if is_native else None
         return native or Reference(history.operations, self.name, rules)
 
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:

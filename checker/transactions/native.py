@@ -1,17 +1,20 @@
-"""The analysis of lists in C++, which works on columns and creates no object per transaction.
+"""The analysis in C++, which works on columns and creates no object per transaction.
 
-Whatever it does not decide goes to the reference: input that is unusual or wrong, and the searches
-that consistent view and, rarely, snapshot isolation need.
+Whatever it does not decide goes to the reference: input that is unusual or wrong, and the search
+that consistent view needs.
 """
 
 from collections.abc import Hashable, Iterator, Sequence
 from functools import cached_property
+from itertools import pairwise, starmap
+from operator import le
 from typing import TYPE_CHECKING, Final
 
 import msgspec
+from msgspec.structs import replace
 
 from gong.checker.isolation import Base, CycleClass, Level, Ordering
-from gong.checker.limits import Watch, is_over
+from gong.checker.limits import Watch, is_over, watched
 from gong.checker.native_part import native_part
 from gong.checker.transactions.cycles import simplified
 from gong.checker.transactions.found import (
@@ -22,9 +25,11 @@ from gong.checker.transactions.found import (
     Scheduled,
     Sighting,
     contradiction,
+    unordered,
 )
 from gong.checker.transactions.graph import Edge
 from gong.checker.transactions.parsing import LIST_APPEND
+from gong.checker.transactions.proofs import completed, refutation
 from gong.checker.transactions.reference import Reference
 from gong.checker.values import token
 from gong.history import History, Operation, Outcome
@@ -32,11 +37,15 @@ from gong.history.columns import OUTCOMES, Columns
 from gong.history.files.columnar import columns_of
 
 if TYPE_CHECKING:
-    from gong.checker._native import ListAnalysis
+    from gong.checker._native import TransactionAnalysis, _EdgeLists
+
+_VISIBLE: Final = {Base.MONOTONIC_ATOMIC_VIEW: 0, Base.READ_ATOMIC: 1, Base.CAUSAL: 2}
+"""The values of `Visible` in `native/transactions/inference.hpp`."""
 
 _READS: Final = {
     Base.READ_UNCOMMITTED: 0,
     Base.READ_COMMITTED: 1,
+    **dict.fromkeys(_VISIBLE, 1),
     Base.CURSOR_STABILITY: 1,  # its only further condition, lost-update, does not involve the order
     Base.SNAPSHOT_ISOLATION: 2,
     Base.REPEATABLE_READ: 3,
@@ -44,29 +53,36 @@ _READS: Final = {
 }
 """The values of `Reads` in `native/transactions/inference.hpp`."""
 
-_UNREQUESTED_MAX: Final = 20_000
+_SPEEDUP: Final = 40
+"""The native search gets this many times the steps of the reference, because they take less time."""
+
+_UNREQUESTED_MAX: Final = 5_000
 """A longer history goes to the reference only for the requested level, because that takes seconds."""
 
 
-def native_analysis(history: History) -> "Native | None":
-    """Return the analysis of a history of lists, or None if only the reference can make it.
+def native_analysis(history: History, model: str) -> "Native | None":
+    """Return the analysis of a history, or None if only the reference can make it.
 
     Raises:
-        OperationError: the operations are not transactions on lists.
+        OperationError: the operations are not transactions of the model.
     """
-    analyse, columns = native_part("ListAnalysis"), history.columns
+    analyse, columns = native_part("TransactionAnalysis"), history.columns
     if analyse is None:
         return None
-    if columns is None:
-        columns = columns_of(list(history.operations), is_over)
+    operations = history.operations
+    if columns is None or not all(starmap(le, pairwise(columns.points[0]))):
+        operations = sorted(watched(operations), key=lambda operation: operation.call)
+        columns = columns_of([replace(o, index=at) for at, o in enumerate(operations)], is_over)
     if columns is None or columns.native.key is not None or columns.native.seq is not None:
         return None
     with Watch() as watch:
-        lists: ListAnalysis = analyse(columns.native, *columns.points[:2], watch)
-    if lists.declined is None:
-        return Native(history.operations, columns, lists)
+        native: TransactionAnalysis = analyse(
+            columns.native, *columns.points[:2], model == LIST_APPEND, watch
+        )
+    if native.declined is None:
+        return Native(operations, columns, native, model)
     # If the input is wrong, these few transactions show it, and the reference words the error.
-    Reference([history.operations[at] for at in sorted(set(lists.declined))], LIST_APPEND)
+    Reference([operations[at] for at in sorted(set(native.declined))], model)
     return None
 
 
@@ -74,54 +90,71 @@ class Native:
     """An `Analysis`."""
 
     def __init__(
-        self, operations: Sequence[Operation], columns: Columns, lists: "ListAnalysis"
+        self,
+        operations: Sequence[Operation],
+        columns: Columns,
+        native: "TransactionAnalysis",
+        model: str,
     ) -> None:
-        self._columns = columns  # `lists` borrows their memory
-        self._lists = lists
+        self._columns = columns  # `native` borrows their memory
+        self._native, self._model = native, model
         self.operations: Final = operations
         ok = bytes(columns.native.outcome).count(OUTCOMES.index(Outcome.OK))
-        self.counts: Final = ok, *lists.counts()
+        self.counts: Final = ok, *native.counts()
 
     @cached_property
     def _reference(self) -> Reference:
-        return Reference(self.operations, LIST_APPEND)
+        return Reference(self.operations, self._model)
 
     def anomalies(self, mildest: CycleClass) -> Iterator[Found]:
         """See `Analysis`."""
-        del mildest
-        for name, total, examples in self._lists.anomalies():
+        for name, total, examples in self._native.anomalies():
             sightings = [
                 Sighting(tuple(reads), at, tuple(others)) for reads, at, others in examples
             ]
             yield Found(name, total, sightings)
-        yield from self._cycles(is_dirty=False)
+        yield from self._cycles(mildest, is_dirty=False)
 
     def write_cycles(self) -> Iterator[Found]:
         """See `Analysis`."""
-        return self._cycles(is_dirty=True)
+        return self._cycles(CycleClass.G0, is_dirty=True)
 
-    def _cycles(self, *, is_dirty: bool) -> Iterator[Found]:
+    def _cycles(self, mildest: CycleClass, *, is_dirty: bool) -> Iterator[Found]:
         with Watch() as watch:
-            found = self._lists.cycles(is_dirty, watch)
+            found = self._native.cycles(is_dirty, mildest, watch)
         for cycle_class, ordering, total, examples in found:
-            cycles = ([Edge(*e[:3], _key(e[3]), e[4]) for e in edges] for edges in examples)
-            proofs = [Proof([simplified(cycle, len(self.operations))]) for cycle in cycles]
+            proofs = [
+                completed(Proof([cycle]), self.operations, self._model)
+                for cycle in self._simplified(examples)
+            ]
             yield Found(CycleClass(cycle_class).anomaly(Ordering(ordering)), total, proofs)
+
+    def _simplified(self, cycles: "_EdgeLists") -> list[list[Edge]]:
+        decoded = ([Edge(*e[:3], _key(e[3]), *e[4:]) for e in edges] for edges in watched(cycles))
+        return [simplified(cycle, len(self.operations)) for cycle in decoded]
 
     def attempt(self, level: Level, effort: Effort) -> Scheduled | Found | Open:
         """See `Analysis`."""
         if level.base is Base.READ_UNCOMMITTED:
-            key = _key(self._lists.contradictory())
+            key = _key(self._native.contradictory())
             if key is not None:
                 return contradiction(key)
-        if level.base in _READS:
-            with Watch() as watch:
-                order = self._lists.schedule(_READS[level.base], level.ordering, watch)
-            if order is not None:
-                return Scheduled(memoryview(order).cast("i"))
-        if effort is Effort.FULL or len(self.operations) <= _UNREQUESTED_MAX:
-            return self._reference.attempt(level, effort)
-        return Open("the order of the appends that no transaction read is unknown")
+        if level.base not in _READS:
+            if effort is Effort.FULL or len(self.operations) <= _UNREQUESTED_MAX:
+                return self._reference.attempt(level, effort)
+            return unordered(*self._native.unordered())
+        steps = _SPEEDUP * effort.steps(len(self.operations))
+        with Watch() as watch:
+            order, cycles, lemmas = self._native.attempt(
+                _READS[level.base], _VISIBLE.get(level.base), level.ordering, steps, watch
+            )
+        if order is not None:
+            return Scheduled(memoryview(order).cast("i"))
+        if not cycles:
+            return unordered(*self._native.unordered())
+        assumptions = [[(_key(e[3]), *e[:2]) for e in lemma] for lemma in watched(lemmas)]
+        proof = Proof(self._simplified(cycles), assumptions)
+        return refutation(level, proof, self.operations, self._model)
 
 
 def _key(text: bytes) -> Hashable:

@@ -1,6 +1,6 @@
 """Decide the requested levels, and then as many of the other levels as a little effort allows."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from gong.checker.isolation import (
@@ -49,8 +49,7 @@ class Survey:
     def _run(self, requested: Sequence[Level]) -> None:
         searched = list(filter(_may_search, requested))
         is_wide = bool(searched) or len(self.analysis.operations) <= SURVEYED_MAX
-        for found in self.analysis.anomalies(CycleClass.G2 if is_wide else CycleClass.G1C):
-            self.found[found.name] = found
+        self._note(self.analysis.anomalies(CycleClass.G2 if is_wide else CycleClass.G1C))
         self.unknown = dict.fromkeys(searched, "the search for a schedule did not end")
         for level in requested:
             if level not in searched:
@@ -72,13 +71,20 @@ class Survey:
                 self._attempt(level, Effort.EXTRA)
                 has_given_up = has_given_up or self.holds(level) is None
 
+    def _note(self, anomalies: Iterable[Found]) -> set[str]:
+        """Keep the anomalies, except those that need real time if there is none. Return their names."""
+        names = set()
+        for found in anomalies:
+            if self.levels[0].forbids(found.name):
+                self.found[found.name] = found
+                names.add(found.name)
+        return names
+
     def _attempt(self, level: Level, effort: Effort) -> None:
         if self.holds(level) is not None:
             return
         if level.base is Base.READ_UNCOMMITTED and self._write_cycles is None:
-            cycles = {found.name: found for found in self.analysis.write_cycles()}
-            self.found |= cycles
-            self._write_cycles = set(cycles)
+            self._write_cycles = self._note(self.analysis.write_cycles())
             if self.refutations(level):
                 return
         match result := self.analysis.attempt(level, effort):

@@ -157,7 +157,9 @@ class Database:
     seed: int = 0
     clients: int = 10
     keys: int = 10
-    writes_per_key: int = 32
+    writes_per_key: int | None = 32
+    """The number of writes after which a new key replaces a key."""
+    length_max: int = 4
     unknown: float = 0.01
     """The share of transactions whose response is lost. Half of them commit."""
     _versions: dict[int, list[tuple[int, int]]] = field(default_factory=dict)
@@ -184,7 +186,7 @@ class Database:
         )
         for _ in range(transactions):
             micros: list[list[Any]] = []
-            for slot in rng.choices(range(self.keys), k=rng.randint(1, 4)):
+            for slot in rng.choices(range(self.keys), k=rng.randint(1, self.length_max)):
                 if rng.random() < 0.5:
                     micros.append(["r", live[slot], None])
                     continue
@@ -221,8 +223,10 @@ class Database:
 
     def _read(self, key: int, snapshot: int, done: list[list[Any]]) -> list[int] | int | None:
         own = [value for f, other, value in done if f != "r" and other == key]
-        found = [value for commit, value in self._versions.get(key, ()) if commit <= snapshot] + own
-        return found if self.has_lists else found[-1] if found else None
+        versions = self._versions.get(key, [])
+        if self.has_lists:
+            return [value for commit, value in versions if commit <= snapshot] + own
+        return own[-1] if own else next((v for at, v in reversed(versions) if at <= snapshot), None)
 
     def _commit(self, done: list[list[Any]], snapshot: int) -> bool:
         writes = [(key, value) for f, key, value in done if f != "r"]

@@ -6,7 +6,7 @@ from typing import Any
 
 from gong.checker import Findings, Invalid, Model, Undecided, Valid, check
 from gong.checker.columnar.operations import IS_NATIVE
-from gong.checker.isolation import LEVEL_NAMES
+from gong.checker.isolation import CYCLES, LEVEL_NAMES
 from gong.checker.transactions.results import Isolation
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
@@ -21,7 +21,7 @@ def certified(
     """Check a history, and require the verifier to accept the certificate of the verdict."""
     verdict = check(operations, model, consistency=level, engine=engine)
     assert isinstance(verdict, Valid | Invalid | Undecided)
-    is_native = IS_NATIVE and model is LISTS and engine != "reference"
+    is_native = IS_NATIVE and "+" not in level and engine != "reference"
     assert list(verdict.statistics.engines) == ["native" if is_native else "reference"]
     if not isinstance(verdict, Undecided):
         assert verify(operations, certify(operations, verdict, model=model.name), model) is None
@@ -50,12 +50,16 @@ def compare(
     # Read uncommitted allows reads that contradict each other, and they leave it undecided.
     assert not undecided or "incompatible-order" in found.counts, seed
     assert all(name.endswith("read-uncommitted") for name in undecided), seed
-    if model is LISTS:
+    if not rules:
         assert facts(certified(operations, model, level).findings) == facts(found), seed
     return found
 
 
 def facts(found: Findings | None) -> dict[str, Any]:
-    """Return what both engines must find. They may choose different examples."""
-    assert found is not None
-    return {name: value for name, value in found.as_json().items() if name != "anomalies"}
+    """Return what both engines must find. They may choose different examples.
+
+    Their searches may also refute a level with different cycles, so those names are left out.
+    """
+    assert isinstance(found, Isolation)
+    counts = {name: n for name, n in found.counts.items() if name not in CYCLES or n > 1}
+    return found.as_json() | {"anomalies": None, "anomaly_counts": counts}

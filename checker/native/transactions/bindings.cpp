@@ -1,4 +1,4 @@
-// Exposes the analysis of list-append transactions to `checker/transactions/native.py`.
+// Exposes the analysis of transactions to `checker/transactions/native.py`.
 #include "common/bindings.hpp"
 
 #include <nanobind/stl/optional.h>
@@ -36,7 +36,7 @@ class Analysis {
  public:
   using Points = nb::ndarray<const std::int32_t, nb::ndim<1>, nb::c_contig>;
 
-  Analysis(const Columns& columns, const Points& calls, const Points& returns, nb::handle limits)
+  Analysis(const Columns& columns, const Points& calls, const Points& returns, bool has_lists, nb::handle limits)
       : times_{
             {calls.data(), calls.size()}, {returns.data(), returns.size()}, {columns.process.data(), columns.size()}} {
     if (calls.size() != columns.size() || returns.size() != columns.size())
@@ -44,7 +44,7 @@ class Analysis {
     watched(limits, [&](const Poll& poll) {
       try {
         if (!std::ranges::is_sorted(times_.calls)) throw Declined{};
-        lists_.emplace(columns, poll);
+        parsed_.emplace(columns, has_lists, poll);
       } catch (Declined& why) {
         declined = std::move(why.transactions);
       }
@@ -52,81 +52,95 @@ class Analysis {
   }
 
   std::pair<std::size_t, std::size_t> counts() const {
-    return {std::ranges::count(lists_.value().committed, 1), lists_->keys.size()};
+    return {std::ranges::count(parsed_.value().committed, 1), parsed_->keys.size()};
   }
 
   nb::list anomalies() const {
     nb::list found;
-    for (const auto& [name, sightings] : lists_.value().anomalies)
+    for (const auto& [name, sightings] : parsed_.value().anomalies)
       found.append(nb::make_tuple(name, sightings.total, sightings.examples));
     return found;
   }
 
-  nb::list cycles(bool is_dirty, nb::handle limits) {
+  nb::list cycles(bool is_dirty, int mildest, nb::handle limits) {
     std::vector<Cycles> found;
     watched(limits, [&](const Poll& poll) {
       const Inferred& known = inferred(is_dirty, poll);
-      found = find_cycles(known.graph, known.roots, poll);
+      found = find_cycles(known.graph, known.roots, mildest, poll);
     });
     nb::list result;
-    for (const Cycles& cycles : found) {
-      nb::list examples;
-      for (const auto& cycle : cycles.examples) {
-        nb::list edges;
-        for (const Edge& edge : cycle) {
-          const Id reader = edge.kind == kWw ? inferred_[is_dirty]->readers[edge.key] : kNobody;
-          edges.append(nb::make_tuple(edge.source, edge.target, edge.kind, key_text(edge.key), reader));
-        }
-        examples.append(edges);
-      }
-      result.append(nb::make_tuple(cycles.cycle_class, cycles.ordering, cycles.total, examples));
-    }
+    for (const Cycles& cycles : found)
+      result.append(
+          nb::make_tuple(cycles.cycle_class, cycles.ordering, cycles.total, listed(cycles.examples, is_dirty)));
     return result;
   }
 
   nb::bytes contradictory() const { return key_text(inferred_[true].value().contradictory); }
 
-  std::optional<nb::bytes> schedule(int level, int ordering, nb::handle limits) {
+  std::pair<std::size_t, std::size_t> unordered() const {
+    return {inferred_[false].value().unordered_writes, inferred_[false]->unordered_keys};
+  }
+
+  nb::tuple attempt(int level, std::optional<int> visible, int ordering, std::int64_t steps_max, nb::handle limits) {
     const auto reads = static_cast<Reads>(level);
-    std::optional<std::vector<Id>> order;
+    Attempt found;
     watched(limits, [&](const Poll& poll) {
-      order = inferred(reads == Reads::uncommitted, poll).schedule(reads, ordering, poll);
-      if (order && !replays(*lists_, times_, *order, reads, ordering, poll))
+      const Inferred& known = inferred(reads == Reads::uncommitted, poll);
+      const unsigned kinds = (reads >= Reads::snapshot ? kData : kWw | kWr) | kOrderingKinds[ordering];
+      found = visible ? order_visible_writes(*parsed_, times_, known, static_cast<Visible>(*visible), ordering, poll)
+                      : search(*parsed_, known, {known.graph, kinds, reads == Reads::snapshot}, steps_max, poll);
+      if (found.order && !replays(*parsed_, times_, *found.order, reads, ordering, poll))
         throw std::logic_error("a schedule of transactions does not replay");
     });
-    if (!order) return std::nullopt;
-    return nb::bytes(order->data(), order->size() * sizeof(Id));
+    nb::object order = nb::none();
+    if (found.order) order = nb::bytes(found.order->data(), found.order->size() * sizeof(Id));
+    return nb::make_tuple(order, listed(found.cycles, false), listed(found.lemmas, false));
   }
 
   std::optional<std::vector<Id>> declined;
 
  private:
   Inferred& inferred(bool is_dirty, const Poll& poll) {
-    if (!inferred_[is_dirty]) inferred_[is_dirty].emplace(lists_.value(), times_, is_dirty, poll);
+    if (!inferred_[is_dirty]) inferred_[is_dirty].emplace(parsed_.value(), times_, is_dirty, poll);
     return *inferred_[is_dirty];
   }
 
+  nb::list listed(const std::vector<std::vector<Edge>>& cycles, bool is_dirty) const {
+    nb::list result;
+    for (const auto& cycle : cycles) {
+      nb::list edges;
+      for (const Edge& edge : cycle) {
+        const Id reader =
+            edge.kind == kWw && edge.assumes == kNobody ? inferred_[is_dirty]->readers[edge.key] : kNobody;
+        edges.append(nb::make_tuple(edge.source, edge.target, edge.kind, key_text(edge.key), reader, edge.assumes));
+      }
+      result.append(edges);
+    }
+    return result;
+  }
+
   nb::bytes key_text(Id key) const {
-    const std::string_view text = key == kNobody ? "null" : lists_->keys[key].text;
+    const std::string_view text = key == kNobody ? "null" : parsed_->keys[key].text;
     return nb::bytes(text.data(), text.size());
   }
 
   Times times_;
-  std::optional<Lists> lists_;
+  std::optional<Parsed> parsed_;
   std::optional<Inferred> inferred_[2];
 };
 
 }  // namespace
 
 void bind(nb::module_& m) {
-  nb::class_<Analysis>(m, "ListAnalysis")
-      .def(nb::init<const Columns&, const Analysis::Points&, const Analysis::Points&, nb::handle>())
+  nb::class_<Analysis>(m, "TransactionAnalysis")
+      .def(nb::init<const Columns&, const Analysis::Points&, const Analysis::Points&, bool, nb::handle>())
       .def_ro("declined", &Analysis::declined)
       .def("counts", &Analysis::counts)
       .def("anomalies", &Analysis::anomalies)
       .def("cycles", &Analysis::cycles)
       .def("contradictory", &Analysis::contradictory)
-      .def("schedule", &Analysis::schedule);
+      .def("unordered", &Analysis::unordered)
+      .def("attempt", &Analysis::attempt, nb::arg(), nb::arg().none(), nb::arg(), nb::arg(), nb::arg());
 }
 
 }  // namespace gong::transactions

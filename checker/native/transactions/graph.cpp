@@ -137,21 +137,6 @@ std::vector<Edge> cycle_through(const View& view, const std::vector<Id>& rank, c
   return cycle;
 }
 
-std::vector<Edge> short_cycle(const View& view, const std::vector<Id>& rank, std::span<const Edge> starts,
-                              const Poll& poll) {
-  const auto length = [&](const std::vector<Edge>& cycle) {
-    return std::ranges::count_if(cycle, [&](const Edge& edge) { return edge.source < view.graph.transactions; });
-  };
-  std::vector<Edge> best;
-  std::size_t visits = 0;
-  for (const Edge& edge : starts.first(std::min(starts.size(), kStartsMax))) {
-    std::vector<Edge> cycle = cycle_through(view, rank, edge, visits, poll);
-    if (best.empty() || length(cycle) < length(best)) best = std::move(cycle);
-    if (length(best) == 2 || visits > kVisitsMax) break;
-  }
-  return best;
-}
-
 // The edges into `vertices` that lie on a cycle of the class. `sorted` are the components of the class's view.
 std::vector<Edge> starts_of(const View& view, const Components& sorted, std::span<const Id> vertices,
                             CycleClass cycle_class, const Poll& poll) {
@@ -169,21 +154,37 @@ std::vector<Edge> starts_of(const View& view, const Components& sorted, std::spa
 
 }  // namespace
 
-std::vector<Cycles> find_cycles(const Graph& graph, std::span<const Id> roots, const Poll& poll) {
+std::vector<Edge> short_cycle(const View& view, const std::vector<Id>& rank, std::span<const Edge> starts,
+                              const Poll& poll) {
+  const auto length = [&](const std::vector<Edge>& cycle) {
+    return std::ranges::count_if(cycle, [&](const Edge& edge) { return edge.source < view.graph.transactions; });
+  };
+  std::vector<Edge> best;
+  std::size_t visits = 0;
+  for (const Edge& edge : starts.first(std::min(starts.size(), kStartsMax))) {
+    std::vector<Edge> cycle = cycle_through(view, rank, edge, visits, poll);
+    if (best.empty() || length(cycle) < length(best)) best = std::move(cycle);
+    if (length(best) == 2 || visits > kVisitsMax) break;
+  }
+  return best;
+}
+
+std::vector<Cycles> find_cycles(const Graph& graph, std::span<const Id> roots, int mildest, const Poll& poll) {
   std::vector<Cycles> found;
-  const Components whole = components({graph, ~0U}, roots, poll);
+  const unsigned allowed = mildest < kGSingle ? ~kExcluded[mildest] : ~0U;
+  const Components whole = components({graph, allowed}, roots, poll);
   if (whole.is_acyclic) return found;
   const std::vector<Id> all = tangled(whole, roots);
   std::vector<CycleClass> worst(graph.size, kNoCycle);
   for (int ordering = 0; ordering < 3; ++ordering) {
-    const unsigned kinds = kData | kOrderingKinds[ordering];
+    const unsigned kinds = allowed & (kData | kOrderingKinds[ordering]);
     const Components parts = ordering == 2 ? whole : components({graph, kinds, false, &whole.of}, all, poll);
     std::vector<CycleClass> bound(graph.size, kNoCycle);
     for (const Id vertex : all) bound[parts.of[vertex]] = std::min(bound[parts.of[vertex]], worst[vertex]);
     std::vector<Id> open = tangled(parts, all);
     for (const CycleClass cycle_class : {kG0, kG1c, kGSingle, kGNonadjacent, kG2}) {
       std::erase_if(open, [&](Id vertex) { return bound[parts.of[vertex]] <= cycle_class; });
-      if (open.empty()) break;
+      if (open.empty() || cycle_class > mildest) break;
       const View view{graph, kinds & ~kExcluded[cycle_class], cycle_class == kGNonadjacent, &parts.of};
       const Components sorted = components(view, open, poll);
       std::map<Id, std::vector<Edge>> starts;

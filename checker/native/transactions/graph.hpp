@@ -24,6 +24,7 @@ struct Edge {
   Id source, target;
   unsigned kind;
   Id key = kNobody;
+  Id assumes = kNobody;  // a transaction whose write to the key is assumed to precede that of `target`
 };
 
 class Graph {
@@ -33,9 +34,11 @@ class Graph {
   void add(const Edge& edge) {
     if (edge.source != edge.target) edges.push_back(edge);
   }
-  // Sorts the edges by their targets. Nothing may be added afterwards.
+  // Sorts the edges by their targets. It must be called again if more are added.
   void close();
-  std::span<Edge> into(Id vertex) { return {edges.data() + first[vertex], edges.data() + first[vertex + 1]}; }
+  std::span<const Edge> into(Id vertex) const {
+    return {edges.data() + first[vertex], edges.data() + first[vertex + 1]};
+  }
 
   Id transactions, size;
   std::vector<Edge> edges;
@@ -79,6 +82,11 @@ struct Cycles {
   std::vector<std::vector<Edge>> examples;
 };
 
-std::vector<Cycles> find_cycles(const Graph& graph, std::span<const Id> roots, const Poll& poll);
+// The shortest cycle that begins with one of the first few `starts`. `rank` numbers the components of the view.
+std::vector<Edge> short_cycle(const View& view, const std::vector<Id>& rank, std::span<const Edge> starts,
+                              const Poll& poll);
+
+// The cycles of the classes up to `mildest`.
+std::vector<Cycles> find_cycles(const Graph& graph, std::span<const Id> roots, int mildest, const Poll& poll);
 
 }  // namespace gong::transactions

@@ -1,38 +1,33 @@
 #include "transactions/inference.hpp"
 
 #include <algorithm>
-#include <unordered_set>
 
 namespace gong::transactions {
 
-namespace {
-
-// How often `separate_writers` corrects its guess before it leaves the search to Python.
-constexpr int kGuessesMax = 12;
-
-}  // namespace
-
-Inferred::Inferred(const Lists& lists, const Times& times, bool is_dirty, const Poll& poll)
-    : graph(lists.size()), readers(lists.keys.size(), kNobody), lists_(lists), is_dirty_(is_dirty) {
-  graph.edges.reserve(4 * static_cast<std::size_t>(lists.size()) + 2 * lists.micros.size());
+Inferred::Inferred(const Parsed& parsed, const Times& times, bool is_dirty, const Poll& poll)
+    : graph(parsed.size()), readers(parsed.keys.size(), kNobody), parsed_(parsed), is_dirty_(is_dirty) {
+  graph.edges.reserve(4 * static_cast<std::size_t>(parsed.size()) + 2 * parsed.micros.size());
   add_ordering_edges(times);
-  for (Id key = 0; key < std::ssize(lists.keys); ++key) {
+  for (Id key = 0; key < std::ssize(parsed.keys); ++key) {
     poll();
-    is_dirty ? add_dirty_edges(key) : add_read_edges(key);
+    if (parsed.has_lists)
+      is_dirty ? add_dirty_edges(key) : add_read_edges(key);
+    else if (!is_dirty)
+      add_register_edges(key);
   }
   graph.close();
   for (Id vertex = 0; vertex < graph.size; ++vertex)
-    if (vertex >= lists.size() || !lists.is_ok(vertex)) roots.push_back(vertex);
+    if (vertex >= parsed.size() || !parsed.is_ok(vertex)) roots.push_back(vertex);
 }
 
 void Inferred::add_ordering_edges(const Times& times) {
-  for (Id at = 0; at < lists_.size(); ++at)
-    if (lists_.is_ok(at)) roots.push_back(at);
+  for (Id at = 0; at < parsed_.size(); ++at)
+    if (parsed_.is_ok(at)) roots.push_back(at);
   std::ranges::stable_sort(roots, {}, [&](Id at) { return times.returns[at]; });
   std::unordered_map<Word, Id> latest_ok;
   auto completed = roots.begin();
   Id barrier = kNobody;
-  for (Id at = 0; at < lists_.size(); ++at) {
+  for (Id at = 0; at < parsed_.size(); ++at) {
     if (!counts(at)) continue;
     const auto has_completed = [&] { return completed != roots.end() && times.returns[*completed] < times.calls[at]; };
     if (has_completed()) {
@@ -43,27 +38,27 @@ void Inferred::add_ordering_edges(const Times& times) {
     if (barrier != kNobody) graph.add({barrier, at, kRealtime});
     Id& previous = latest_ok.try_emplace(times.processes[at], kNobody).first->second;
     if (previous != kNobody) graph.add({previous, at, kProcess});
-    if (lists_.is_ok(at)) previous = at;
+    if (parsed_.is_ok(at)) previous = at;
   }
 }
 
 void Inferred::add_read_edges(Id key) {
-  const Key& facts = lists_.keys[key];
+  const Key& facts = parsed_.keys[key];
   const bool is_ordered = !facts.is_unreliable && !facts.is_contradictory;
-  const auto longest = facts.longest == kNobody ? std::span<const Id>() : lists_.result(lists_.micros[facts.longest]);
-  if (facts.longest != kNobody) readers[key] = lists_.micros[facts.longest].transaction;
+  const auto longest = facts.longest == kNobody ? std::span<const Id>() : parsed_.result(parsed_.micros[facts.longest]);
+  if (facts.longest != kNobody) readers[key] = parsed_.micros[facts.longest].transaction;
   std::vector<Id> up_to_date;
-  for (const Id at : lists_.accesses(key)) {
-    const Micro& read = lists_.micros[at];
-    if (read.is_append()) continue;
-    const Id writer = read.count == 0 ? kNobody : lists_.writer(lists_.result(read).back());
+  for (const Id at : parsed_.accesses(key)) {
+    const Micro& read = parsed_.micros[at];
+    if (read.is_write()) continue;
+    const Id writer = parsed_.version(read);
     if (writer == read.transaction) continue;
     if (counts(writer)) graph.add({writer, read.transaction, kWr, key});
     if (!is_ordered) continue;
     const auto missed = longest.subspan(read.count);
-    const auto next = std::ranges::find_if(missed, [&](Id append) { return counts(lists_.writer(append)); });
+    const auto next = std::ranges::find_if(missed, [&](Id append) { return counts(parsed_.writer(append)); });
     if (next != missed.end())
-      graph.add({read.transaction, lists_.writer(*next), kRw, key});
+      graph.add({read.transaction, parsed_.writer(*next), kRw, key});
     else if (up_to_date.empty() || up_to_date.back() != read.transaction)
       up_to_date.push_back(read.transaction);
   }
@@ -71,14 +66,14 @@ void Inferred::add_read_edges(Id key) {
 }
 
 void Inferred::add_dirty_edges(Id key) {
-  if (lists_.keys[key].is_unreliable) return;
+  if (parsed_.keys[key].is_unreliable) return;
   std::vector<Id> longest;
-  for (const Id at : lists_.accesses(key)) {
-    const Micro& read = lists_.micros[at];
-    if (read.is_append()) continue;
+  for (const Id at : parsed_.accesses(key)) {
+    const Micro& read = parsed_.micros[at];
+    if (read.is_write()) continue;
     std::size_t length = 0;
-    for (const Id append : lists_.result(read)) {
-      if (!counts(lists_.writer(append))) continue;
+    for (const Id append : parsed_.result(read)) {
+      if (!counts(parsed_.writer(append))) continue;
       if (length == longest.size()) longest.push_back(append), readers[key] = read.transaction;
       if (longest[length++] == append) continue;
       contradictory = contradictory == kNobody ? key : contradictory;
@@ -90,26 +85,24 @@ void Inferred::add_dirty_edges(Id key) {
 
 // Returns the writers of the appends that `longest` lacks, in increasing order.
 std::vector<Id> Inferred::add_write_edges(Id key, std::span<const Id> longest) {
-  const Key& facts = lists_.keys[key];
-  std::vector<bool> is_observed(facts.end_append - facts.first_append);
+  const Key& facts = parsed_.keys[key];
+  std::vector<bool> is_observed(facts.end_write - facts.first_write);
   Id last = kNobody;
   for (const Id append : longest) {
-    is_observed[append - facts.first_append] = true;
-    if (!counts(lists_.writer(append))) continue;
-    if (last != kNobody) graph.add({last, lists_.writer(append), kWw, key});
-    last = lists_.writer(append);
+    is_observed[append - facts.first_write] = true;
+    if (!counts(parsed_.writer(append))) continue;
+    if (last != kNobody) graph.add({last, parsed_.writer(append), kWw, key});
+    last = parsed_.writer(append);
   }
   std::vector<Id> unobserved;
-  for (Id append = facts.first_append; append < facts.end_append; ++append) {
-    const Id writer = lists_.writer(append);
-    if (is_observed[append - facts.first_append] || !counts(writer)) continue;
+  for (Id append = facts.first_write; append < facts.end_write; ++append) {
+    const Id writer = parsed_.writer(append);
+    if (is_observed[append - facts.first_write] || !counts(writer)) continue;
     if (unobserved.empty() || unobserved.back() != writer) unobserved.push_back(writer);
   }
-  for (const Id writer : unobserved) {
+  for (const Id writer : unobserved)
     if (last != kNobody) graph.add({last, writer, kWw, key});
-    if (unobserved.size() > 1) graph.edges.push_back({writer, writer, 0, key});  // for `separate_writers` to fill in
-  }
-  if (unobserved.size() > 1) unordered_.emplace_back(key, unobserved);
+  if (unobserved.size() > 1) unordered_writes += unobserved.size(), ++unordered_keys;
   return unobserved;
 }
 
@@ -128,45 +121,44 @@ void Inferred::add_overwrites(Id key, const std::vector<Id>& up_to_date, const s
     for (const Id writer : writers) graph.add({middle, writer, kLink, key});
 }
 
-// Under snapshot isolation the writers of a key must not overlap. This guesses that those of unobserved appends come in
-// the order of their commits in `sorted`, and swaps two neighbours in each component in which that closes a cycle.
-Components Inferred::separate_writers(const View& view, Components sorted, const Poll& poll) {
-  std::vector<std::pair<Edge*, Id*>> guesses;  // each edge, and its target's place among the writers of its key
-  for (auto& [key, writers] : unordered_)
-    std::ranges::sort(writers, {}, [&](Id writer) { return sorted.of[2 * writer + 1]; });
-  for (int round = 0; round < kGuessesMax && !unordered_.empty(); ++round) {
-    guesses.clear();
-    for (auto& [key, writers] : unordered_) {
-      for (Id& writer : std::span(writers).subspan(1)) {
-        const auto is_spare = [&](const Edge& edge) { return edge.kind == 0 && edge.key == key; };
-        Edge& edge = *std::ranges::find_if(graph.into(writer), is_spare);
-        edge.source = (&writer)[-1], edge.kind = kWw;
-        guesses.emplace_back(&edge, &writer);
-      }
+void Inferred::add_register_edges(Id key) {
+  const Key& facts = parsed_.keys[key];
+  std::vector<Id> writers, of_initial;
+  std::vector<std::pair<Id, Id>> reads;  // each write, and a transaction that read it
+  for (const Id at : parsed_.accesses(key)) {
+    const Micro& micro = parsed_.micros[at];
+    if (micro.is_write()) {
+      if (parsed_.writes[micro.first].is_last && counts(micro.transaction)) writers.push_back(micro.transaction);
+    } else if (micro.count == 0) {
+      if (of_initial.empty() || of_initial.back() != micro.transaction) of_initial.push_back(micro.transaction);
+    } else if (const Id writer = parsed_.version(micro); writer != micro.transaction && counts(writer)) {
+      graph.add({writer, micro.transaction, kWr, key});
+      if (const Id write = parsed_.result(micro)[0]; parsed_.writes[write].is_last)
+        reads.emplace_back(write, micro.transaction);
     }
-    sorted = components(view, roots, poll);
-    if (round % 3 == 2) std::ranges::reverse(guesses);  // otherwise one pair could be swapped back and forth
-    std::unordered_set<Id> corrected;
-    for (const auto& [edge, place] : guesses) {
-      const Id component = sorted.of[view.head(*edge)];
-      if (component == sorted.of[view.tail(*edge)] && corrected.insert(component).second) std::swap(place[-1], *place);
-      edge->kind = 0;
-    }
-    if (sorted.is_acyclic) break;
   }
-  return sorted;
+  add_overwrites(key, of_initial, writers);
+  if (writers.size() > 1) unordered_writes += writers.size(), ++unordered_keys;
+  std::ranges::sort(reads);
+  reads.erase(std::unique(reads.begin(), reads.end()), reads.end());
+  for (const auto& [write, reader] : reads) {
+    first_reader_.resize(write + 1, static_cast<Id>(version_readers_.size()));
+    version_readers_.push_back(reader);
+  }
+  first_reader_.resize(facts.end_write + 1, static_cast<Id>(version_readers_.size()));
+  for (Id write = facts.first_write; write < facts.end_write; ++write) {
+    int overwriters = 0;  // two are already an anomaly
+    for (const Id overwriter : readers_of(write))
+      if (std::ranges::binary_search(writers, overwriter) && ++overwriters <= 2)
+        for (const Id reader : readers_of(write)) graph.add({reader, overwriter, kRw, key, parsed_.writer(write)});
+  }
 }
 
-std::optional<std::vector<Id>> Inferred::schedule(Reads reads, int ordering, const Poll& poll) {
-  const unsigned kinds = reads >= Reads::snapshot ? kData : kWw | kWr;
-  const View view{graph, kinds | kOrderingKinds[ordering], reads == Reads::snapshot};
-  Components sorted = components(view, roots, poll);
-  if (view.is_split) sorted = separate_writers(view, std::move(sorted), poll);
-  if (!sorted.is_acyclic) return std::nullopt;
-  std::vector<Id> order;
-  for (const Id vertex : sorted.order)
-    if (const Id at = vertex >> view.is_split; at < lists_.size() && counts(at)) order.push_back(at);
-  return order;
+std::vector<Id> Inferred::schedule(std::span<const Id> order, bool is_split) const {
+  std::vector<Id> transactions;
+  for (const Id vertex : order)
+    if (const Id at = vertex >> is_split; at < parsed_.size() && counts(at)) transactions.push_back(at);
+  return transactions;
 }
 
 }  // namespace gong::transactions

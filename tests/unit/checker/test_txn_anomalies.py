@@ -5,6 +5,7 @@ import os
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from gong.checker import (
     Budget,
@@ -129,6 +130,13 @@ def test_a_writer_that_never_completed_is_committed_once_it_is_read():
     verdict = certified(operations_of(steps), LISTS, "strict-serializable")
     assert isinstance(verdict, Valid)
     assert verdict.findings.committed == 2
+
+
+def test_transactions_that_are_not_listed_in_the_order_of_their_calls_keep_their_numbers():
+    backwards = reversed(written("w x 1", "r x nil", "w y 1", concurrent=False))
+    operations = [replace(operation, index=at) for at, operation in enumerate(backwards)]
+    verdict = certified(operations, REGISTERS, "strict-serializable")
+    assert sorted(verdict.counterexample.operations) == [1, 2]
 
 
 def test_the_explanation_lists_the_transactions_and_gives_the_reason_for_each_edge():

@@ -159,6 +159,12 @@ def test_a_wrong_assumption_or_list_of_levels_is_refused(check, name, complaint)
     assert complaint in err
 
 
+def test_a_history_without_real_time_has_no_real_time_anomaly(check):
+    text = "r(1,1,0,0)\nw(1,1,1,1)\n"
+    code, out, _ = check(text, "--consistency", "causal", "--json", model="rw-register")
+    assert (code, json.loads(out)["anomaly_counts"], json.loads(out)["not"]) == (0, {}, [])
+
+
 def test_an_option_makes_no_anomaly_found_pass_but_nothing_else(check, monkeypatch):
     monkeypatch.setattr(budgets, "STEPS", 0)
     monkeypatch.setattr(budgets, "STEPS_PER_TRANSACTION", 0)
@@ -168,7 +174,7 @@ def test_an_option_makes_no_anomaly_found_pass_but_nothing_else(check, monkeypat
         assert code == expected
         assert out.startswith("undecided")
         assert "no anomaly found; the order of 2 writes to 1 key is unknown" in out
-    assert check(text, option, "--memory-limit", "1", model="rw-register").code == 2
+    assert check(text, option, "--time-limit", "1e-9", model="rw-register").code == 2
     assert check(STALE_READS["keyword keys"], option).code == 1
 
 

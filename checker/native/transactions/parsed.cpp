@@ -1,4 +1,4 @@
-#include "transactions/lists.hpp"
+#include "transactions/parsed.hpp"
 
 #include <algorithm>
 #include <numeric>
@@ -33,13 +33,13 @@ Text take_value(Text& text, Id& commas) {
 
 bool take(Text& text, Text prefix) { return text.starts_with(prefix) && (text.remove_prefix(prefix.size()), true); }
 
-struct Parsed {
+struct Spelled {
   Text key, value;
   Id count;
 };
 
 // False if the word is not a list of well-formed micro-operations in the usual spelling.
-bool parse_word(const Values& values, Word word, std::vector<Parsed>& found) {
+bool parse_word(const Values& values, Word word, bool has_lists, std::vector<Spelled>& found) {
   found.clear();
   if (tag_of(word) != Tag::text || values.kind(word) != TextKind::list) return false;
   Text text = values.content(payload_of(word)).substr(1);
@@ -47,16 +47,18 @@ bool parse_word(const Values& values, Word word, std::vector<Parsed>& found) {
   for (; !take(text, "]"); take(text, ",")) {
     if (!take(text, "[\"")) return false;
     take(text, ":");
-    const bool is_append = take(text, "append\",");
-    if (!is_append && !take(text, "r\",")) return false;
+    const bool is_write = take(text, has_lists ? "append\"," : "w\",");
+    if (!is_write && !take(text, "r\",")) return false;
     Id ignored = 0, commas = 0;
     const Text key = take_value(text, ignored), value = take(text, ",") ? take_value(text, commas) : "null";
     if (!take(text, "]") || key == "null") return false;
-    if (is_append && value != "null")
+    if (is_write && value != "null")
       found.push_back({key, value, kNobody});
-    else if (!is_append && (value == "null" || value == "[]"))
+    else if (!is_write && (value == "null" || (has_lists && value == "[]")))
       found.push_back({key, {}, 0});
-    else if (!is_append && value[0] == '[')
+    else if (!is_write && !has_lists)
+      found.push_back({key, value, 1});
+    else if (!is_write && value[0] == '[')
       found.push_back({key, value.substr(1, value.size() - 2), commas + 1});
     else
       return false;
@@ -64,14 +66,15 @@ bool parse_word(const Values& values, Word word, std::vector<Parsed>& found) {
   return true;
 }
 
-bool is_completion_of(const Parsed& request, const Parsed& response) {
+bool is_completion_of(const Spelled& request, const Spelled& response) {
   if (request.key != response.key || (request.count == kNobody) != (response.count == kNobody)) return false;
   return request.count != kNobody || request.value == response.value;
 }
 
 }  // namespace
 
-Lists::Lists(const Columns& columns, const Poll& poll) : committed(columns.size()), columns_(columns) {
+Parsed::Parsed(const Columns& columns, bool is_of_lists, const Poll& poll)
+    : has_lists(is_of_lists), committed(columns.size()), columns_(columns) {
   parse(poll);
   first_access_.assign(keys.size() + 2, 0);
   for (const Micro& micro : micros) ++first_access_[micro.key + 2];
@@ -80,29 +83,30 @@ Lists::Lists(const Columns& columns, const Poll& poll) : committed(columns.size(
   for (Id at = 0; at < std::ssize(micros); ++at) by_key_[first_access_[micros[at].key + 1]++] = at;
   for (Id key = 0; key < std::ssize(keys); ++key) {
     poll();
-    Values values = number_appends(key);
-    for (const Id read : number_reads(key, values)) examine_elements(read);
+    Values values = number_writes(key);
+    for (const Id read : has_lists ? number_reads(key, values) : number_register_reads(key, values))
+      examine_elements(read);
     examine_transactions(key);
   }
   texts_ = std::vector<Text>();
 }
 
-void Lists::parse(const Poll& poll) {
+void Parsed::parse(const Poll& poll) {
   Values key_numbers;
-  std::vector<Parsed> requests, responses;
+  std::vector<Spelled> requests, responses;
   for (Id at = 0; at < size(); ++at) {
     if (at % 1024 == 0) poll();
     committed[at] = is_ok(at);
     first_micro_.push_back(static_cast<Id>(micros.size()));
-    if (!parse_word(columns_.values, columns_.value[at], requests)) throw Declined{{at}};
-    if (is_ok(at) && !(parse_word(columns_.values, columns_.output[at], responses) &&
+    if (!parse_word(columns_.values, columns_.value[at], has_lists, requests)) throw Declined{{at}};
+    if (is_ok(at) && !(parse_word(columns_.values, columns_.output[at], has_lists, responses) &&
                        std::ranges::equal(requests, responses, is_completion_of)))
       throw Declined{{at}};
-    for (const Parsed& parsed : is_ok(at) ? responses : requests) {
-      const auto [entry, is_new] = key_numbers.try_emplace(parsed.key, static_cast<Id>(keys.size()));
-      if (is_new) keys.push_back({parsed.key});
+    for (const Spelled& parsed : is_ok(at) ? responses : requests) {
+      const Id key = key_numbers.at(parsed.key, static_cast<Id>(keys.size()));
+      if (key == std::ssize(keys)) keys.push_back({parsed.key});
       if (parsed.count != kNobody && !is_ok(at)) continue;
-      micros.push_back({at, entry->second, parsed.count, 0});
+      micros.push_back({at, key, parsed.count, 0});
       texts_.push_back(parsed.value);
     }
     if (micros.size() > INT32_MAX / 8) throw Declined{};  // the numbers of edges would overflow
@@ -110,27 +114,27 @@ void Lists::parse(const Poll& poll) {
   first_micro_.push_back(static_cast<Id>(micros.size()));
 }
 
-// Numbers a key's appends, and returns the number of each value.
-Lists::Values Lists::number_appends(Id key) {
-  Values values(accesses(key).size());
-  const Id first = keys[key].first_append = static_cast<Id>(appends.size());
+// Numbers a key's writes, and returns the number of each value.
+Parsed::Values Parsed::number_writes(Id key) {
+  Values values;
+  const Id first = keys[key].first_write = static_cast<Id>(writes.size());
   for (const Id at : accesses(key)) {
     Micro& micro = micros[at];
-    if (!micro.is_append()) continue;
-    micro.first = static_cast<Id>(appends.size());
-    const auto [entry, is_new] = values.try_emplace(texts_[at], micro.first);
-    if (!is_new) throw Declined{{writer(entry->second), micro.transaction}};
-    const bool continues = micro.first > first && appends.back().transaction == micro.transaction;
-    if (continues) appends.back().is_last = false;
-    appends.push_back({micro.transaction, continues ? appends.back().ordinal + 1 : 0, true});
+    if (!micro.is_write()) continue;
+    micro.first = static_cast<Id>(writes.size());
+    const Id same = values.at(texts_[at], micro.first);
+    if (same != micro.first) throw Declined{{writer(same), micro.transaction}};
+    const bool continues = micro.first > first && writes.back().transaction == micro.transaction;
+    if (continues) writes.back().is_last = false;
+    writes.push_back({micro.transaction, continues ? writes.back().ordinal + 1 : 0, true});
   }
-  keys[key].end_append = static_cast<Id>(appends.size());
+  keys[key].end_write = static_cast<Id>(writes.size());
   return values;
 }
 
 // Parses a key's longest read and each different read that contradicts it, and returns those. All other reads share
 // their elements, which a comparison of the texts establishes.
-std::vector<Id> Lists::number_reads(Id key, Values& values) {
+std::vector<Id> Parsed::number_reads(Id key, Values& values) {
   Id& longest = keys[key].longest;
   for (const Id at : accesses(key))
     if (micros[at].count > (longest == kNobody ? kNobody : micros[longest].count)) longest = at;
@@ -140,10 +144,10 @@ std::vector<Id> Lists::number_reads(Id key, Values& values) {
   Values contradicting;
   const Text whole = texts_[longest];
   for (const Id at : accesses(key)) {
-    if (micros[at].is_append()) continue;
+    if (micros[at].is_write()) continue;
     const Text text = texts_[at];
     const bool is_prefix = text.empty() || text == whole || (whole.starts_with(text) && whole[text.size()] == ',');
-    const Id same = is_prefix ? longest : contradicting.try_emplace(text, at).first->second;
+    const Id same = is_prefix ? longest : contradicting.at(text, at);
     micros[at].first = micros[same].first;
     if (same != at || is_prefix) continue;
     number_elements(at, values);
@@ -154,42 +158,54 @@ std::vector<Id> Lists::number_reads(Id key, Values& values) {
   return parsed;
 }
 
-void Lists::number_elements(Id read, Values& values) {
+// Parses the first read of each of a register's values, and returns those. The other reads share their elements.
+std::vector<Id> Parsed::number_register_reads(Id key, Values& values) {
+  std::vector<Id> parsed;
+  Values first_reads;
+  for (const Id at : accesses(key)) {
+    if (micros[at].count != 1) continue;
+    const Id same = first_reads.at(texts_[at], at);
+    if (same == at) number_elements(at, values), parsed.push_back(at);
+    micros[at].first = micros[same].first;
+  }
+  return parsed;
+}
+
+void Parsed::number_elements(Id read, Values& values) {
   if (elements_.size() > INT32_MAX / 2) throw Declined{};
   micros[read].first = static_cast<Id>(elements_.size());
   for (Text rest = texts_[read]; !rest.empty(); take(rest, ",")) {
     Id ignored = 0;
     const Text value = take_value(rest, ignored);
-    const auto [entry, is_garbage] = values.try_emplace(value, static_cast<Id>(appends.size()));
-    elements_.push_back(entry->second);
-    if (!is_garbage) continue;
-    appends.push_back({kNobody, 0, true});
+    elements_.push_back(values.at(value, static_cast<Id>(writes.size())));
+    if (elements_.back() < std::ssize(writes)) continue;
+    writes.push_back({kNobody, 0, true});
     // "1" in place of 1, or the reverse, is a mistake of the client.
     const std::string quoted = '"' + std::string(value) + '"';
-    const auto other = values.find(value[0] == '"' ? value.substr(1, value.size() - 2) : Text(quoted));
-    if (other != values.end() && writer(other->second) != kNobody)
-      throw Declined{{writer(other->second), micros[read].transaction}};
+    const Id* other = values.look(value[0] == '"' ? value.substr(1, value.size() - 2) : Text(quoted));
+    if (other != nullptr && writer(*other) != kNobody) throw Declined{{writer(*other), micros[read].transaction}};
   }
 }
 
-void Lists::examine_elements(Id read) {
+void Parsed::examine_elements(Id read) {
   std::map<Text, std::pair<Id, std::vector<Id>>> found;
   std::unordered_map<Id, Id> shown;
   Key& key = keys[micros[read].key];
-  std::vector<bool> is_seen(key.end_append - key.first_append);
+  std::vector<bool> is_seen(has_lists ? key.end_write - key.first_write : 0);
   Id element = kNobody, failed = kNobody;
   const auto first = [&](Text name, std::vector<Id> writers) { found.try_emplace(name, element, std::move(writers)); };
-  for (const Id append : result(micros[read])) {
+  for (const Id write : result(micros[read])) {
     ++element;
-    const Id transaction = writer(append);
-    if (transaction == kNobody || is_seen[append - key.first_append]) {
+    const Id transaction = writer(write);
+    if (transaction == kNobody || (has_lists && is_seen[write - key.first_write])) {
       first(transaction == kNobody ? "garbage-read" : "duplicate-elements", {});
       key.is_unreliable = true;
       continue;
     }
-    is_seen[append - key.first_append] = true;
-    const bool is_only = appends[append].ordinal == 0 && appends[append].is_last;
-    if (!is_only && shown[transaction]++ != appends[append].ordinal) first("misordered-appends", {transaction});
+    if (has_lists) is_seen[write - key.first_write] = true;
+    const bool is_only = writes[write].ordinal == 0 && writes[write].is_last;
+    if (has_lists && !is_only && shown[transaction]++ != writes[write].ordinal)
+      first("misordered-appends", {transaction});
     if (outcome(transaction) == Outcome::failed) {
       first("G1a", {transaction});
       failed = failed == kNobody ? transaction : failed;
@@ -202,18 +218,19 @@ void Lists::examine_elements(Id read) {
 }
 
 // Compares each read of a key with the other micro-operations of its transaction.
-void Lists::examine_transactions(Id key) {
+void Parsed::examine_transactions(Id key) {
   std::map<std::pair<Id, Id>, Id> updaters;  // by the place and the length of the result
   std::vector<Id> expected;
-  Id transaction = kNobody, next_append = keys[key].first_append;
-  bool is_exact = false, has_appended = false;
+  Id transaction = kNobody, next_write = keys[key].first_write;
+  bool is_exact = false, has_written = false;
   for (const Id at : accesses(key)) {
     const Micro& micro = micros[at];
-    if (micro.transaction != transaction) expected.clear(), is_exact = has_appended = false;
+    if (micro.transaction != transaction) expected.clear(), is_exact = has_written = false;
     transaction = micro.transaction;
-    if (micro.is_append()) {
-      expected.push_back(next_append++);
-      has_appended = true;
+    if (micro.is_write()) {
+      if (!has_lists) expected.clear();
+      expected.push_back(next_write++);
+      has_written = true;
       continue;
     }
     const auto values = result(micro);
@@ -221,19 +238,19 @@ void Lists::examine_transactions(Id key) {
       note("internal", {at});
     expected.assign(values.begin(), values.end());
     is_exact = true;
-    if (next_append < keys[key].end_append && writer(next_append) == transaction) {
+    if (next_write < keys[key].end_write && writer(next_write) == transaction) {
       const auto future =
-          std::ranges::find_if(values, [&](Id v) { return v >= next_append && writer(v) == transaction; });
+          std::ranges::find_if(values, [&](Id v) { return v >= next_write && writer(v) == transaction; });
       if (future != values.end()) note("future-read", {at}, static_cast<Id>(future - values.begin()));
-      const Id first = has_appended ? at : updaters.try_emplace({micro.first, micro.count}, at).first->second;
+      const Id first = has_written ? at : updaters.try_emplace({micro.first, micro.count}, at).first->second;
       if (micros[first].transaction != transaction) note("lost-update", {first, at});
     }
-    if (!values.empty() && !appends[values.back()].is_last && writer(values.back()) != transaction)
+    if (!values.empty() && !writes[values.back()].is_last && writer(values.back()) != transaction)
       note("G1b", {at}, micro.count - 1, {writer(values.back())});
   }
 }
 
-void Lists::note(const char* name, std::initializer_list<Id> reads, Id element, std::vector<Id> writers) {
+void Parsed::note(const char* name, std::initializer_list<Id> reads, Id element, std::vector<Id> writers) {
   Sightings& sightings = anomalies[name];
   if (++sightings.total > kExamplesMax) return;
   std::vector<std::pair<Id, Id>> places;

@@ -1,0 +1,246 @@
+// Monotonic atomic view, read atomic and causal consistency. `checker/transactions/visibility.py` is the reference, and
+// explains the method. Only the causal past is computed differently here: with vector clocks instead of bit sets.
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "transactions/inference.hpp"
+
+namespace gong::transactions {
+
+namespace {
+
+// The number of sessions in one pass. Their clocks fill a cache line, and memory does not grow with the sessions.
+constexpr Id kSessionsPerPass = 16;
+
+class Visibility {
+ public:
+  Visibility(const Parsed& parsed, const Times& times, const Inferred& known, int ordering, const Poll& poll)
+      : parsed_(parsed), times_(times), poll_(poll), graph_(parsed.size()), causes_(parsed.size()) {
+    const unsigned kinds = kWw | kWr | kOrderingKinds[ordering];
+    std::vector<Id> observer(parsed.size(), kNobody), roots;
+    for (Id reader = 0; reader < parsed.size(); ++reader) {
+      if (reader % 1024 == 0) poll();
+      observer[reader] = reader;
+      for (const Micro& micro : parsed.micros_of(reader))
+        for (const Id write : micro.is_write() ? std::span<const Id>() : parsed.result(micro))
+          if (std::exchange(observer[parsed.writer(write)], reader) != reader)
+            causes_.add({parsed.writer(write), reader, kWr, micro.key});
+      for (const Edge& edge : known.graph.into(reader)) {
+        if (edge.kind & kinds) graph_.add(edge);
+        if (edge.kind & kinds & kProcess) causes_.add(edge);
+      }
+    }
+    graph_.close(), causes_.close();
+    std::ranges::copy_if(known.roots, std::back_inserter(roots),
+                         [&](Id at) { return at < parsed.size() && parsed.committed[at]; });
+    sorted_ = components({graph_, ~0U}, roots, poll);
+  }
+
+  // A writer that a transaction observed is visible to its later reads, or with `is_atomic` to all of them.
+  void force_observed(bool is_atomic) {
+    std::vector<Id> observer(parsed_.size(), kNobody), earlier_read;
+    std::vector<std::pair<Id, Id>> last_read(parsed_.keys.size(), {kNobody, kNobody});  // a transaction and a position
+    for (Id reader = 0; reader < parsed_.size(); ++reader) {
+      if (reader % 256 == 0) poll_();
+      const auto micros = parsed_.micros_of(reader);
+      const auto last_of = [&](Id key) { return last_read[key].first == reader ? last_read[key].second : kNobody; };
+      earlier_read.resize(micros.size());
+      for (Id at = 0; at < std::ssize(micros); ++at)
+        if (!micros[at].is_write())
+          earlier_read[at] = last_of(micros[at].key), last_read[micros[at].key] = {reader, at};
+      // Going through the shorter of the two transactions keeps one that loads all keys from making this quadratic.
+      const auto force_reads = [&](Id visible, Id first) {
+        if (parsed_.micros_of(visible).size() > 16 * micros.size()) {
+          for (const Micro& read : micros.subspan(first))
+            if (!read.is_write() && has_written(visible, read.key)) force(visible, read);
+          return;
+        }
+        for (const Micro& other : parsed_.micros_of(visible))
+          for (Id at = last_of(other.key); at >= first && other.is_write(); at = earlier_read[at])
+            force(visible, micros[at]);
+      };
+      observer[reader] = reader;
+      for (Id at = 0; at < std::ssize(micros); ++at)
+        for (const Id write : micros[at].is_write() ? std::span<const Id>() : parsed_.result(micros[at]))
+          if (std::exchange(observer[parsed_.writer(write)], reader) != reader)
+            force_reads(parsed_.writer(write), is_atomic ? 0 : at + 1);
+    }
+  }
+
+  // The earlier transactions of a session are visible.
+  void force_sessions() {
+    std::vector<std::pair<Id, Id>> latest(parsed_.keys.size(), {kNobody, kNobody});  // a session and its last writer
+    for (const auto& session : sessions()) {
+      poll_();
+      for (const Id transaction : session) {
+        for (const Micro& micro : parsed_.micros_of(transaction)) {
+          if (micro.is_write())
+            latest[micro.key] = {session[0], transaction};
+          else if (latest[micro.key].first == session[0])
+            force(latest[micro.key].second, micro);
+        }
+      }
+    }
+  }
+
+  // The whole causal past is visible. Of each session's writes to a key, only the latest in that past matters.
+  void force_causal_past() {
+    const auto all = sessions();
+    for (std::size_t first = 0; first < all.size(); first += kSessionsPerPass)
+      force_causal_past(std::span(all).subspan(first, std::min<std::size_t>(kSessionsPerPass, all.size() - first)));
+  }
+
+  Attempt result() {
+    if (contradicted_) return {.cycles = {missed(*contradicted_, kNobody)}};
+    const auto is_backward = [&](const Forced& one) { return sorted_.of[one.visible] > sorted_.of[one.writer]; };
+    if (std::ranges::none_of(forced_, is_backward)) return {sorted_.order};
+    const auto edge_of = [](const Forced& one) { return Edge{one.visible, one.writer, kWw, one.key, one.visible}; };
+    graph_.edges.reserve(graph_.edges.size() + forced_.size());
+    for (const Forced& one : forced_) graph_.add(edge_of(one));
+    graph_.close();
+    const View view{graph_, ~0U};
+    const Components found = components(view, sorted_.order, poll_);
+    if (found.is_acyclic) return {found.order};
+    std::vector<Edge> starts;
+    for (const Forced& one : forced_)
+      if (is_backward(one) && found.of[one.visible] == found.of[one.writer]) starts.push_back(edge_of(one));
+    const std::vector<Edge> cycle = short_cycle(view, found.of, starts, poll_);
+    Attempt proof;
+    for (const Edge& edge : cycle) {
+      poll_();
+      const auto is_reason = [&](const Forced& one) {
+        return one.visible == edge.source && one.writer == edge.target && one.key == edge.key;
+      };
+      if (edge.kind == kWw) proof.cycles.push_back(missed(*std::ranges::find_if(forced_, is_reason), edge.target));
+    }
+    proof.cycles.push_back(cycle);
+    return proof;
+  }
+
+ private:
+  struct Forced {
+    Id visible, writer, key, reader;
+  };
+  // For each session of a pass, one more than the number of its latest transaction in a causal past.
+  using Clock = std::array<Id, kSessionsPerPass>;
+
+  bool has_written(Id transaction, Id key) const {
+    const auto writes = parsed_.writes.begin();
+    return std::ranges::binary_search(writes + parsed_.keys[key].first_write, writes + parsed_.keys[key].end_write,
+                                      transaction, {}, &Write::transaction);
+  }
+
+  void force(Id visible, const Micro& read) {
+    const Forced one{visible, parsed_.version(read), read.key, read.transaction};
+    if (contradicted_ || one.writer == visible || one.writer == one.reader) return;
+    if (one.writer == kNobody || (parsed_.has_lists && sorted_.of[visible] > sorted_.of[one.writer]))
+      contradicted_ = one;
+    else if (!parsed_.has_lists)
+      forced_.push_back(one);
+  }
+
+  // The chains of process edges. A transaction with an unknown outcome precedes nothing, so it is a chain of its own.
+  std::vector<std::vector<Id>> sessions() const {
+    std::vector<std::vector<Id>> all;
+    std::unordered_map<Word, std::size_t> numbers;
+    for (const Id at : sorted_.order) {
+      const std::size_t number =
+          parsed_.is_ok(at) ? numbers.try_emplace(times_.processes[at], all.size()).first->second : all.size();
+      if (number == all.size()) all.emplace_back();
+      all[number].push_back(at);
+    }
+    return all;
+  }
+
+  void force_causal_past(std::span<const std::vector<Id>> sessions) {
+    struct Written {
+      Id key, session, transaction;
+      auto operator<=>(const Written&) const = default;
+    };
+    std::vector<Written> writes;
+    std::vector<Id> session_of(parsed_.size(), kNobody);
+    for (Id session = 0; session < std::ssize(sessions); ++session) {
+      for (const Id at : sessions[session]) {
+        session_of[at] = session;
+        for (const Micro& micro : parsed_.micros_of(at))
+          if (micro.is_write()) writes.push_back({micro.key, session, at});
+      }
+    }
+    std::ranges::sort(writes);
+    clocks_.assign(parsed_.size() + 1, Clock{});
+    for (const Id at : std::span(sorted_.order).subspan(sorted_.of[sessions[0][0]])) {
+      Clock past{};
+      for (const Edge& cause : causes_.into(at))
+        for (Id session = 0; session < kSessionsPerPass; ++session)
+          past[session] = std::max(past[session], clock(cause.source)[session]);
+      if (session_of[at] != kNobody) past[session_of[at]] = at + 1;
+      clock(at) = past;
+    }
+    for (auto next = writes.begin(); next != writes.end();) {
+      poll_();
+      const Id key = next->key;
+      std::array<std::span<const Written>, kSessionsPerPass> by_session;
+      std::size_t count = 0;
+      for (auto first = next; next != writes.end() && next->key == key; first = next) {
+        next = std::find_if(first, writes.end(),
+                            [&](const Written& w) { return w.key != key || w.session != first->session; });
+        by_session[count++] = {first, next};
+      }
+      for (const Id at : parsed_.accesses(key)) {
+        const Micro& read = parsed_.micros[at];
+        if (read.is_write()) continue;
+        const Clock &of_reader = clock(read.transaction), &of_writer = clock(parsed_.version(read));
+        for (const auto written : std::span(by_session).first(count)) {
+          const Id session = written[0].session, end = of_reader[session] - (session_of[read.transaction] == session);
+          if (end <= of_writer[session]) continue;
+          const auto later = std::ranges::lower_bound(written, end, {}, &Written::transaction);
+          if (later != written.begin() && later[-1].transaction >= of_writer[session])
+            force(later[-1].transaction, read);
+        }
+      }
+    }
+  }
+
+  Clock& clock(Id transaction) { return clocks_[transaction + 1]; }  // the past of kNobody is empty
+
+  // The cycle that exists unless the writes have the forced order.
+  std::vector<Edge> missed(const Forced& one, Id assumes) const {
+    std::unordered_map<Id, Edge> onward;
+    std::vector<Id> reached{one.reader};
+    for (std::size_t next = 0; !onward.contains(one.visible); ++next) {
+      for (Edge edge : causes_.into(reached.at(next))) {
+        const bool is_in_session = times_.processes[one.visible] == times_.processes[edge.target] &&
+                                   parsed_.is_ok(one.visible) && one.visible < edge.target;
+        if (edge.kind == kProcess && is_in_session) edge.source = one.visible;
+        if (sorted_.of[edge.source] >= sorted_.of[one.visible] && onward.emplace(edge.source, edge).second)
+          reached.push_back(edge.source);
+      }
+    }
+    std::vector<Edge> cycle{{one.reader, one.visible, kRw, one.key, assumes}};
+    while (cycle.back().target != one.reader) cycle.push_back(onward[cycle.back().target]);
+    return cycle;
+  }
+
+  const Parsed& parsed_;
+  const Times& times_;
+  const Poll& poll_;
+  Graph graph_;   // the known dependencies, and in the end the forced orders
+  Graph causes_;  // from each writer that a transaction observed, and then from its predecessor in the process
+  Components sorted_;
+  std::vector<Clock> clocks_;
+  std::vector<Forced> forced_;
+  std::optional<Forced> contradicted_;  // a forced order of which the opposite is known
+};
+
+}  // namespace
+
+Attempt order_visible_writes(const Parsed& parsed, const Times& times, const Inferred& known, Visible level,
+                             int ordering, const Poll& poll) {
+  Visibility visibility(parsed, times, known, ordering, poll);
+  level == Visible::causal ? visibility.force_causal_past() : visibility.force_observed(level == Visible::atomic);
+  if (level == Visible::atomic && ordering > 0) visibility.force_sessions();
+  return visibility.result();
+}
+
+}  // namespace gong::transactions
