@@ -88,7 +88,15 @@ def test_a_causal_past_may_span_several_passes(monkeypatch):
     verdicts = set()
     for seed in range(20):
         operations = forked_history(seed, 50, has_lists=False, keys=12)
-        operations = [replace(o, process=o.index) for o in operations]
+        operations = [
+            replace(
+                o,
+                process=o.index // 2 if seed % 2 else o.index,
+                call=2 * o.index,
+                return_=2 * o.index + 1,
+            )
+            for o in operations
+        ]
         verdicts |= {
             certified(operations, REGISTERS, "causal", e).kind for e in ("auto", "reference")
         }

@@ -174,7 +174,8 @@ def test_an_option_makes_no_anomaly_found_pass_but_nothing_else(check, monkeypat
         assert code == expected
         assert out.startswith("undecided")
         assert "no anomaly found; the order of 2 writes to 1 key is unknown" in out
-    assert check(text, option, "--time-limit", "1e-9", model="rw-register").code == 2
+    limited = "--time-limit", "1e-9", "--engine", "reference"
+    assert check(text, option, *limited, model="rw-register").code == 2
     assert check(STALE_READS["keyword keys"], option).code == 1
 
 
