@@ -309,6 +309,8 @@ class Messages(OnLoopback):
         life = self._lives.get(self._nodes[message.dest])
         if life is None:
             return False
+        if life.is_restarting and self.after_init and message.src in self._nodes:
+            return False  # in Maelstrom, no broadcast reaches a node before its topology
         is_accepted = life.inbox.put(msgspec.json.encode(message) + b"\n")
         self.overflows += not is_accepted
         return is_accepted

@@ -270,3 +270,17 @@ async def test_a_request_reaches_a_service_before_the_response_is_sent() -> None
         await node.send("lin-tso", type="ts", msg_id=7)
         await node.hear()
     assert [line.split()[0] for line in lines[-4:]] == ["send", "recv", "send", "recv"]
+
+
+async def test_a_restarted_node_receives_its_topology_before_other_messages() -> None:
+    async with open_messages(2, Random(1)) as messages:
+        async with started(messages, 1):
+            messages.after_init = {"type": "topology"}
+        async with started(messages, 1, answers=False) as node:
+            await node.say('{"src": "n2", "dest": "n1", "body": {"type": "gossip"}}')
+            await node.send("c0", type="init_ok")
+            assert (await node.hear())["body"]["type"] == "topology"
+            with pytest.raises(ConnectionRefusedError):
+                await messages.asker().ask(1, {"type": "read"})
+            await node.send("c0", type="topology_ok")
+            await wait_until(lambda: messages.is_ready(1), what="topology_ok")
