@@ -235,10 +235,8 @@ class AdapterRun(Loading):
         await self.cluster.settle()
         with trio.move_on_after(HEAL_TIMEOUT_S):
             while len(healthy := await self.cluster.healthy()) < len(self.cluster.nodes):
-                self.cluster.check_alive()
-                for place in self.cluster.places:
-                    if place.number in self.cluster.nodes and not self.cluster.is_up(place.number):
-                        return f"{place.name} is not running"
+                if down := self._node_down():
+                    return down
                 await trio.sleep(_LOOK_AGAIN_S)
             return None
         names = [place.name for place in self.cluster.places if place.number in healthy]
@@ -248,6 +246,17 @@ class AdapterRun(Loading):
         )
         return "; ".join((said, *self._system.complaints()))
 
+    def _node_down(self) -> str | None:
+        """Say which node has exited, if any. Waiting for it would be pointless."""
+        cluster = self.cluster
+        cluster.check_alive()
+        down = [
+            p.name
+            for p in cluster.places
+            if p.number in cluster.nodes and not cluster.is_up(p.number)
+        ]
+        return f"{down[0]} is not running" if down else None
+
     async def read_finally(self, *, has_faults: bool = False) -> str | None:
         """Read every key from each node, once the system has had the time that it needs to settle.
 
@@ -255,9 +264,12 @@ class AdapterRun(Loading):
         """
 
         async def read_all(client: Client) -> Played:
+            if self._node_down():
+                reading.cancel()
             async with closing_all([client]):
                 return await self._play_final(self.workload.final(self._keys), self._worker(client))
 
+        reading = trio.CancelScope()
         if self.workload.settles:
             await trio.sleep(self._system.settle_s)
         places, limit_s = self.cluster.client_places, HEAL_TIMEOUT_S + len(self._keys) * _READ_S
@@ -271,10 +283,12 @@ class AdapterRun(Loading):
                     await read_all(client)
             return None
         has_secondaries = len(self._served) < len(places)
-        problem = await read_each_node(
-            clients, read_all, limit_s=limit_s, has_secondaries=has_secondaries
-        )
-        return problem and f"{problem} after the cluster was healed"
+        with reading:
+            problem = await read_each_node(
+                clients, read_all, limit_s=limit_s, has_secondaries=has_secondaries
+            )
+            return problem and f"{problem} after the cluster was healed"
+        return self._node_down()
 
     def end(self) -> None:
         """Collect the unexpected server exits and the adapter bugs."""
