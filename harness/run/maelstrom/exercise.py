@@ -1,7 +1,8 @@
 """Connect `gong maelstrom test` to the runner: start the nodes, run the load, read finally."""
 
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 from random import Random, SystemRandom
 from typing import Any, Final
@@ -17,11 +18,12 @@ from gong.harness.adapters.maelstrom.settings import Settings
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS
 from gong.harness.cluster.nodes import SystemCluster, open_system
 from gong.harness.report.text import value_text, visible
+from gong.harness.run.loading import Loading
 from gong.harness.run.maelstrom.clients import Client, Reactions, Shared
 from gong.harness.run.options import RunOptions
 from gong.harness.run.system_under_test import RunContext, SystemUnderTest
-from gong.harness.workloads import Gate, Load, Played, Request, Worker, play, stagger, time_limit
-from gong.history import Info, Ok, Response
+from gong.harness.workloads import Load, Request, Worker, time_limit
+from gong.history import Response
 
 FINAL_READS_S: Final = 30.0
 """The time after which a client starts no further final reads."""
@@ -85,14 +87,15 @@ class Exercise:
                 showing.cancel_scope.cancel()
 
 
-class _Running:
+class _Running(Loading):
     """The nodes of one test, and the clients that send requests to them."""
 
     def __init__(self, exercise: Exercise, cluster: SystemCluster, context: RunContext) -> None:
+        super().__init__(context)
         self._exercise = exercise
         self._settings = settings = exercise.settings
-        self._workload, self._binding = exercise.workload, exercise.binding
-        self._context = context
+        self._binding = exercise.binding
+        self._workload = replace(exercise.workload, operations=self._binding.operations)
         self._final_clients = max(settings.clients, len(settings.nodes))
         self._shared = Shared(
             messages=exercise.program.messages,
@@ -101,10 +104,7 @@ class _Running:
             concurrency=settings.clients + self._final_clients,
             reactions=exercise.reactions,
         )
-        self._keys: Sequence[Any] = ()
-        self._stop = trio.Event()
         self.cluster = cluster
-        self.barrier = Gate()
         context.observed.is_exercise = True
         context.observed.asked = self._binding.operations
         context.progress.leader = ""
@@ -147,8 +147,7 @@ class _Running:
             await self._stop.wait()
             return
         workers = [self._worker(number) for number in range(self._settings.clients)]
-        load = stagger(self._workload.load, rate=self._settings.rate)
-        self._keys = tuple((await self._play(load, workers, self._stop)).keys)
+        await self._play_load(self._workload, self._workload.load, workers)
         await self._notice_exits()
 
     async def _notice_exits(self) -> None:
@@ -158,10 +157,6 @@ class _Running:
             while any(cluster.is_up(n) and not messages.is_ready(n) for n in cluster.nodes):
                 await trio.sleep(_LOOK_AGAIN_S)
                 cluster.check_alive()
-
-    def stop_loading(self) -> None:
-        """Stop sending new requests."""
-        self._stop.set()
 
     async def wait_serving(self) -> str | None:
         """Give the nodes time to converge, if there are final reads."""
@@ -176,7 +171,7 @@ class _Running:
 
         async def read(load: Load, number: int) -> None:
             worker = self._worker(number, process=self._settings.clients + number)
-            played = await self._play(time_limit(load, FINAL_READS_S), [worker])
+            played = await self._play_final(time_limit(load, FINAL_READS_S), worker)
             if played.failed + played.unknown and not played.ok:
                 silent.append(self._settings.nodes[number % len(self._settings.nodes)])
 
@@ -205,18 +200,12 @@ class _Running:
         async def perform(request: Request) -> Response:
             self._exercise.operations += request.f not in self._binding.follow_ups
             response = await client.perform(request)
-            self._context.progress.count(isinstance(response, Ok), isinstance(response, Info))
             if reactions.is_hopeless and not self._stop.is_set():
                 self._context.observed.problem = reactions.mismatch()
                 self._stop.set()
             return response
 
         return perform
-
-    async def _play(
-        self, load: Load, workers: Sequence[Worker], stop: trio.Event | None = None
-    ) -> Played:
-        return await play(load, workers, random=self._context.random, stop=stop, gate=self.barrier)
 
 
 async def _follow(path: Path, log: Callable[[str], None]) -> None:
