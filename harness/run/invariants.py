@@ -39,7 +39,8 @@ def check_invariants(
             tally.examples[anomaly] = counterexample_of(anomaly, key, message, lines, reason)
         else:
             headline = f"Broken invariant {name}: {message}."
-            details = Explanation(anomaly=anomaly, headline=headline, reason=reason)
+            reason += " It named no operation, so the report points at the end of the history."
+            details = Explanation(anomaly=anomaly, headline=headline, reason=reason.strip())
             last = history.operations[-1].index
             tally.examples[anomaly] = Counterexample(last, (), str(details), details=details)
     tally.summary.append(f"Invariants checked: {', '.join(names)}.")
