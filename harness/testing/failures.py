@@ -24,6 +24,8 @@ from typing import Final
 
 from gong.checker import Model, Verdict
 from gong.checker.check import HasOperations
+from gong.harness.run.options import UNNAMED
+from gong.harness.run.references import model_name
 from gong.history import History, Operation
 from gong.history.files.atomic_file import written_whole
 from gong.history.formats.saving import save
@@ -104,7 +106,7 @@ class Failures:
 
         self._make(path.parent)
         name = "MODEL" if model is None else model.name
-        history = _history(operations, name)
+        history = _history(operations, model_name(model) or UNNAMED)
         try:
             save(path, history)
         except (ValueError, TypeError):  # JSON cannot represent every Python value
