@@ -36,7 +36,9 @@ for line in sys.stdin:
 @pytest.fixture
 def run(tmp_path, capsys, monkeypatch):
     """Runs a test of a fixed number of operations, however long they take."""
-    monkeypatch.setattr(exercise, "stagger", lambda load, rate: limit(load, OPERATIONS))
+    monkeypatch.setattr(
+        "gong.harness.run.loading.stagger", lambda load, rate: limit(load, OPERATIONS)
+    )
     monkeypatch.setattr(exercise._Running, "stop_loading", lambda _: None)
 
     def call(options: str, *node: str) -> dict[str, Any]:
