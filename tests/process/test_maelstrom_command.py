@@ -214,6 +214,13 @@ def test_a_response_without_its_result_fails_the_test(run):
     assert result["reason"].endswith('with {"type":"generate_ok"}: expected the field id')
 
 
+def test_a_node_that_returns_its_integers_as_strings_fails_the_test(run):
+    read = {"type": "read_ok", "value": [*map(str, range(OPERATIONS))]}
+    result = run(f"-w g-set {ALONE}", *scripted(add={"type": "add_ok"}, read=read))
+    assert result["outcome"] == "failed"
+    assert result["reason"].startswith("n0 returned a string, although it was sent only integers")
+
+
 def test_a_field_that_maelstrom_would_reject_gets_a_warning(run):
     add = {"type": "add_ok", "delta": 1}
     result = run(f"-w g-counter {ALONE}", *scripted(add=add, read=COUNT))
