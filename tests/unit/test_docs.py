@@ -124,6 +124,7 @@ def source_paths() -> frozenset[str]:
         "checker",
         "clients",
         "docs",
+        "examples",
         "harness",
         "history",
         "node",
