@@ -200,7 +200,8 @@ bool EventReader::respond(const Event& event) {
     if (process >= 0) return false;  // the process has another operation open; leave that to Python
     process = kRetired;
   } else {
-    if (is_cas && event.type == Type::ok && !is_taken(answer, c.value[i])) return false;
+    const bool is_version = tag_of(answer) == Tag::number && tag_of(c.value[i]) == Tag::pair;
+    if (is_cas && event.type == Type::ok && !is_version && !is_taken(answer, c.value[i])) return false;
     c.return_position[i] = static_cast<std::int32_t>(c.position_count - 1);
     const bool happened = event.type == Type::ok || is_mismatch;
     c.outcome[i] = static_cast<std::uint8_t>(happened ? Outcome::ok : Outcome::failed);
@@ -208,7 +209,7 @@ bool EventReader::respond(const Event& event) {
     if (is_mismatch)
       c.output[i] = kFalse;
     else if (event.type == Type::ok)
-      c.output[i] = is_cas ? kTrue : answer == kAbsent ? kNull : answer;
+      c.output[i] = is_cas && !is_version ? kTrue : answer == kAbsent ? kNull : answer;
   }
   if (is_cas || event.type != Type::ok) c.values.forget(answer);
   if (c.session.get(i) != kNull && event.type != Type::ok && !is_mismatch) retired_sessions_.at(c.session.get(i), true);

@@ -103,7 +103,8 @@ bool OperationReader::add(const Line& line) {
   if (!has_return && !has_requested_writes(line.output, line.value)) return false;
   if (has_return) {
     if (return_ < call) return false;
-    if (is_cas && line.output != kTrue && line.output != kFalse) return false;
+    const bool is_version = tag_of(line.output) == Tag::number && tag_of(line.value) == Tag::pair;
+    if (is_cas && line.output != kTrue && line.output != kFalse && !is_version) return false;
     // The Python reader decides what an error in addition to a result means.
     if (line.error != kNull && !(is_cas && line.output == kFalse && is_mismatch(line.error))) return false;
     if (!has_read_output_ && takes_nothing(name)) {

@@ -104,7 +104,7 @@ def test_a_table_can_have_text_with_versions(name, tmp_path):
     "text",
     [
         "{:type :ok :process 0 :f :txn :value [[:append 1 7]]}\n",
-        '{"history": 1, "initial": 3}\n{"process": 0, "f": "read", "output": 3, "call": 1, "return": 2}\n',
+        '{"history":1,"initial":3}\n{"process":0,"f":"read","output":3,"call":1,"return":2}\n',
     ],
 )
 def test_real_time_is_not_invented_and_the_initial_state_is_not_dropped(text, tmp_path, capsys):
