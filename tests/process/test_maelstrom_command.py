@@ -215,10 +215,9 @@ def test_a_response_without_its_result_fails_the_test(run):
 
 
 def test_a_node_that_returns_its_integers_as_strings_fails_the_test(run):
-    read = {"type": "read_ok", "value": [*map(str, range(OPERATIONS))]}
-    result = run(f"-w g-set {ALONE}", *scripted(add={"type": "add_ok"}, read=read))
+    result = run(f"-w broadcast {ALONE}", "-c", DURABLE.replace("int(word)", "word.strip()"))
     assert result["outcome"] == "failed"
-    assert result["reason"].startswith("n0 returned a string, although it was sent only integers")
+    assert result["counterexample"]["anomaly"] == "lost write"
 
 
 def test_a_field_that_maelstrom_would_reject_gets_a_warning(run):

@@ -28,7 +28,6 @@ from gong.history import MISMATCH, Info, Invocation, Recorder, Response
 _ENVELOPE: Final = ("type", "msg_id", "in_reply_to")
 _SHARED_TYPES: Final = ("read", "txn")
 """Several workloads have these requests, and only the form of the response differs."""
-_RETURNS_INTEGERS: Final = ("read", "poll")
 _REJECTIONS_MAX: Final = 5
 """The test ends when a type of request has been rejected this often and has never been accepted."""
 
@@ -157,10 +156,6 @@ class Client:
             return shared.recorder.info(invocation, f"invalid response: {why}")
         if call.if_null is None or result:  # an empty result fits any workload
             reactions.accept(call.type)
-        if call.type in _RETURNS_INTEGERS and _has_string(result):
-            # The checker would suspect the recording, but these clients record what they receive.
-            what = f"returned a string, although it was sent only integers: {value_text(result)}"
-            shared.messages.complain(self._node, what)
         if extra := [name for name in answer if name not in (*_ENVELOPE, call.result)]:
             reactions.extra_fields.setdefault(answer["type"], extra)
         return shared.recorder.ok(invocation, result if call.result else request.value)
@@ -193,13 +188,6 @@ def _result(call: Call, answer: Body) -> Any:  # noqa: ANN401 - whatever the nod
     except msgspec.ValidationError as error:
         raise ValueError(f"the field {call.result} is invalid ({error})") from error
     return result
-
-
-def _has_string(value: object) -> bool:
-    if not isinstance(value, dict | list):
-        return isinstance(value, str)
-    items = value.values() if isinstance(value, dict) else value
-    return set(map(type, items)) != {int} and any(map(_has_string, items))
 
 
 def _exchange(body: Body, answer: Body) -> str:
