@@ -14,9 +14,9 @@ from random import Random
 from statistics import median
 
 from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.fault import Fault, Need
+from gong.harness.faults.fault import Fault, Need, Needs
 
-ROUNDS = 5
+ROUNDS = 3
 LOAD = ("--system=etcd", "--workload=register", "--clients=20", "--rate=100000", "--time-limit=5")
 
 
@@ -30,7 +30,7 @@ class Real(Fault):
 class Mounted(Real):
     """Only makes gong mount its file system."""
 
-    needs = (Need.DISK,)
+    needs: Needs = (Need.DISK,)
 
 
 def throughput(fault: str) -> float:
