@@ -13,6 +13,7 @@ from gong.history import Operation
 
 STEPS: Final = 300_000
 STEPS_PER_TRANSACTION: Final = 40
+UNLIMITED: Final = 2**50
 
 EXAMPLES_MAX: Final = 8
 """The number of examples of each anomaly. The rest are only counted."""
@@ -100,7 +101,7 @@ class Effort(IntEnum):
         if self is not Effort.FULL:
             return STEPS + self * STEPS_PER_TRANSACTION * transactions
         is_timed = current_meter().deadline is not None
-        return 2**50 if is_timed else self // Effort.GUIDE * Effort.GUIDE.steps(transactions)
+        return UNLIMITED if is_timed else self // Effort.GUIDE * Effort.GUIDE.steps(transactions)
 
 
 class Analysis(Protocol):

@@ -18,6 +18,7 @@ from gong.checker.limits import Watch, is_over, watched
 from gong.checker.native_part import native_part
 from gong.checker.transactions.cycles import simplified
 from gong.checker.transactions.found import (
+    UNLIMITED,
     Effort,
     Found,
     Open,
@@ -144,6 +145,8 @@ class Native:
                 return self._reference.attempt(level, effort)
             return unordered(*self._native.unordered())
         steps = _SPEEDUP * effort.steps(len(self.operations))
+        if level.base in _VISIBLE and effort is Effort.FULL:
+            steps = UNLIMITED  # these levels take polynomial time
         with Watch() as watch:
             order, cycles, lemmas = self._native.attempt(
                 _READS[level.base], _VISIBLE.get(level.base), level.ordering, steps, watch

@@ -31,7 +31,8 @@ def read(file: BinaryIO, *, source: str | None = None) -> History:
         if micro := _MICRO_OPERATION.fullmatch(text):
             if not is_open:
                 transactions.append(Listed(line, session, []))
-            transactions[-1].micro_operations.append([micro[1], int(micro[2]), int(micro[3])])
+            part = f'["{micro[1]}",{int(micro[2])},{int(micro[3])}]'
+            transactions[-1].parts.append(part.encode())
             is_open = True
         elif set(text) in ({"-"}, {"="}):
             session, is_open = session + text.startswith("="), False

@@ -6,25 +6,21 @@ as 0, so a read of 0 becomes a read of null, unless the file itself writes 0 to 
 """
 
 import re
-from collections.abc import Iterator
-from typing import Any, BinaryIO, Final
-
-import msgspec
+from typing import BinaryIO, Final
 
 from gong.history.errors import HistoryError
 from gong.history.formats.sessions import Listed, history_of_sessions
 from gong.history.formats.text import whole
 from gong.history.history import History
-from gong.history.operation import Outcome
 
 NAME: Final = "plume"
 
-_ABORTED: Final = -1
+_ABORTED: Final = b"-1"
 
-_CHUNK_BYTES: Final = 1 << 16
-
-_NUMBER: Final = rb" *+-?+(?:[1-9][0-9]{0,19}+|0)"
-_LINES: Final = re.compile(rb"(?:(?:[rw]\(%b,%b,%b,%b\))?+[ \t\r]*+\n)*+" % ((_NUMBER,) * 4))
+_RUN: Final = re.compile(
+    rb"[rw]\(N,N(,(N),(N)\)\n)(?:[rw]\(N,N\1)*+|.*\n".replace(b"N", rb"(?:-?[1-9]\d{0,19}+|0)")
+)
+"""The successive lines of one transaction, which are converted together, or else any one line."""
 
 
 def recognises(head: str) -> bool:
@@ -34,51 +30,34 @@ def recognises(head: str) -> bool:
 
 def read(file: BinaryIO, *, source: str | None = None) -> History:
     """Read a whole file."""
-    transactions: dict[int | tuple[int], Listed] = {}
-    zeros = []
-    for line, row in enumerate(_rows(whole(file, source), source), start=1):
-        if not row:
-            continue
-        f, key, value, session, number = row
-        micro = [f, key, value]
-        if number == _ABORTED:
-            if f == "w":
-                transactions[line,] = Listed(line, session, [micro], Outcome.FAILED)
-            continue
-        if value == 0:
-            zeros.append(micro)
-        transaction = transactions.get(number)
-        if transaction is None:
-            transactions[number] = Listed(line, session, [micro])
-        elif transaction.session == session:
-            transaction.micro_operations.append(micro)
-        else:
-            raise HistoryError(
-                f"transaction {number} is in session {session}, but line {transaction.line} puts "
-                f"it in session {transaction.session}; each transaction needs its own number",
-                line,
-                source,
-            )
-    initialized = {key for f, key, _ in zeros if f == "w"}
-    for micro in zeros:
-        if micro[1] not in initialized:
-            micro[2] = None
+    data = whole(file, source).replace(b"\r\n", b"\n").replace(b", ", b",") + b"\n"
+    initialized = set(re.findall(rb"w\((-?\d+),0,(?!-?\d+,-1\))", data))
+
+    def initial(read: re.Match[bytes]) -> bytes:
+        return read[0] if read[1] in initialized else b'"r",%b,null]' % read[1]
+
+    transactions: dict[bytes | int, Listed] = {}
+    line = 1
+    for run in _RUN.finditer(data):
+        text, ending, session, number = run.group(0, 1, 2, 3)
+        if ending:
+            is_committed = number != _ABORTED
+            new = Listed(line, int(session), [], is_committed)
+            transaction = transactions.setdefault(number if is_committed else line, new)
+            if transaction.session != new.session:
+                raise HistoryError(
+                    f"transaction {int(number)} is in session {new.session}, but line "
+                    f"{transaction.line} puts it in session {transaction.session}; each "
+                    "transaction needs its own number",
+                    line,
+                    source,
+                )
+            part = text.replace(ending, b"],").replace(b"r(", b'["r",').replace(b"w(", b'["w",')
+            if b",0]" in part:
+                part = re.sub(rb'"r",(-?\d+),0]', initial, part)
+            transaction.parts.append(part[:-1])
+        elif text.strip():
+            expected = "expected r or w, and four integers: w(KEY,VALUE,SESSION,TRANSACTION)"
+            raise HistoryError(expected, line, source)
+        line += text.count(b"\n")
     return history_of_sessions(transactions.values(), NAME, source)
-
-
-def _rows(data: bytes, source: str | None) -> Iterator[list[Any]]:
-    """Yield the fields of each line. Rewriting the lines as JSON is the fastest way to parse them."""
-    data += b"\n"
-    valid = _LINES.match(data)
-    assert valid is not None
-    if valid.end() < len(data):
-        line = data.count(b"\n", 0, valid.end()) + 1
-        raise HistoryError(
-            "expected r or w, and four integers: w(KEY,VALUE,SESSION,TRANSACTION)", line, source
-        )
-    start = 0
-    while start < len(data):
-        end = data.index(b"\n", min(start + _CHUNK_BYTES, len(data) - 1))
-        fields = data[start:end].replace(b"r(", b'"r",').replace(b"w(", b'"w",').replace(b")", b"")
-        yield from msgspec.json.decode(b"[[%b]]" % fields.replace(b"\n", b"],["))
-        start = end + 1

@@ -1,32 +1,37 @@
 """Shared code for the formats that list register transactions by session, without real time."""
 
 from collections.abc import Iterable
-from typing import Any, NamedTuple
+from dataclasses import replace
+from typing import Final
 
+from msgspec import Struct
+
+from gong.history.formats.relined import read_objects
 from gong.history.history import History
-from gong.history.operation import TRANSACTION, Operation, Outcome
+
+_COMMITTED: Final = b'{"process":%d,"f":"txn","call":%d,"return":%d,"value":[%b],"output":[%b]}'
+_ABORTED: Final = b'{"process":%d,"f":"txn","call":%d,"return":%d,"value":[%b],"outcome":"fail"}'
 
 
-class Listed(NamedTuple):
+class Listed(Struct):
     """A transaction, and the line of its first micro-operation."""
 
     line: int
     session: int
-    micro_operations: list[list[Any]]
-    outcome: Outcome = Outcome.OK
+    parts: list[bytes]
+    """Its micro-operations as JSON. A part may hold several, separated by commas."""
+    is_committed: bool = True
+
+    def as_json(self, index: int) -> bytes:
+        """Return the transaction as a finished operation that follows `index` others."""
+        micros = b",".join(self.parts)
+        fields = self.session, 2 * index, 2 * index + 1, micros
+        return _COMMITTED % (*fields, micros) if self.is_committed else _ABORTED % fields
 
 
 def history_of_sessions(transactions: Iterable[Listed], name: str, source: str | None) -> History:
     """Return the history of transactions that are in order within each session."""
-    operations = [
-        Operation(
-            index=index, process=session, f=TRANSACTION, value=micros,
-            output=micros if outcome is Outcome.OK else None, outcome=outcome, call=2 * index,
-            return_=2 * index + 1, call_time=2 * index, return_time=2 * index + 1, line=line,
-        )
-        for index, (line, session, micros, outcome) in enumerate(transactions)
-    ]  # fmt: skip
-    return History(
-        operations=operations, header={"model": "txn-rw-register"}, source=source, format=name,
-        has_times=False, has_invocations=False,
-    )  # fmt: skip
+    objects = ((one.line, one.as_json(index)) for index, one in enumerate(transactions))
+    history = read_objects(objects, source=source, warnings=[], format=name)
+    header = {"model": "txn-rw-register"}
+    return replace(history, header=header, format=name, has_times=False, has_invocations=False)

@@ -87,7 +87,8 @@ class Analysis {
     watched(limits, [&](const Poll& poll) {
       const Inferred& known = inferred(reads == Reads::uncommitted, poll);
       const unsigned kinds = (reads >= Reads::snapshot ? kData : kWw | kWr) | kOrderingKinds[ordering];
-      found = visible ? order_visible_writes(*parsed_, times_, known, static_cast<Visible>(*visible), ordering, poll)
+      found = visible ? order_visible_writes(*parsed_, times_, known, static_cast<Visible>(*visible), ordering,
+                                             steps_max, poll)
                       : search(*parsed_, known, {known.graph, kinds, reads == Reads::snapshot}, steps_max, poll);
       if (found.order && !replays(*parsed_, times_, *found.order, reads, ordering, poll))
         throw std::logic_error("a schedule of transactions does not replay");

@@ -65,7 +65,7 @@ Attempt search(const Parsed& parsed, const Inferred& known, const View& view, st
 
 // Decides a level that makes certain transactions visible to each read. See `checker/transactions/visibility.py`.
 Attempt order_visible_writes(const Parsed& parsed, const Times& times, const Inferred& known, Visible level,
-                             int ordering, const Poll& poll);
+                             int ordering, std::int64_t steps_max, const Poll& poll);
 
 // Whether the schedule explains every read, and respects the ordering. See the verifier's `schedules.py`.
 bool replays(const Parsed& parsed, const Times& times, std::span<const Id> order, Reads reads, int ordering,

@@ -99,10 +99,11 @@ void Parsed::parse(const Poll& poll) {
     committed[at] = is_ok(at);
     first_micro_.push_back(static_cast<Id>(micros.size()));
     if (!parse_word(columns_.values, columns_.value[at], has_lists, requests)) throw Declined{{at}};
-    if (is_ok(at) && !(parse_word(columns_.values, columns_.output[at], has_lists, responses) &&
-                       std::ranges::equal(requests, responses, is_completion_of)))
+    const bool has_response = is_ok(at) && columns_.output[at] != columns_.value[at];
+    if (has_response && !(parse_word(columns_.values, columns_.output[at], has_lists, responses) &&
+                          std::ranges::equal(requests, responses, is_completion_of)))
       throw Declined{{at}};
-    for (const Spelled& parsed : is_ok(at) ? responses : requests) {
+    for (const Spelled& parsed : has_response ? responses : requests) {
       const Id key = key_numbers.at(parsed.key, static_cast<Id>(keys.size()));
       if (key == std::ssize(keys)) keys.push_back({parsed.key});
       if (parsed.count != kNobody && !is_ok(at)) continue;

@@ -85,10 +85,13 @@ class Visibility {
   }
 
   // The whole causal past is visible. Of each session's writes to a key, only the latest in that past matters.
-  void force_causal_past() {
+  // Returns false at once if that would take too many steps.
+  bool force_causal_past(std::int64_t steps_max) {
     const auto all = sessions();
-    for (std::size_t first = 0; first < all.size(); first += kSessionsPerPass)
+    if (std::ssize(all) * std::ssize(causes_.edges) > steps_max) return false;
+    for (std::size_t first = 0; first < all.size() && !contradicted_; first += kSessionsPerPass)
       force_causal_past(std::span(all).subspan(first, std::min<std::size_t>(kSessionsPerPass, all.size() - first)));
+    return true;
   }
 
   Attempt result() {
@@ -236,9 +239,12 @@ class Visibility {
 }  // namespace
 
 Attempt order_visible_writes(const Parsed& parsed, const Times& times, const Inferred& known, Visible level,
-                             int ordering, const Poll& poll) {
+                             int ordering, std::int64_t steps_max, const Poll& poll) {
   Visibility visibility(parsed, times, known, ordering, poll);
-  level == Visible::causal ? visibility.force_causal_past() : visibility.force_observed(level == Visible::atomic);
+  if (level != Visible::causal)
+    visibility.force_observed(level == Visible::atomic);
+  else if (!visibility.force_causal_past(steps_max))
+    return {};
   if (level == Visible::atomic && ordering > 0) visibility.force_sessions();
   return visibility.result();
 }

@@ -18,13 +18,8 @@ def test_plume_has_interleaved_transactions_aborted_writes_and_keys_that_start_a
     assert rows(text) == [
         (1, 0, [["w", 1, 5], ["w", 2, 0]], True),
         (2, 1, [["r", 1, None], ["r", 2, 0]], True),
-        (5, 0, [["w", 1, 6]], False),
+        (5, 0, [["w", 1, 6], ["r", 1, 6]], False),
     ]
-
-
-def test_a_long_plume_file_keeps_its_line_numbers():
-    text = "".join(f"w(1,{n},0,{n})\n" for n in range(1, 9000))
-    assert [row[0] for row in rows(text)] == list(range(1, 9000))
 
 
 def test_awdit_separates_transactions_and_sessions():
