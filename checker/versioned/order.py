@@ -10,7 +10,7 @@ from bisect import bisect_right, insort
 from collections import deque
 from collections.abc import Hashable, Iterable, Iterator
 from heapq import heappop, heappush
-from itertools import accumulate
+from itertools import accumulate, chain
 from math import inf
 
 from gong.checker.limits import check_limits, watched
@@ -54,18 +54,23 @@ class _Unknown:
         return expected[bisect_right(expected, low) : bisect_right(expected, high - 1)]
 
     def candidates(
-        self, key: Hashable, bases: Iterable[int | None], value: Hashable, deadline: int
+        self,
+        key: Hashable,
+        bases: Iterable[int | None],
+        value: Hashable,
+        deadline: int,
+        *,
+        earliest: bool,
     ) -> Iterator[Operation]:
         """Yield a write of `value`, called before `deadline`, for each expected version or None.
 
-        For a known value this is the latest such write, which leaves the earlier ones for the versions
-        that any value can fill. Those get the earliest.
+        Each is the earliest or the latest of its kind.
         """
         for expected in bases:
             writes = self._writes.get((key, expected, value), [])
             count = bisect_right(writes, deadline, key=lambda write: write.call)
             for left in range(count, 0, -1):
-                place = 0 if value is ANY else left - 1
+                place = 0 if earliest else left - 1
                 if writes[place].index not in self._used:
                     yield writes[place]
                     break
@@ -105,6 +110,13 @@ class _Order:
         versions = self._versions
         least = {o.index: low for o, low in zip(versions.by_call, versions.least, strict=True)}
         reached = list(accumulate((least[o.index] for o in watched(by_return)), max))
+        likely = (self._suggested(o, least[o.index]) for o in watched(by_return))
+        suggested = list(accumulate(likely, max))
+
+        def deadline(positions: list[int], version: int) -> int:
+            proof = by_return[min(bisect_right(positions, version - 1), len(by_return) - 1)]
+            return proof.return_ or 0
+
         wanted: list[tuple[bool, int, Hashable, Hashable]] = []
         for version in versions.unwritten():
             claim = versions.claims.get(version)
@@ -113,18 +125,29 @@ class _Order:
         while wanted:
             check_limits()
             _, version, key, value = heappop(wanted)
-            proof = by_return[min(bisect_right(reached, version - 1), len(by_return) - 1)]
             previous = versions.previous_on(key, version)
             unseen = self._unknown.expected_between(key, value, previous, version)
             bases = previous, None, *(one for one in unseen if one not in versions.claims)
-            write = next(self._unknown.candidates(key, bases, value, proof.return_ or 0), None)
-            if write is None:
+            # The latest write that is early enough leaves the earlier ones for other versions.
+            find = self._unknown.candidates
+            writes = chain(
+                find(key, bases, value, deadline(suggested, version), earliest=False),
+                find(key, bases, value, deadline(reached, version), earliest=value is ANY),
+            )
+            if (write := next(writes, None)) is None:
                 raise _NoOrder
             self._unknown.use(write)
             self._writers[version] = write
             if write.f == "cas" and (expected := versions.expected(write)) != previous:
                 versions.guess(expected, write)
                 heappush(wanted, (True, expected, key, ANY))
+
+    def _suggested(self, operation: Operation, least: int) -> int:
+        """Return the likely position after an operation. A failed cas suggests the next version."""
+        if operation.output is not False:
+            return least
+        following = self._versions.next_on(token(operation.key), self._versions.expected(operation))
+        return least if following == inf else int(following)
 
     def _sweep(self, by_return: list[Operation]) -> None:
         """Give each operation its position, in the order of time."""
@@ -168,7 +191,7 @@ class _Order:
         if known < limit:
             return int(known)
         seen = self._last_seen.get((key, expected), expected)
-        for write in self._unknown.candidates(key, (expected, None), ANY, end):
+        for write in self._unknown.candidates(key, (expected, None), ANY, end, earliest=True):
             version = max(seen, self._positions[write.index]) + 1
             while version in self._writers:
                 version += 1
