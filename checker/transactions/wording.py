@@ -249,8 +249,9 @@ class Wording:
             if edge in forced:
                 read, path = forced[edge]
                 line += (
-                    f" {self._name(read.source)} read the latter although {self._name(edge.source)} "
-                    f"was visible to it: {'; '.join(map(self._reason, path))}."
+                    f" {self._name(read.source)} read the latter although "
+                    f"{self._name(edge.source)} was visible to it: "
+                    f"{'; '.join(map(self._reason, path))}."
                 )
             yield f"  {line}"
 
@@ -340,7 +341,7 @@ class Wording:
         used = f"{'written' if is_write else 'read'} {self._result(values)}"
         return (
             f"{second} read key {_shown(key)} as nil after {first} had {used}.",
-            "The assumed order of versions puts nil after that value, but nil is the first version.",
+            "The assumed order puts nil after that value, but nil is the first version.",
         )
 
     def _aborted(self, sighting: Sighting) -> tuple[str, str]:

@@ -6,11 +6,12 @@ from typing import Any
 
 from gong.checker import Findings, Invalid, Model, Undecided, Valid, check
 from gong.checker.columnar.operations import IS_NATIVE
-from gong.checker.isolation import CYCLES, LEVEL_NAMES
+from gong.checker.isolation import CYCLES, LEVEL_NAMES, CycleClass
+from gong.checker.transactions.model import TransactionModel
 from gong.checker.transactions.results import Isolation
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
-from gong.history import Operation
+from gong.history import History, Operation
 from tests.support.brute_force_transactions import satisfied_levels
 from tests.support.transactions import LISTS, small_history
 
@@ -52,6 +53,13 @@ def compare(
     assert all(name.endswith("read-uncommitted") for name in undecided), seed
     if not rules:
         assert facts(certified(operations, model, level).findings) == facts(found), seed
+        assert isinstance(model, TransactionModel)
+        history = History(operations=operations)
+        native, reference = (
+            {one.name: one.total for one in model.analyse(history, engine).anomalies(CycleClass.G2)}
+            for engine in ("auto", "reference")
+        )
+        assert native == reference, seed
     return found
 
 
