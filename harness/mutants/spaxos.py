@@ -14,8 +14,10 @@ from gong.node.core.spaxos.proposer import AHEAD, Proposer
 
 class _PassesOverNoOps(Proposer):
     def newest(self, promises: list[Promise]) -> Entry | None:
-        told = [each for each in promises if each.accepted is not None and each.accepted.commands]
-        return super().newest(told)
+        with_commands = [
+            each for each in promises if each.accepted is not None and each.accepted.commands
+        ]
+        return super().newest(with_commands)
 
 
 class OverwritesNoOps(Spaxos):

@@ -63,12 +63,12 @@ class Founding:
             return
         self._decide(replica, is_patient=self._loop.now < patient_until)
         for other in replica.named:
-            if other != replica.number and not self._has_told(replica, other):
+            if other != replica.number and not self._has_witness_reply(replica, other):
                 for delay in self._links.delays(replica.number, other):
                     self._loop.after(delay, self._answer, replica, incarnation, other)
         self._loop.after(_ASKS_EVERY, self._ask, replica, incarnation, patient_until)
 
-    def _has_told(self, replica: Replica, other: ReplicaId) -> bool:
+    def _has_witness_reply(self, replica: Replica, other: ReplicaId) -> bool:
         reply = self._replies[replica.number].get(other)
         return reply is not None and is_witness(reply)
 
@@ -92,7 +92,7 @@ class Founding:
     def _hear(self, replica: Replica, incarnation: int, reply: IdentityReply) -> None:
         if not replica.is_asking or replica.incarnation != incarnation:
             return
-        if not self._has_told(replica, reply.replica):
+        if not self._has_witness_reply(replica, reply.replica):
             self._replies[replica.number][reply.replica] = reply
             self._decide(replica, is_patient=True)
 

@@ -418,10 +418,10 @@ class Replica:
                 self._send(self.number, envelope.to, envelope.message)
         failpoint("after-send")
 
-    def hear_digest(self, sender: ReplicaId, told: StateDigest) -> None:
+    def hear_digest(self, sender: ReplicaId, digest: StateDigest) -> None:
         """Handle a state digest from a peer."""
         if self.comparison is not None:
-            self._guard(self, partial(self.comparison.on_told, sender, told))
+            self._guard(self, partial(self.comparison.on_told, sender, digest))
 
     # ── The storage stage ────────────────────────────────────────────────────────────────────
 

@@ -143,11 +143,11 @@ class Orders:
 
     def _out_of_stamps(self, operations: Iterable[Operation]) -> Iterator[Violation]:
         """Check that sorting responses by their stamps gives the shard's execution order."""
-        told = {_tag(operation): operation.stamp for operation in operations}
+        reported_stamps = {_tag(operation): operation.stamp for operation in operations}
         for shard, order in enumerate(self._orders):
             latest: Stamp = (shard, 0)
             for execution in order:
-                stamp = told.get(execution.tag)
+                stamp = reported_stamps.get(execution.tag)
                 if stamp is None:
                     continue
                 if stamp[0] != shard or stamp[1] <= latest[1]:

@@ -351,8 +351,8 @@ def simulate(
                 world.threads.close()
         except BaseException as error:
             # If the watchdog interrupts Trio's own code, Trio reports an internal error.
-            told = error.__cause__ if isinstance(error, trio.TrioInternalError) else None
-            shown = told if isinstance(told, Hung) else error
+            cause = error.__cause__ if isinstance(error, trio.TrioInternalError) else None
+            shown = cause if isinstance(cause, Hung) else error
             shown.add_note(f"in the simulation of seed {seed}, at {world.now_s:.6f} s")
             memory = world.memory
             hints = memory.kept_apart, memory.in_common, memory.survived, memory.left_by_main

@@ -78,13 +78,13 @@ class Instances(Watcher):
         """Treat a fast-path commit as decided once it is announced."""
         core, message = replica.core, envelope.message
         if isinstance(message, Commit) and isinstance(core, EPaxos):
-            self._look_at(replica, core, message.instance, is_told=True)
+            self._look_at(replica, core, message.instance, is_announced=True)
 
     def _look_at(
-        self, replica: Watched, core: EPaxos, instance: int, *, is_told: bool = False
+        self, replica: Watched, core: EPaxos, instance: int, *, is_announced: bool = False
     ) -> None:
         entry = core.log.entries.get(instance)
-        if entry is not None and entry.is_committed and (entry.is_saved or is_told):
+        if entry is not None and entry.is_committed and (entry.is_saved or is_announced):
             assert entry.commands is not None
             found = Decided(entry.commands, entry.deps, entry.touched)
             self._decide(replica.number, instance, found)
@@ -100,8 +100,8 @@ class Instances(Watcher):
         elif (known.commands, known.deps) != (found.commands, found.deps):
             raise Violation(
                 "agreement",
-                f"replica {replica} committed instance {text_of(instance)} as {_told(found)}, but "
-                f"another replica committed it as {_told(known)}",
+                f"replica {replica} committed instance {text_of(instance)} as {_describe(found)}, "
+                f"but another replica committed it as {_describe(known)}",
             )
 
     def _check_visibility(self, instance: int, found: Decided) -> None:
@@ -218,6 +218,6 @@ class Instances(Watcher):
             )
 
 
-def _told(found: Decided) -> str:
+def _describe(found: Decided) -> str:
     what = f"{len(found.commands)} commands" if found.commands else "a no-op"
     return f"{what} with dependencies {found.deps}"

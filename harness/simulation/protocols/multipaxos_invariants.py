@@ -57,7 +57,7 @@ class Invariants(LogExecutions):
         """The proposals that have already been checked. They are sent more than once."""
         self._voted: dict[ReplicaId, dict[int, Ballot]] = {m: {} for m in replicas}
         """For each replica and slot, the highest ballot in which it voted."""
-        self._told: dict[ReplicaId, Ballot] = dict.fromkeys(replicas, NO_BALLOT)
+        self._announced: dict[ReplicaId, Ballot] = dict.fromkeys(replicas, NO_BALLOT)
 
     def on_started(self, replica: Watched) -> None:
         """Check that a new incarnation remembers the promises and votes of earlier ones."""
@@ -68,7 +68,7 @@ class Invariants(LogExecutions):
 
     def on_disk_lost(self, replica: Watched) -> None:
         """Excuse the replica's promises and votes. Values chosen with them must still stand."""
-        self._told[replica.number] = NO_BALLOT
+        self._announced[replica.number] = NO_BALLOT
         self._voted[replica.number] = {}
 
     def on_event(self, replica: Watched, event: Event) -> None:
@@ -82,10 +82,10 @@ class Invariants(LogExecutions):
         if not isinstance(core, MultiPaxos):
             return
         if isinstance(message, Accepted):
-            if message.ballot < self._told[replica.number]:
+            if message.ballot < self._announced[replica.number]:
                 raise Violation(
                     "promises",
-                    f"replica {replica.number} promised {self._told[replica.number]} but then "
+                    f"replica {replica.number} promised {self._announced[replica.number]} but then "
                     f"voted in {message.ballot}",
                 )
             self._tell(replica.number, message.ballot)
@@ -123,13 +123,14 @@ class Invariants(LogExecutions):
     # Promises, votes and proposals.
 
     def _tell(self, replica: ReplicaId, ballot: Ballot) -> None:
-        self._told[replica] = max(self._told[replica], ballot)
+        self._announced[replica] = max(self._announced[replica], ballot)
 
     def _check_promise(self, replica: ReplicaId, promised: Ballot) -> None:
-        told = self._told[replica]
-        if promised < told:
+        announced = self._announced[replica]
+        if promised < announced:
             raise Violation(
-                "promises", f"replica {replica} promised {told}, but its promise is now {promised}"
+                "promises",
+                f"replica {replica} promised {announced}, but its promise is now {promised}",
             )
 
     def _check_votes(self, replica: Watched) -> None:
@@ -149,7 +150,7 @@ class Invariants(LogExecutions):
     def _check_count(self, leader: ReplicaId, leadership: Leadership) -> None:
         for slot, open_slot in leadership.proposals.open.items():
             cast = self._votes.get((slot, leadership.ballot), {})
-            for member in self._told:
+            for member in self._announced:
                 if open_slot.votes.has(member) and member not in cast:
                     raise Violation(
                         "counted votes",

@@ -29,7 +29,7 @@ class Slots(LogExecutions):
         self._proposed: Final[dict[tuple[int, Ballot], Entry]] = {}
         self._votes: Final[dict[tuple[int, Ballot], dict[ReplicaId, None]]] = {}
         self._chosen: Final[dict[int, Entry]] = {}
-        self._told: Final[dict[ReplicaId, dict[int, Ballot]]] = {m: {} for m in replicas}
+        self._announced: Final[dict[ReplicaId, dict[int, Ballot]]] = {m: {} for m in replicas}
         """For each replica and slot, the highest promise that it has sent."""
 
     def on_started(self, replica: Watched) -> None:
@@ -38,21 +38,21 @@ class Slots(LogExecutions):
         core = replica.core
         if not isinstance(core, Spaxos):
             return
-        for slot, told in self._told[replica.number].items():
+        for slot, announced in self._announced[replica.number].items():
             place = core.log.places.get(slot)
             is_open = slot > core.log.chosen_upto and (place is None or place.chosen is None)
-            if is_open and (place is None or place.promised < told):
+            if is_open and (place is None or place.promised < announced):
                 raise Violation(
                     "promises",
                     (
-                        f"replica {replica.number} promised {told} in slot {slot}, but has "
+                        f"replica {replica.number} promised {announced} in slot {slot}, but has "
                         "forgotten that promise"
                     ),
                 )
 
     def on_disk_lost(self, replica: Watched) -> None:
         """Excuse the replica's earlier promises."""
-        self._told[replica.number] = {}
+        self._announced[replica.number] = {}
 
     def on_ready(self, replica: Watched, ready: Ready[Any, Any]) -> None:
         """Check that each value released for execution was chosen."""
@@ -78,14 +78,14 @@ class Slots(LogExecutions):
 
     def on_sent(self, replica: Watched, envelope: Envelope[Any]) -> None:
         """Record and check votes and promises when they are sent."""
-        message, told = envelope.message, self._told[replica.number]
+        message, announced = envelope.message, self._announced[replica.number]
         if isinstance(message, Promise):
-            told[message.slot] = max(told.get(message.slot, NO_BALLOT), message.ballot)
+            announced[message.slot] = max(announced.get(message.slot, NO_BALLOT), message.ballot)
         elif isinstance(message, Accepted):
-            if message.ballot < told.get(message.slot, NO_BALLOT):
+            if message.ballot < announced.get(message.slot, NO_BALLOT):
                 raise Violation(
                     "promises",
-                    f"replica {replica.number} promised {told[message.slot]} in slot "
+                    f"replica {replica.number} promised {announced[message.slot]} in slot "
                     f"{message.slot}, but then voted in {message.ballot}",
                 )
             self._vote(replica.number, message)
