@@ -73,7 +73,7 @@ def _check_invariants(workload: Workload, history: History, observed: Observed) 
     if not any(operation.outcome is Outcome.OK for operation in history.operations):
         return Undecided("too quiet: no operation succeeded")
     try:
-        verdict = check_invariants(history, workload.invariants)
+        verdict = check_invariants(history, workload.invariants, JUDGE_TIME_LIMIT_S)
     except UserCodeError as mistake:
         return Undecided(str(mistake))
     has_time = isinstance(verdict, Invalid) and verdict.counterexample.operations

@@ -1,6 +1,10 @@
 """Check a history with a user's invariant functions, and present their findings as anomalies."""
 
+import ctypes
+import time
 from collections.abc import Iterable, Iterator, Sequence
+from concurrent.futures import Future
+from threading import Thread  # noqa: TID251 - checks run outside Trio
 from typing import Any, Final
 
 from gong.checker import Counterexample, Invalid, Undecided, Valid
@@ -16,19 +20,27 @@ from gong.history import History, Operation, Outcome
 
 GUARANTEE: Final = "valid"
 _CITED_MAX: Final = 20
+_Finding = tuple[Sequence[Any], str]
 
 
 def check_invariants(
-    history: History, invariants: Sequence[Invariant]
+    history: History, invariants: Sequence[Invariant], time_limit_s: float
 ) -> Valid | Invalid | Undecided:
-    """Call each invariant on a history that is not empty. Raises UserCodeError."""
-    tally, names = Tally(), []
+    """Call each invariant on a history that is not empty.
+
+    Raises UserCodeError if one has a bug or reaches the time limit, unless another is broken.
+    """
+    tally, names, mistakes = Tally(), [], []
+    deadline = time.monotonic() + time_limit_s
     for invariant in invariants:
         name = getattr(invariant, "__name__", type(invariant).__name__)
+        try:
+            findings = _call(invariant, name, history, deadline)
+        except UserCodeError as mistake:
+            mistakes.append(mistake)
+            continue
         names.append(name)
         anomaly = f"broken invariant {name}"
-        with user_code(f"the invariant {name}"):
-            findings = [_parsed(each, name) for each in _findings(invariant, history)]
         if not (findings and tally.is_first(anomaly, len(findings))):
             continue
         operations, message = findings[0]
@@ -43,8 +55,35 @@ def check_invariants(
             details = Explanation(anomaly=anomaly, headline=headline, reason=reason.strip())
             last = history.operations[-1].index
             tally.examples[anomaly] = Counterexample(last, (), str(details), details=details)
+    if mistakes and not tally.examples:
+        raise mistakes[0]
+    tally.summary += (f"Not checked: {mistake}." for mistake in mistakes)
     tally.summary.append(f"Invariants checked: {', '.join(names)}.")
     return tally.verdict(GUARANTEE, keys=1)
+
+
+def _call(invariant: Invariant, name: str, history: History, deadline: float) -> list[_Finding]:
+    """Return the findings of an invariant. It runs in a thread, so that it can be abandoned."""
+    findings: Future[list[_Finding]] = Future()
+
+    def call() -> None:
+        try:
+            with user_code(f"the invariant {name}"):
+                findings.set_result([_parsed(each, name) for each in _findings(invariant, history)])
+        except BaseException as error:
+            if not findings.done():
+                findings.set_exception(error)
+
+    thread = Thread(target=call, daemon=True)
+    thread.start()
+    try:
+        return findings.result(deadline - time.monotonic())
+    except TimeoutError:
+        raise UserCodeError(f"the invariant {name} reached the time limit of the check") from None
+    finally:
+        if not findings.done():  # an endless loop would slow down the rest of the process
+            ident = ctypes.c_ulong(thread.ident or 0)
+            ctypes.pythonapi.PyThreadState_SetAsyncExc(ident, ctypes.py_object(SystemExit))
 
 
 def _findings(invariant: Invariant, history: History) -> Iterator[object]:
@@ -62,7 +101,7 @@ def _findings(invariant: Invariant, history: History) -> Iterator[object]:
         yield f"{str(error) or 'an assertion failed'} ({place_in_user_code(error)})"
 
 
-def _parsed(finding: object, name: str) -> tuple[Sequence[Any], str]:
+def _parsed(finding: object, name: str) -> _Finding:
     match finding:
         case str(message) if message:
             return (), message.removesuffix(".")

@@ -13,6 +13,7 @@ import msgspec
 from gong.checker import Invalid, Undecided, Verdict
 from gong.harness.errors import UserCodeError
 from gong.harness.report.fault_context import with_faults
+from gong.harness.run.checking import JUDGE_TIME_LIMIT_S
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.invariants import GUARANTEE, check_invariants
 from gong.harness.run.launch import FinishedRun, save
@@ -75,7 +76,7 @@ class ManualRun:
             verdict = with_faults(verdict, history)
         if self.invariants and not has_failed:
             try:
-                found = check_invariants(history, tuple(self.invariants))
+                found = check_invariants(history, tuple(self.invariants), JUDGE_TIME_LIMIT_S)
             except UserCodeError as mistake:
                 observed.problem = str(mistake)
             else:
