@@ -1,7 +1,6 @@
 """`gong run --conformance`: test an adapter, and explain how to fix each problem found."""
 
 import shutil
-import signal
 import textwrap
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
@@ -22,6 +21,7 @@ from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.namespaces import why_not
 from gong.harness.cluster.network.opening import Kind
 from gong.harness.conformance.rules import NO_NODES, Finding, examine
+from gong.harness.interrupts import until_signal
 from gong.node.runtime.nursery import bare_errors
 
 _TAKEN: Final = {"conformance", "system", "replicas", "network", "out", "as_json"}
@@ -90,22 +90,12 @@ async def _examine(
     system: System, directory: Path, nodes: int | None, network: Kind | None
 ) -> Sequence[Finding]:
     """Examine the adapter. After SIGINT or SIGTERM, undo the faults and raise KeyboardInterrupt."""
-    findings = None
-    with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals, bare_errors():
-        async with trio.open_nursery() as nursery:
-
-            async def cancel_on_signal() -> None:
-                await anext(signals)
-                nursery.cancel_scope.cancel()
-
-            nursery.start_soon(cancel_on_signal)
-            findings = await examine(
+    with bare_errors():
+        async with until_signal():
+            return await examine(
                 system, directory=directory, nodes=nodes, network=network, random=SystemRandom()
             )
-            nursery.cancel_scope.cancel()
-    if findings is None:
-        raise KeyboardInterrupt
-    return findings
+    raise KeyboardInterrupt
 
 
 def _text(findings: Sequence[Finding]) -> str:

@@ -1,8 +1,7 @@
 """`gong suite`: run a matrix of systems, workloads, faults and seeds."""
 
-import re
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Mapping
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
@@ -10,22 +9,20 @@ from typing import Any, Final
 import click
 import msgspec
 import trio
-from msgspec.structs import replace
 
 from gong.harness.cli import ExitCode, InputError, run as run_command
 from gong.harness.cli.numbers import POSITIVE
 from gong.harness.cli.scheduler import connect, scheduler_options
 from gong.harness.errors import WorkLost
 from gong.harness.run.preparation import prepare
-from gong.harness.simulation.campaigns.pool import processors, result_of
-from gong.harness.suite.child import run_in_child
-from gong.harness.suite.definition import Definition, SuiteFile, define, read_suite_file
-from gong.harness.suite.execution import Performer, execute
+from gong.harness.suite.definition import (
+    read_definition,
+)
+from gong.harness.suite.execution import execute, place_runs
 from gong.harness.suite.formats import as_junit, as_markdown, as_text, printable
-from gong.harness.suite.on_workers import names_in, portable_arguments, run_on
+from gong.harness.suite.on_workers import names_in
 from gong.harness.suite.results import RunRecord
 from gong.harness.suite.store import SuiteDirectory, open_suite, prune_suites
-from gong.node.runtime.nursery import bare_errors
 
 _CODES: Final = {
     "passed": ExitCode.VALID,
@@ -144,19 +141,24 @@ def command(
     Options replace its entries. Any other option of `gong run` is accepted too. Each test, and each
     value of a repeated option, gets cells of its own.
     """
-    definition = _definition(file, given)
+    known = {name: option.multiple for name, option in _run_options().items()}
+    definition = read_definition(file, given, known)
     for option, path in (("--junit", junit), ("--markdown", markdown)):
         if path is not None and not path.parent.is_dir() and path.parent != out:
             raise InputError(f"{option}: {path.parent} is not a directory")
-    with (
-        _performer(definition, scheduler, send, jobs) as (perform, at_a_time),
-        open_suite(out, definition, resumes=resume) as suite,
-    ):
-        _announce(suite, at_a_time)
-        on_run = partial(_show_and_prune, suite, keep_passed)
+    names = (
+        name for cell in definition.cells for each in cell.arguments for name in names_in(each)
+    )
+    with ExitStack() as stack:
+        workers = None
+        if scheduler is not None:
+            workers = stack.enter_context(connect(scheduler, dict.fromkeys(names), send))
+        perform, jobs = place_runs(definition, _check, workers, jobs)
+        suite = stack.enter_context(open_suite(out, definition, resumes=resume))
+        _announce(suite, jobs)
+        run = partial(execute, jobs=jobs, on_run=partial(_show, suite), keep_passed=keep_passed)
         try:
-            with bare_errors(WorkLost, InputError):
-                trio.run(partial(execute, suite, perform, jobs=at_a_time, on_run=on_run))
+            trio.run(run, suite, perform)
         except WorkLost as error:
             click.echo(f"gong: {error}", err=True)
         result = suite.result
@@ -184,52 +186,6 @@ def _run_options() -> dict[str, click.Option]:
     }
 
 
-def _definition(files: Sequence[str], given: dict[str, Any]) -> Definition:
-    tests = [name for name in files if re.search(r"\.py(:\w*)?$", name)]
-    matrices = [name for name in files if name not in tests]
-    if len(matrices) > 1:
-        raise InputError(f"{', '.join(matrices)}: expected one TOML file, or tests as FILE.py")
-    given = given | {"test": (*tests, *given["test"])}
-    path = Path(matrices[0]) if matrices else None
-    file = SuiteFile() if path is None else read_suite_file(path)
-    own = {name: given.pop(name) for name in ("repeat", "budget", "seeds", "expect_failure")}
-    if own["repeat"] or own["budget"]:
-        file = replace(file, repeat=None, budget=None)
-    file = replace(file, **{name: value for name, value in own.items() if value})
-    known = _run_options()
-    for name in (name for table in (file.options, *file.matrix) for name in table):
-        if name not in known:
-            raise InputError(f"{path}: {name!r} is not one of the options {', '.join(known)}")
-    table: dict[str, Any] = {}
-    for parameter, values in given.items():
-        if values:
-            name = parameter.replace("_", "-")
-            # An option that `gong run` itself takes several times applies to every cell.
-            table[name] = [list(values)] if known[name].multiple else list(values)
-    return define(replace(file, seeds=tuple(dict.fromkeys(file.seeds))), table)
-
-
-@contextmanager
-def _performer(
-    definition: Definition, scheduler: str | None, send: Sequence[Path], jobs: int | None
-) -> Iterator[tuple[Performer, int]]:
-    """Check the cells where they will run. Yield what performs a run, and how many may overlap."""
-    cells = {cell.name: cell.arguments for cell in definition.cells}
-    with ExitStack() as stack:
-        perform: Performer = run_in_child
-        if scheduler is None:
-            shares_servers, room = _check(cells), max(1, processors() // 2)
-        else:
-            names = [name for cell in cells.values() for each in cell for name in names_in(each)]
-            workers = stack.enter_context(connect(scheduler, dict.fromkeys(names), send))
-            cells = {name: portable_arguments(arguments) for name, arguments in cells.items()}
-            shares_servers, room = result_of(workers.submit(_check, cells)), workers.threads
-            perform = partial(run_on, workers)
-        if shares_servers and (jobs or 1) > 1:
-            raise InputError("--jobs: runs that share servers or hosts cannot overlap")
-        yield perform, jobs or (1 if shares_servers else room)
-
-
 def _check(cells: Mapping[str, list[str]]) -> bool:
     """Refuse a cell that `gong run` would refuse. Return whether any uses shared servers."""
     shares_servers = False
@@ -253,7 +209,7 @@ def _announce(suite: SuiteDirectory, jobs: int) -> None:
     )
 
 
-def _show_and_prune(suite: SuiteDirectory, keep_passed: int | None, run: RunRecord) -> None:
+def _show(suite: SuiteDirectory, run: RunRecord) -> None:
     state, definition = suite.state, suite.state.definition
     progress = f"{len(state.runs)}, {state.seconds:.0f} of {definition.budget_s or 0:.0f} s"
     if definition.rounds is not None:
@@ -261,5 +217,3 @@ def _show_and_prune(suite: SuiteDirectory, keep_passed: int | None, run: RunReco
     why = f": {run.anomaly or run.reason}" * (run.outcome != "passed")
     line = f"[{progress}] {definition.cells[run.cell].name}, seed {run.seed}: {run.outcome}{why}"
     click.echo(printable(line), err=True)
-    if keep_passed is not None:
-        suite.prune(keep_passed)

@@ -11,10 +11,8 @@ The history is written as the run proceeds. This module only reports what it did
 
 import signal
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from random import Random
-from threading import current_thread, main_thread  # noqa: TID251 - no thread is started
 from typing import Final, TypeAlias
 
 import trio
@@ -28,6 +26,7 @@ from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.schedule import Schedule
 from gong.harness.faults.selection import never_injected
+from gong.harness.interrupts import until_signal
 from gong.harness.log_times import timing_logs
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fail_fast import Watch, open_watch
@@ -88,7 +87,13 @@ async def run_cluster(
         **system.header(options),
         **({"consistency": options.consistency} if options.consistency else {}),
     }
-    async with _until_signal(observed, progress):
+
+    def note_signal(number: int) -> None:
+        if progress.phase != _KEPT:
+            observed.problem = f"interrupted by {signal.Signals(number).name}"
+            observed.signal = number
+
+    async with until_signal(note_signal):
         with (
             timing_logs(directory.path / "logs", time.monotonic_ns),
             Recorder(directory.history, time.monotonic_ns, header=header) as recorder,
@@ -104,31 +109,6 @@ async def run_cluster(
             async with open_watch(options, directory.history, header, observed.streaming) as watch:
                 await _open_and_run(system, context, plan, kinds, watch=watch, keep=keep)
     return observed
-
-
-@asynccontextmanager
-async def _until_signal(observed: Observed, progress: Progress) -> AsyncIterator[None]:
-    """Cancel the block at SIGINT or SIGTERM. Only the main thread receives signals."""
-    if current_thread() is not main_thread():
-        yield
-        return
-    running = trio.CancelScope()
-
-    async def watch_signals() -> None:
-        # Keep receiving signals until the end, so that a second Ctrl-C cannot interrupt the
-        # shutdown of the cluster.
-        async for number in signals:
-            if progress.phase != _KEPT:
-                observed.problem = f"interrupted by {signal.Signals(number).name}"
-                observed.signal = number
-            running.cancel()
-
-    with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
-        async with trio.open_nursery() as watchers:
-            watchers.start_soon(watch_signals)
-            with running:
-                yield
-            watchers.cancel_scope.cancel()
 
 
 async def _open_and_run(

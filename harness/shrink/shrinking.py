@@ -1,7 +1,6 @@
 """Shrink a stored run from start to finish, as `gong shrink` does."""
 
 import shlex
-import signal
 import tempfile
 from collections import Counter
 from collections.abc import Callable, Mapping
@@ -13,6 +12,7 @@ import msgspec
 import trio
 
 from gong.harness.errors import InputError
+from gong.harness.interrupts import until_signal
 from gong.harness.plurals import count_of
 from gong.harness.report.text import visible
 from gong.harness.run.preparation import prepare_replay
@@ -76,20 +76,8 @@ def _create_directory(out: Path, run: Path) -> Path:
 
 
 async def _until_interrupted(search: Search, budget_s: float) -> None:
-    with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
-        async with trio.open_nursery() as nursery:
-
-            async def watch_signals() -> None:
-                await anext(signals)
-                nursery.cancel_scope.cancel()
-
-            nursery.start_soon(watch_signals)
-            await search.run(budget_s)
-            nursery.cancel_scope.cancel()
-        # Closing the receiver would deliver a repeated Ctrl-C again, and the result would be lost.
-        with trio.move_on_after(0.01):
-            async for _ in signals:
-                pass
+    async with until_signal():
+        await search.run(budget_s)
 
 
 def result_of(search: Search, given: Candidate) -> dict[str, Any]:

@@ -65,6 +65,36 @@ class SuiteFile(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, r
     matrix: list[dict[str, Scalar | list[Scalar | list[Scalar]]]] = []
 
 
+def read_definition(
+    files: Sequence[str], given: dict[str, Any], known: Mapping[str, bool]
+) -> Definition:
+    """Combine a TOML file and tests with the options that replace its entries. Raises InputError.
+
+    `known` says for each option of `gong run` whether one run can have it several times.
+    """
+    tests = [name for name in files if re.search(r"\.py(:\w*)?$", name)]
+    matrices = [name for name in files if name not in tests]
+    if len(matrices) > 1:
+        raise InputError(f"{', '.join(matrices)}: expected one TOML file, or tests as FILE.py")
+    given = given | {"test": (*tests, *given["test"])}
+    path = Path(matrices[0]) if matrices else None
+    file = SuiteFile() if path is None else read_suite_file(path)
+    own = {name: given.pop(name) for name in ("repeat", "budget", "seeds", "expect_failure")}
+    if own["repeat"] or own["budget"]:
+        file = replace(file, repeat=None, budget=None)
+    file = replace(file, **{name: value for name, value in own.items() if value})
+    for name in (name for table in (file.options, *file.matrix) for name in table):
+        if name not in known:
+            raise InputError(f"{path}: {name!r} is not one of the options {', '.join(known)}")
+    table: dict[str, Any] = {}
+    for parameter, values in given.items():
+        if values:
+            name = parameter.replace("_", "-")
+            # An option that `gong run` itself takes several times applies to every cell.
+            table[name] = [list(values)] if known[name] else list(values)
+    return define(replace(file, seeds=tuple(dict.fromkeys(file.seeds))), table)
+
+
 def read_suite_file(path: Path) -> SuiteFile:
     """Read a TOML file. Raises InputError."""
     try:

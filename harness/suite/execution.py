@@ -1,25 +1,62 @@
 """Perform the runs that a suite still lacks, several at a time."""
 
-import signal
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import count
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 import trio
 
+from gong.harness.errors import InputError, WorkLost
+from gong.harness.interrupts import until_signal
 from gong.harness.run.failures import anomaly_of
-from gong.harness.suite.definition import seed_of
+from gong.harness.simulation.campaigns.pool import processors, result_of
+from gong.harness.suite.child import run_in_child
+from gong.harness.suite.definition import Definition, seed_of
+from gong.harness.suite.on_workers import portable_arguments, run_on
 from gong.harness.suite.results import RunRecord
 from gong.harness.suite.store import SuiteDirectory
+from gong.node.runtime.nursery import bare_errors
+
+if TYPE_CHECKING:  # Dask is optional
+    from gong.harness.remote.workers import Workers
 
 Performer: TypeAlias = Callable[[Sequence[str], Path], Awaitable[dict[str, Any]]]
 """Performs `gong run` with these arguments, stores the run in this directory, and returns its
 result."""
 
 
+def place_runs(
+    definition: Definition,
+    check: Callable[[Mapping[str, list[str]]], bool],
+    workers: "Workers | None",
+    jobs: int | None,
+) -> tuple[Performer, int]:
+    """Check the cells where they will run. Return what performs a run, and how many may overlap.
+
+    `check` refuses invalid arguments, and returns whether any cell uses shared servers.
+    """
+    cells = {cell.name: cell.arguments for cell in definition.cells}
+    perform: Performer = run_in_child
+    if workers is None:
+        shares_servers, room = check(cells), max(1, processors() // 2)
+    else:
+        cells = {name: portable_arguments(arguments) for name, arguments in cells.items()}
+        shares_servers, room = result_of(workers.submit(check, cells)), workers.threads
+        perform = partial(run_on, workers)
+    if shares_servers and (jobs or 1) > 1:
+        raise InputError("--jobs: runs that share servers or hosts cannot overlap")
+    return perform, jobs or (1 if shares_servers else room)
+
+
 async def execute(
-    suite: SuiteDirectory, perform: Performer, *, jobs: int, on_run: Callable[[RunRecord], None]
+    suite: SuiteDirectory,
+    perform: Performer,
+    *,
+    jobs: int,
+    on_run: Callable[[RunRecord], None],
+    keep_passed: int | None = None,
 ) -> None:
     """Run the suite to its end, or until SIGINT or SIGTERM, which discards the unfinished runs.
 
@@ -41,21 +78,16 @@ async def execute(
             state.runs.append(_record(suite, cell, seed, result, trio.current_time() - started))
             suite.save()
             on_run(state.runs[-1])
+            if keep_passed is not None:
+                suite.prune(keep_passed)
 
-    with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
-        async with trio.open_nursery() as running:
-
-            async def stop_on_signal() -> None:
-                await anext(signals)
-                running.cancel_scope.cancel()
-
-            running.start_soon(stop_on_signal)
+    with bare_errors(WorkLost, InputError):
+        async with until_signal():
             async with trio.open_nursery() as workers:
                 for _ in range(jobs):
                     workers.start_soon(work)
             state.is_complete = True
-            running.cancel_scope.cancel()
-        suite.save()
+    suite.save()
 
 
 def _missing_runs(suite: SuiteDirectory) -> Iterator[tuple[int, int]]:

@@ -9,7 +9,6 @@ from xml.etree import ElementTree as ET
 import pytest
 import trio
 
-from gong.harness.cli import suite as suite_command
 from gong.harness.suite.on_workers import portable_arguments
 from tests.support import small_store
 from tests.support.command_line import caller
@@ -46,7 +45,7 @@ class Runs:
 @pytest.fixture
 def runs(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(suite_command, "run_in_child", runs := Runs())
+    monkeypatch.setattr("gong.harness.suite.execution.run_in_child", runs := Runs())
     return runs
 
 
