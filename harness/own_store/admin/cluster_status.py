@@ -79,7 +79,7 @@ async def look(contact: Contact) -> tuple[View, ...]:
 
 async def _look_at(shard: int, located: Located, protocol: str) -> View:
     statuses: dict[ReplicaId, StatusReply] = {}
-    told: dict[ReplicaId, ClusterReply] = {}
+    replies: dict[ReplicaId, ClusterReply] = {}
     silent: dict[ReplicaId, str | Exception] = {}
     infos: dict[ReplicaId, ReplicaInfo] = {}
     asked: set[tuple[ReplicaId, str]] = set()
@@ -94,7 +94,7 @@ async def _look_at(shard: int, located: Located, protocol: str) -> View:
                     return
                 statuses[status.replica] = status
                 with suppress(CannotConnect):  # An older version does not know this request.
-                    told[status.replica] = await replica.ask(ClusterRequest(), ClusterReply)
+                    replies[status.replica] = await replica.ask(ClusterRequest(), ClusterReply)
         except (CannotConnect, ValueError) as error:
             silent.setdefault(info.replica, error)
 
@@ -106,7 +106,7 @@ async def _look_at(shard: int, located: Located, protocol: str) -> View:
                 asked.add((info.replica, info.client_address))
                 questions.start_soon(ask, info)
         # Configuration files may differ, so a replica may respond at another address.
-        known = [info for reply in told.values() for info in reply.shards[shard].replicas]
+        known = [info for reply in replies.values() for info in reply.shards[shard].replicas]
         known += [
             info
             for status in statuses.values()
@@ -119,13 +119,13 @@ async def _look_at(shard: int, located: Located, protocol: str) -> View:
             if info.replica not in statuses and (info.replica, info.client_address) not in asked
         ]
     replicas = tuple(infos[replica] for replica in sorted(infos))
-    return View(replicas, statuses, _unheard(replicas, statuses, told, silent), protocol)
+    return View(replicas, statuses, _unheard(replicas, statuses, replies, silent), protocol)
 
 
 def _unheard(
     replicas: Iterable[ReplicaInfo],
     statuses: Mapping[ReplicaId, StatusReply],
-    told: Mapping[ReplicaId, ClusterReply],
+    replies: Mapping[ReplicaId, ClusterReply],
     silent: Mapping[ReplicaId, str | Exception],
 ) -> dict[ReplicaId, str]:
     """Return the replicas that this command or their peers cannot reach, with the reasons."""
@@ -144,7 +144,7 @@ def _unheard(
                 found[replica] += f"; replica {hears[0]} can reach it, so check its client_address"
             continue
         reasons: dict[str, list[ReplicaId]] = {}
-        for other, reply in told.items():
+        for other, reply in replies.items():
             for link in reply.links:
                 if link.replica == replica and (not link.is_open or link.refused_because):
                     reasons.setdefault(_why(link, status), []).append(other)
@@ -186,7 +186,7 @@ def to_json(view: View) -> dict[str, Any]:
 def _replica(
     info: ReplicaInfo, status: StatusReply | None, members: list[ReplicaId]
 ) -> dict[str, Any]:
-    told: dict[str, Any] = {
+    details: dict[str, Any] = {
         "id": info.replica,
         "is_member": info.replica in members,
         "answers": status is not None,
@@ -194,23 +194,23 @@ def _replica(
         "client_address": info.client_address,
     }
     if status is not None:
-        told |= {
+        details |= {
             "role": status.role,
             "ballot": f"{status.ballot_round}.{status.ballot_replica}",
             "chosen_upto": status.chosen_upto,
             "executed_upto": status.executed_upto,
             "elections": "" if status.role == "leader" else status.change,
         }
-    return told
+    return details
 
 
 def to_lines(view: View) -> list[str]:
     """Format one shard as a table, followed by notes."""
-    told = to_json(view)
+    details = to_json(view)
     rows = [("id", "role", "ballot", "chosen", "executed", "client address", "peer address")]
-    for each in told["replicas"]:
+    for each in details["replicas"]:
         role = each["role"] if each["answers"] else "unreachable"
-        is_outside = told["members"] and not each["is_member"]
+        is_outside = details["members"] and not each["is_member"]
         rows.append(
             (
                 str(each["id"]),
@@ -229,19 +229,19 @@ def to_lines(view: View) -> list[str]:
     ]
     if view.is_leaderless:
         lines.append(f"protocol {view.protocol} has no leader, and its membership is fixed")
-    if told["configured_in"]:
-        settled = "" if told["is_settled"] else ", and the previous members are still needed"
-        lines.append(f"the membership changed in slot {told['configured_in']}{settled}")
-    if told["change"]:
-        lines.append(f"in progress: {told['change']}")
+    if details["configured_in"]:
+        settled = "" if details["is_settled"] else ", and the previous members are still needed"
+        lines.append(f"the membership changed in slot {details['configured_in']}{settled}")
+    if details["change"]:
+        lines.append(f"in progress: {details['change']}")
     lines += [
         f"replica {each['id']} is unreachable: {each['not_heard']}"
-        for each in told["replicas"]
+        for each in details["replicas"]
         if each["not_heard"]
     ]
     return lines + [
         f"replica {each['id']}: {each['elections']}"
-        for each in told["replicas"]
+        for each in details["replicas"]
         if each.get("elections")
     ]
 

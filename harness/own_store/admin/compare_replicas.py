@@ -124,7 +124,7 @@ async def _ask(info: ReplicaInfo, said: _Replica, begins: bool) -> None:
         said.problem = f"unreachable: {error}"
     else:
         said.problem, said.has_diverged = reply.problem, reply.has_diverged
-        said.digests |= {told.point: told.digest for told in reply.digests}
+        said.digests |= {each.point: each.digest for each in reply.digests}
         said.equal_upto, said.kind = reply.equal_upto, reply.kind
         said.next_point = said.next_point or reply.next_point
 
