@@ -11,37 +11,79 @@
 T1 to T5 are described in tests/data/histories/mdl/README.md.
 """
 
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from itertools import count
 from random import Random
 from typing import Final
 
-from gong.harness.own_store.kv_workload import KvWorkload
-from gong.node.wire.kv import Get, Operation
+from gong.harness.workloads import Workload
+from gong.harness.workloads.load import Answered, Context, Load, NotYet, Request, Step, filled_in
+from gong.node.wire.kv import Cas, Get, Operation, Put
 
+BURST: Final = "burst"
+"""The `f` of a request whose value is a list of operations. The value of its response maps keys to
+the values that the session has seen since its previous response."""
 MEAN: Final = 3
 """The approximate mean size of a burst, which converts a rate of operations to one of bursts."""
+_SIZE_MAX: Final = 6
+_GET_SHARE, _PUT_SHARE = 0.45, 0.30
+"""The remaining share is cas, which is best at exposing lost and duplicated writes."""
 
 
-class Bursts:
-    """Generates bursts for any number of clients from one seed."""
+def in_bursts(kv: Workload, keys: int) -> Workload:
+    """Return the workload `kv` with bursts in place of single requests."""
+    names = tuple(f"k{number}" for number in range(keys))
+    return replace(kv, load=Bursts(names), final=lambda _: kv.final(names))
 
-    def __init__(self, workload: KvWorkload, random: Random) -> None:
-        self._workload = workload
-        self._random = random
 
-    def next(self) -> list[Operation]:
-        """Return the next burst, for any client that is free."""
-        workload, random = self._workload, self._random
-        if len(workload.keys) == 1:
-            return [workload.next() for _ in range(random.randint(2, 6))]
-        first, second = random.sample(workload.keys, 2)
-        match random.choice(("cross", "look", "own", "locks", "mixed")):
-            case "cross":
-                return [workload.put(first), workload.put(second)]
-            case "look":
-                return [Get(first), Get(second)]
-            case "own":
-                return [workload.put(first), Get(first), Get(second)]
-            case "locks":
-                return [workload.cas(min(first, second)), workload.cas(max(first, second))]
-            case _:
-                return [workload.next() for _ in range(random.randint(2, 6))]
+@dataclass(frozen=True, slots=True)
+class Bursts(Load):
+    """An endless load of bursts. Written values are unique, and a cas expects the last one seen."""
+
+    keys: tuple[str, ...]
+    seen: Mapping[str, str | None] = field(default_factory=dict)
+    number: int = 0
+
+    def next(self, context: Context) -> Step:
+        """Return a burst for any free client."""
+        number = self.number if context.serial is None else context.serial
+        burst = self.draw(context.random, count(number * _SIZE_MAX))
+        request = filled_in(Request(BURST, value=burst), context)
+        return NotYet() if request is None else (request, replace(self, number=self.number + 1))
+
+    def update(self, answered: Answered, context: Context) -> Load:
+        """Remember the values that a session has seen."""
+        seen = answered.response.value
+        assert isinstance(seen, dict)
+        return replace(self, seen={**self.seen, **seen})
+
+    def draw(self, random: Random, numbers: Iterator[int]) -> list[Operation]:
+        """Return the operations of one burst, whose values are made from `numbers`."""
+
+        def put(key: str) -> Put:
+            return Put(key, f"v{next(numbers)}")
+
+        def cas(key: str) -> Cas:
+            return Cas(key, self.seen.get(key), f"v{next(numbers)}")
+
+        def any_operation() -> Operation:
+            key, share = random.choice(self.keys), random.random()
+            if share < _GET_SHARE:
+                return Get(key)
+            return put(key) if share < _GET_SHARE + _PUT_SHARE else cas(key)
+
+        if len(self.keys) > 1:
+            first, second = random.sample(self.keys, 2)
+            match random.choice(("cross", "look", "own", "locks", "mixed")):
+                case "cross":
+                    return [put(first), put(second)]
+                case "look":
+                    return [Get(first), Get(second)]
+                case "own":
+                    return [put(first), Get(first), Get(second)]
+                case "locks":
+                    return [cas(min(first, second)), cas(max(first, second))]
+                case _:
+                    pass
+        return [any_operation() for _ in range(random.randint(2, _SIZE_MAX))]

@@ -17,6 +17,7 @@ class Loading:
 
     def __init__(self, context: RunContext) -> None:
         self._context = context
+        self._rate = context.options.rate
         self._stop = trio.Event()
         self._gate = Gate()
         self.played = Played(keeps_latencies=False)  # the history has them
@@ -35,12 +36,17 @@ class Loading:
         """The keys that the load has used."""
         return tuple(self.played.keys)
 
-    async def _play_load(self, workload: Workload, load: Load, workers: Sequence[Worker]) -> None:
-        """Run `load`, a form of the workload's load, until it ends or is stopped."""
+    async def _play_load(
+        self, workload: Workload, load: Load, workers: Sequence[Worker], *, counts: bool = True
+    ) -> None:
+        """Run `load`, a form of the workload's load, until it ends or is stopped.
+
+        Without `counts`, the workers count their operations themselves.
+        """
         context, observed = self._context, self._context.observed
         await play(
-            stagger(load, rate=context.options.rate) if context.options.rate else load,
-            [self._counted(worker) for worker in workers],
+            stagger(load, rate=self._rate) if self._rate else load,
+            [self._counted(worker) for worker in workers] if counts else workers,
             random=context.random,
             stop=self._stop,
             gate=self._gate,

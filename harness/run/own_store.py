@@ -11,13 +11,10 @@ import trio
 from gong.clients import Client, KvClient, RecordingClient, open_client
 from gong.harness.cluster.network.interface import Network
 from gong.harness.cluster.network.opening import open_network
-from gong.harness.faults.interface import ClientBarrier
-from gong.harness.own_store.bursts import MEAN, Bursts
+from gong.harness.own_store.bursts import MEAN, in_bursts
 from gong.harness.own_store.cluster import LocalCluster, open_cluster
 from gong.harness.own_store.fault_targets import Replicas
-from gong.harness.own_store.kv_workload import KvWorkload
 from gong.harness.own_store.leader_observer import Observer
-from gong.harness.own_store.pacer import Pacer
 from gong.harness.own_store.placement import spread_leaders
 from gong.harness.own_store.requests import METHODS, perform
 from gong.harness.own_store.session_client import SessionClient
@@ -107,10 +104,10 @@ class _Own(Loading):
         custom = context.observed.workload
         methods = METHODS if custom else ("get", "put", "cas")
         self._workload = fitted(custom or "kv", methods, keys=options.keys)
-        self._pacer = None
-        """Paces sessions. They issue several operations at once, which a load cannot express."""
-        if cluster.config.rules.orders_sessions and custom is None:
-            self._pacer = Pacer(rate=options.rate and options.rate / MEAN, random=context.random)
+        self._has_sessions = cluster.config.rules.orders_sessions and custom is None
+        if self._has_sessions:
+            self._workload = in_bursts(self._workload, options.keys)
+            self._rate = options.rate and options.rate / MEAN
         self._observer = Observer(cluster.config, self._on_leader)
         self.cluster = Replicas(cluster, self._observer, network)
         self._node_names: dict[Address | None, str] = {
@@ -145,61 +142,47 @@ class _Own(Loading):
             return "the leaders could not be spread over the processes"
         return None
 
-    @property
-    def barrier(self) -> ClientBarrier:
-        """The barrier of the sessions, or else that of the load."""
-        return self._pacer or self._gate
-
     async def load(self) -> None:
         """Run all clients until `stop_loading` is called."""
         options, load = self._options, self._workload.load
-        if self._pacer is not None:
-            shared = KvWorkload(keys=options.keys, random=self._context.random)
-            self.played.keys = dict.fromkeys(shared.keys)
-            async with trio.open_nursery() as sessions:
-                for number in range(options.clients):
-                    sessions.start_soon(self._run_sessions, number, shared, self._pacer)
-            return
         if self._workload.any_client:
             load = seeded(load, seed=options.seed, clients=options.clients)
+        keep_open = self._keep_sessions_open if self._has_sessions else self._keep_open
+        ended = trio.Event()
         async with trio.open_nursery() as clients:
-            workers = [await clients.start(self._keep_open, n) for n in range(options.clients)]
-            await self._play_load(self._workload, load, workers)
-            clients.cancel_scope.cancel()
+            workers = [await clients.start(keep_open, n, ended) for n in range(options.clients)]
+            await self._play_load(self._workload, load, workers, counts=not self._has_sessions)
+            ended.set()
 
-    def stop_loading(self) -> None:
-        """Stop sending new requests."""
-        super().stop_loading()
-        if self._pacer is not None:
-            self._pacer.close()
-
-    async def _keep_open(self, number: int, task_status: trio.TaskStatus[Worker]) -> None:
+    async def _keep_open(
+        self, number: int, ended: trio.Event, task_status: trio.TaskStatus[Worker]
+    ) -> None:
         async with self._client(number, OPERATION_TIMEOUT_S) as client:
             task_status.started(self._worker(client, number))
             try:
-                await trio.sleep_forever()
+                await ended.wait()
             finally:
                 self._context.observed.retries += client.retries
 
-    async def _run_sessions(self, number: int, shared: KvWorkload, pacer: Pacer) -> None:
-        # Retries draw from another generator, so that they do not change the requests.
-        context, random = self._context, Random(f"client {self._options.seed} {number}")
-        workload = shared.of_client(number, clients=self._options.clients, random=random)
+    async def _keep_sessions_open(
+        self, number: int, ended: trio.Event, task_status: trio.TaskStatus[Worker]
+    ) -> None:
         async with self._client(number, SESSION_OPERATION_TIMEOUT_S) as client:
             sessions = SessionClient(
                 KvClient(client),
-                context.recorder,
-                bursts=Bursts(workload, random),
-                workload=workload,
-                pacer=pacer,
+                self._context.recorder,
                 process=number,
                 concurrency=self._options.clients + 1,
-                random=random,
-                count=context.progress.count,
+                random=Random(f"session {self._options.seed} {number}"),
+                count=self._context.progress.count,
                 node_names=self._node_names,
             )
-            await sessions.run()
-            context.observed.retries += sessions.retries
+            async with trio.open_nursery() as running:
+                running.start_soon(sessions.run)
+                task_status.started(sessions.perform)
+                await ended.wait()
+                sessions.close()
+            self._context.observed.retries += sessions.retries
 
     def _client(
         self, number: int, timeout_s: float, only: Sequence[Sequence[Address]] = ()

@@ -1,6 +1,7 @@
 """Histories as `gong run --protocol mdl` makes them: its own bursts, served by a store that keeps its promise."""
 
 import heapq
+from itertools import count
 from random import Random
 from typing import Any, Final
 
@@ -9,9 +10,8 @@ from msgspec import structs
 from gong.checker import State
 from gong.checker.models.kv import MODEL
 from gong.harness.own_store.bursts import Bursts
-from gong.harness.own_store.kv_workload import KvWorkload
 from gong.history import Operation, Outcome
-from gong.node.wire.kv import Cas, Done, Get, Operation as Asked, Put
+from gong.node.wire.kv import Cas, Get, Operation as Asked, Put
 from tests.support.sessions import Row, answered, ranked
 
 SHARDS: Final = 3
@@ -25,8 +25,8 @@ def bursting_history(
     Each session issues a burst at once, and the next one when all of it has answered. Now and then
     all wait for as long as some bursts take, as when a leader is killed. Stamps are those of three shards.
     """
-    workload = KvWorkload(keys=keys, random=rng)
-    bursts = Bursts(workload, rng)
+    seen: dict[str, str | None] = {}
+    bursts, values = Bursts(tuple(f"k{n}" for n in range(keys)), seen), count(1)
     # What happens at a time: a session begins a burst, an operation takes effect, or answers.
     events: list[tuple[float, int, str, Any]] = [
         (rng.random(), session, "begin", session) for session in range(sessions)
@@ -42,7 +42,7 @@ def bursting_history(
         if what == "begin" and len(rows) < operations:
             session = about
             effect = answer = now
-            for asked in bursts.next():
+            for asked in bursts.draw(rng, values):
                 stall = 20.0 if rng.random() < 0.0005 else 0.0
                 effect += rng.expovariate(1) + stall
                 answer = max(answer, effect + rng.expovariate(1))
@@ -59,8 +59,10 @@ def bursting_history(
             about.output = action.output
         elif what == "answer":
             asked, row = about
-            if row.f != "cas" or row.output:
-                workload.done(asked, Done(value=row.output))
+            if row.f != "cas":
+                seen[asked.key] = row.output if row.f == "get" else row.value
+            elif row.output:
+                seen[asked.key] = asked.new
     return ranked(rows)
 
 

@@ -5,7 +5,6 @@ from random import Random
 
 import trio
 
-from gong.harness.own_store.kv_workload import KvWorkload
 from gong.harness.workloads import play
 from gong.harness.workloads.catalogue import find_workload
 from gong.harness.workloads.pace import stagger, time_limit
@@ -38,16 +37,6 @@ async def test_a_clients_requests_do_not_depend_on_timing(autojump_clock):
 
     assert await first_requests(1, Random(1)) == await first_requests(1, Random(2))
     assert await first_requests(1, Random(1)) != await first_requests(2, Random(1))
-
-
-def test_nor_do_they_for_gongs_own_store():
-    def requests(order):
-        shared = KvWorkload(keys=5, random=Random(0))
-        own = [shared.of_client(number, clients=2, random=Random(number)) for number in (0, 1)]
-        made = [(number, own[number].next()) for number in order]
-        return sorted(made, key=lambda each: each[0])
-
-    assert requests([0, 1] * 10) == requests([1] * 10 + [0] * 10)
 
 
 async def test_standbys_keep_reading_a_node_at_which_writes_hang(autojump_clock):

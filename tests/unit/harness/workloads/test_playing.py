@@ -133,6 +133,16 @@ async def test_a_crowd_that_does_not_come_together_is_let_go(autojump_clock: Moc
     assert trio.current_time() <= began + 1.001
 
 
+async def test_a_cancelled_gathering_releases_the_clients(autojump_clock):
+    gate = Gate()
+    with trio.fail_after(2):
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(gate.wait)
+            with trio.move_on_after(1):
+                await _gather(gate, 5)
+    assert gate.is_open
+
+
 async def _gather(gate: Gate, size: int) -> None:
     await gate.gather(size, timeout_s=100)
 
