@@ -1,31 +1,25 @@
 """`gong maelstrom test`: test a node for one of Maelstrom's workloads, with Maelstrom's options."""
 
-import shlex
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
-from random import Random, SystemRandom
+from random import SystemRandom
 from typing import Any, Final, TypeVar
 
 import click
 import msgspec
 from click.core import ParameterSource
 
-from gong.harness.adapters.catalogue import MAELSTROM_TEST
 from gong.harness.adapters.maelstrom.network import LATENCIES
-from gong.harness.adapters.maelstrom.settings import NODES_MAX, Settings
+from gong.harness.adapters.maelstrom.settings import NODES_MAX
 from gong.harness.adapters.maelstrom.topologies import TOPOLOGIES
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.maelstrom_options import read_settings
 from gong.harness.cli.numbers import NOT_NEGATIVE, POSITIVE
-from gong.harness.run.display import showing_phase, summary
-from gong.harness.run.launch import FinishedRun, perform, save
-from gong.harness.run.maelstrom.diagram import write_message_diagram
-from gong.harness.run.maelstrom.exercise import Exercise
-from gong.harness.run.maelstrom.planning import FAULTS, plan_faults
-from gong.harness.run.maelstrom.results import conclude, figures
-from gong.harness.run.options import RunOptions
-from gong.harness.run.preparation import PreparedRun
+from gong.harness.run.display import summary
+from gong.harness.run.maelstrom.launch import launch_exercise
+from gong.harness.run.maelstrom.planning import FAULTS
+from gong.harness.run.maelstrom.results import figures
 
 _EPILOG = """\b
 Example:
@@ -216,7 +210,7 @@ def test(
     seed = SystemRandom().randrange(1_000_000) if seed is None else seed
     last = seed + test_count - 1
     while True:
-        finished = _run(settings, seed, out, words)
+        finished = launch_exercise(settings, seed, out, words, _log)
         is_last = seed == last or finished.code is not ExitCode.VALID
         if not as_json:
             click.echo(summary(finished.result, figures(finished.result)))
@@ -225,31 +219,6 @@ def test(
         if is_last:
             return finished.code
         seed += 1
-
-
-def _run(settings: Settings, seed: int, out: Path, words: Sequence[str]) -> FinishedRun:
-    exercise = Exercise(settings, _log)
-    plan = plan_faults(settings, Random(seed))
-    options = RunOptions(
-        system=MAELSTROM_TEST,
-        workload=settings.workload,
-        consistency=",".join(settings.consistency_models) or None,
-        replicas=len(settings.nodes),
-        clients=settings.clients,
-        rate=settings.rate,
-        time_limit_s=settings.time_limit_s,
-        nemesis=tuple(dict.fromkeys(fault.kind for fault in plan)),
-        seed=seed,
-        out=out,
-    )
-    run = PreparedRun(options=options, plan=plan, system=exercise, model=exercise.workload.model)
-    is_logging = settings.log_stderr or settings.log_net_send or settings.log_net_recv
-    directory, observed = perform(run, shows_progress=not is_logging)
-    with showing_phase("checking"):
-        result, code = conclude(exercise, options, directory, observed)
-        result["replay"] = shlex.join(["gong", "maelstrom", "test", f"--seed={seed}", *words])
-        write_message_diagram(directory, settings, result)
-        return save(directory, result, code)
 
 
 def _as_typed(context: click.Context, given: Collection[str]) -> Iterator[str]:
