@@ -17,23 +17,17 @@ import trio
 
 from gong.checker import find_model
 from gong.harness.adapters.database import Database
-from gong.harness.cluster.calling import ask
-from gong.harness.cluster.clocks import Skew
+from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.disk.mount import Disk
-from gong.harness.cluster.hooks import missing_hooks
-from gong.harness.cluster.hosts.network import NO_CLIENT_LINKS, HostNetwork
-from gong.harness.cluster.interface import Node, System
-from gong.harness.cluster.network.interface import CLIENTS, Ability
-from gong.harness.cluster.network.partitions import apart
+from gong.harness.cluster.interface import System
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.session import Session
 from gong.harness.run.adapter_run import AdapterRun, checked_as, concurrency_of
 from gong.harness.run.system_under_test import Observed
 from gong.harness.testing.by_hand import CheckedClient, SessionClient
-from gong.harness.testing.clocks import SkewedClocks
-from gong.harness.testing.disks import DiskFailure, FailingDisks
 from gong.harness.testing.errors import Misuse, NoAnswer, NotJudged, ServerEnded
 from gong.harness.testing.loop import LoopThread
+from gong.harness.testing.manual_faults import ManualFaults
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.verdict import ManualRun
 from gong.harness.workloads import Load, Played, Workload
@@ -46,8 +40,6 @@ from gong.node.runtime.nursery import bare_errors
 
 ASKING: Final = 10
 """The default number of clients of a load."""
-_REACHABLE_TIMEOUT_S: Final = 5.0
-"""Bounds `wait_reachable`, because a node is never reachable if the test has cut its links."""
 _WARM_UP_TIMEOUT_S: Final = 10.0
 """How long a load may run before its block begins, if some kind of operation gets no response."""
 _LOOK_AGAIN_S: Final = 0.02
@@ -57,7 +49,7 @@ _CLIENTS_MAX: Final = 100_000
 increases by this amount."""
 
 
-class RunningSystem:
+class RunningSystem(ManualFaults):
     """A running system with nodes 1 to n, all of which are initially healthy.
 
     This class is for Trio tests. Other tests use `BlockingSystem`.
@@ -69,18 +61,14 @@ class RunningSystem:
         run: ManualRun,
         new_recording: Callable[[], SharedRecording] = SharedRecording,
         disks: Mapping[int, Disk] | None = None,
-        clocks: SkewedClocks | None = None,
+        *,
+        clocks: Mapping[int, Clock] | None = None,
+        nursery: trio.Nursery | None = None,
     ) -> None:
         """`new_recording` returns a further recording that is checked when the test ends."""
-        self.cluster = cluster
-        """The underlying cluster, for anything that this class does not offer."""
+        super().__init__(cluster, run, disks or {}, clocks or {}, nursery)
         self.run = run
         self._observed = run.context.observed
-        self.recording = recording = run.recording
-        """The history of this system's clients. The first system of a test shares it with the
-        fixture `recording`."""
-        self._clocks = clocks or SkewedClocks({}, None)
-        self._disks = FailingDisks(disks or {}, cluster, recording)
         self._processes = range(_CLIENTS_MAX)
         """The process numbers that no load has used."""
         self._first_values = count(0, _VALUES_PER_LOAD)
@@ -90,180 +78,11 @@ class RunningSystem:
         self._sessions: list[Session] = []
         self._served: set[int] = set()
         """The nodes whose clients had a request of a load served before the first fault."""
-        self._paused: set[int] = set()
-        self._is_cut = False
-        """Whether any link is cut."""
 
     @property
     def path(self) -> Path:
         """The run directory. It receives the history and the report when the test ends."""
         return self.run.context.directory.path
-
-    @property
-    def nodes(self) -> Sequence[int]:
-        """The numbers of all nodes."""
-        return self.cluster.nodes
-
-    def node(self, node: int = 1) -> Node:
-        """Return the node as clients reach it, with its address, ports and data directory."""
-        return self.cluster.client_places[node - 1]
-
-    def kill(self, node: int = 1) -> None:
-        """Send SIGKILL to all processes of a node.
-
-        They are gone when this returns. The data directory is kept.
-        """
-        self._refuse(node, is_up=True)
-        self._begin_fault("kill")
-        self.cluster.kill(node)
-        self._paused.discard(node)
-        self.recording.mark("kill", node=self.node(node).name)
-
-    def pause(self, node: int = 1) -> None:
-        """Freeze a node with SIGSTOP. Its clients and peers are not notified."""
-        self._refuse(node, is_up=True)
-        self._begin_fault("pause")
-        self.cluster.pause(node)
-        self._paused.add(node)
-        self.recording.mark("pause", node=self.node(node).name)
-
-    def resume(self, node: int = 1) -> None:
-        """Resume a paused node with SIGCONT."""
-        self._refuse(node, is_up=True)
-        # Record the end first, or the responses that follow would seem to fall into the pause.
-        self.recording.mark("resume", node=self.node(node).name)
-        self.cluster.resume(node)
-        self._paused.discard(node)
-
-    def isolate(self, node: int = 1, *, from_clients: bool = False) -> None:
-        """Cut a node's links to all other nodes, and to the clients if `from_clients` is set.
-
-        `heal` restores the links. This needs a network that can cut links, such as `system(Adapter,
-        network="proxies")`.
-        """
-        self._begin_fault("partition")
-        if from_clients and not self.cluster.system.implements("command"):
-            raise Misuse("the `partition` hook cuts only links between nodes, not those of clients")
-        network = self.cluster.network
-        if isinstance(network, HostNetwork) and (from_clients or network.why_no_cuts):
-            raise Misuse(f"cannot isolate a node: {network.why_no_cuts or NO_CLIENT_LINKS}")
-        if Ability.CUT not in network.abilities:
-            raise Misuse('this network cannot cut links: use system(Adapter, network="proxies")')
-        self._is_cut = True
-        others = {*self.nodes, *([CLIENTS] if from_clients else [])} - {node}
-        for source, target in apart([node], others):
-            network.cut(source, target)
-        self.recording.mark("isolate", node=self.node(node).name)
-
-    def heal(self) -> None:
-        """Restore all links."""
-        self.cluster.network.heal()
-        self._is_cut = False
-        self.recording.mark("heal")
-
-    async def power_cut(self, *nodes: int) -> None:
-        """Kill the given nodes, by default all, and discard what they had not synced.
-
-        This needs `system(Adapter, disks=True)`, as the other disk faults do.
-        """
-        disks = {node: self._disks.of(node) for node in nodes or self.nodes}
-        self._begin_fault("kill", "power-cut")
-        self.cluster.check_alive()
-        for node in filter(self.cluster.is_up, disks):
-            self.cluster.kill(node)
-            self._paused.discard(node)
-            self.recording.mark("kill", {"nemesis": "power-cut"}, node=self.node(node).name)
-        for disk in disks.values():
-            await disk.cut_power()
-
-    async def fail_disk(self, node: int, failure: DiskFailure, *, delay_s: float = 0.5) -> None:
-        """Make a node's disk fail until `repair_disk`. The server may exit meanwhile.
-
-        Args:
-            node: the node's number.
-            failure: "full" returns ENOSPC. "read-error", "write-error" and "sync-error" return EIO.
-                "slow" delays every sync, and "corrupt" flips one bit on a node that is down.
-            delay_s: the delay of a slow disk.
-        """
-        await self._disks.fail(node, failure, delay_s)
-        self._observed.fault_stats.count(f"disk-{failure}")
-
-    async def repair_disk(self, node: int = 1) -> None:
-        """End the fault of a node's disk. Call `start` afterwards, in case the server has exited.
-
-        If the node is down, this also restores a flipped bit and drops the data of failed syncs.
-        """
-        await self._disks.repair(node)
-
-    def skew_clock(
-        self,
-        node: int = 1,
-        offset_s: float = 0.0,
-        *,
-        rate: float = 1.0,
-        strobe_s: float | None = None,
-    ) -> None:
-        """Make a node's wall clock wrong, or with only `node`, set it to the true time again.
-
-        This needs `system(Adapter, clocks=True)`.
-
-        Args:
-            node: the node's number.
-            offset_s: how far the clock jumps ahead of the true time, or behind it if negative.
-            rate: how many seconds the clock advances in one true second.
-            strobe_s: if given, the offset is switched on and off at this interval.
-        """
-        if (offset_s, rate) != (0, 1):
-            self._observed.fault_stats.count("clock-skew")
-        self._clocks.skew(node, Skew(offset_s, rate, strobe_s), self.recording)
-
-    async def settle(self) -> None:
-        """Wait until the faults so far have taken effect. Hooks and other hosts take time.
-
-        Raises NotJudged if a hook has failed or a host is lost.
-        """
-        await self.cluster.settle()
-        self._refuse_lost_hosts()
-        if errors := self.cluster.hook_errors:
-            raise NotJudged("; ".join(errors))
-
-    def _refuse_lost_hosts(self) -> None:
-        network = self.cluster.network
-        if isinstance(network, HostNetwork) and network.problems:
-            raise NotJudged("; ".join(network.problems))
-
-    def _begin_fault(self, hook: str, name: str = "") -> None:
-        if problem := missing_hooks(self.cluster.system, hook):
-            raise Misuse(f"cannot {hook} a node: {problem}")
-        self._observed.fault_stats.count(name or hook)
-
-    async def start(self, *nodes: int) -> None:
-        """Start the given nodes, by default all that are down, and wait until they are healthy.
-
-        Raises StartError if a node fails to start.
-        """
-        for node in nodes:
-            self._refuse(node, is_up=False)
-        nodes = nodes or tuple(node for node in self.nodes if not self.cluster.is_up(node))
-        await self.cluster.start(*nodes)
-        await self.wait_reachable(*nodes)
-        for node in nodes:
-            self.recording.mark("restart", node=self.node(node).name)
-
-    async def wait_reachable(self, *nodes: int) -> None:
-        """Wait briefly for the nodes' links, which accept connections shortly after the servers."""
-        if not self.cluster.network.abilities or not self.cluster.system.implements("command"):
-            return
-        with trio.move_on_after(_REACHABLE_TIMEOUT_S):
-            for node in nodes:
-                while not await self._is_reachable(node):  # noqa: ASYNC110 - must be polled
-                    await trio.sleep(_LOOK_AGAIN_S)
-
-    async def _is_reachable(self, node: int) -> bool:
-        try:
-            return bool(await ask(self.cluster.system.is_healthy, self.node(node)))
-        except OSError:
-            return False
 
     async def client(
         self, node: int = 1, *, model: str | None = None, loop: LoopThread | None = None
@@ -384,7 +203,7 @@ class RunningSystem:
         tested = AdapterRun(self.cluster, context, served=self._served, processes=self._processes)
         tested.played.keeps_latencies = True
         self._processes = self._processes[concurrency_of(options) :]
-        running = set(filter(self.cluster.is_up, self.nodes)) - self._paused
+        running = set(filter(self.cluster.is_up, self.nodes)) - set(self._paused)
         if problem := await tested.fit(workload, keys=keys, node=min(running, default=1)):
             advice = "; begin the load before the fault" * self._has_active_fault()
             raise NotJudged(f"cannot run the workload: {problem}{advice}")
@@ -416,10 +235,6 @@ class RunningSystem:
                 new = events[seen:]
                 seen += len(new)
                 answered |= _answered(new)
-
-    def _has_active_fault(self) -> bool:
-        is_down = not all(map(self.cluster.is_up, self.nodes))
-        return bool(is_down or self._is_cut or self._paused or self._disks.failures)
 
     def observe(self) -> None:
         """Record the unexpected exits and the protocol violations so far, for the verdict."""
@@ -465,12 +280,6 @@ class RunningSystem:
             if isinstance(event, Fail | Info) and event.error and not _is_mismatch(event):
                 return f"; the last error was: {event.error}"
         return ""
-
-    def _refuse(self, node: int, *, is_up: bool) -> None:
-        if node not in self.nodes:
-            raise Misuse(f"there is no node {node}: the nodes are numbered 1 to {len(self.nodes)}")
-        if self.cluster.is_up(node) != is_up:
-            raise Misuse(f"node {node} is {'down' if is_up else 'already running'}")
 
     async def close_clients(self) -> None:
         """Close all clients that `client` has created."""

@@ -47,11 +47,10 @@ from gong.harness.run.definition import system_name
 from gong.harness.run.host_requirements import count_nodes
 from gong.harness.run.options import OWN, PYTEST, RunOptions
 from gong.harness.run.testbed import open_testbed
-from gong.harness.testing.clocks import SkewedClocks
-from gong.harness.testing.disks import DiskFailure
 from gong.harness.testing.errors import Misuse, NotJudged
 from gong.harness.testing.evidence import Evidence
 from gong.harness.testing.loop import Held, LoopThread
+from gong.harness.testing.manual_faults import DiskFailure
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.running import ASKING, RunningSystem
 from gong.harness.testing.verdict import ManualRun
@@ -321,7 +320,8 @@ class Systems:
                     run,
                     self._evidence.recording_of_system,
                     testbed.disks,
-                    SkewedClocks(testbed.clocks, skewing),
+                    clocks=testbed.clocks,
+                    nursery=skewing,
                 )
                 await running.wait_reachable(*running.nodes)
                 self._evidence.runs.append(run)

@@ -11,7 +11,8 @@ import trio
 
 from gong.harness.adapters import Node, System
 from gong.harness.cluster.nodes import SystemCluster, open_system
-from gong.harness.testing.errors import NotJudged
+from gong.harness.report.faults import read_faults
+from gong.harness.testing.errors import Misuse, NotJudged
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.running import numbered_from
 from gong.harness.workloads import WORKLOADS, Workload, find_workload, simulate
@@ -136,6 +137,36 @@ async def test_a_load_that_cannot_create_any_client_says_when_to_begin(tmp_path,
         await pause_all(store)
         with pytest.raises(NotJudged, match=r"cannot connect .*; begin the load before the fault"):
             await store.load().__aenter__()
+
+
+class Killable(InMemory):
+    async def kill(self, node):
+        pass
+
+    async def start(self, node):
+        pass
+
+
+async def test_a_pause_outlasts_the_healing_of_links_but_not_a_kill(tmp_path, mock_clock):
+    def in_place():
+        bands = read_faults(store.recording.history.annotations).bands
+        return [(band.kind, band.target) for band in bands if band.end is None]
+
+    async with running(Killable(), tmp_path, mock_clock) as store:
+        store.pause(2)
+        store.heal()
+        assert in_place() == [("pause", "n2")]
+        store.kill(2)
+        assert in_place() == [("kill", "n2")]
+
+
+async def test_a_refused_fault_is_not_counted(tmp_path, mock_clock):
+    async with running(InMemory(), tmp_path, mock_clock) as store:
+        with pytest.raises(Misuse, match="there is no node 0"):
+            store.isolate(0)
+        with pytest.raises(Misuse, match="clocks=True"):
+            store.skew_clock(1, 10)
+        assert store.run.context.observed.fault_stats.faults == {}
 
 
 async def pause_all(store):
