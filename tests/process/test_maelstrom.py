@@ -62,7 +62,7 @@ async def test_the_node_of_the_docs_fails_during_a_partition(
 async def test_nodes_that_use_lin_kv_stay_linearizable_during_kills_and_pauses(
     tmp_path: Path,
 ) -> None:
-    faults = ("--nemesis", "kill,pause", "--nemesis-interval", 1, "--time-limit", 4)
+    faults = ("--nemesis", "pause,kill", "--nemesis-interval", 1, "--time-limit", 4)
     done, result = await run(tmp_path, f"{NODES} lin-kv", *faults)
     assert (done.code, result["verdict"]) == (0, "linearizable"), done.out
     assert set(result["faults"]) == {"kill", "pause"}

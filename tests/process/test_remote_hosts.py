@@ -38,7 +38,7 @@ def result_of(done):
 def test_etcd_passes_under_kills_pauses_and_partitions(hosts, tmp_path):
     needs("etcd", "etcd-server")
     options = ("--system", "etcd", "--hosts", "a,b,c", "--out", tmp_path, "--json")
-    faults = ("--nemesis", "kill,pause,partition-one", "--nemesis-interval", 2, "--time-limit", 6)
+    faults = ("--nemesis", "pause,partition-one,kill", "--nemesis-interval", 2, "--time-limit", 8)
     result = result_of(hosts.run(*RUN, *options, *faults, *LIGHT))
     assert result["outcome"] == "passed", result
     assert result["faults"].keys() == {"kill", "pause", "partition-one"}

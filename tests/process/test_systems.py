@@ -39,7 +39,7 @@ async def run(tmp_path: Path, system: str, *options: object) -> tuple[Finished, 
 
 
 async def test_a_sound_server_is_killed_and_paused_and_keeps_its_promise(tmp_path: Path) -> None:
-    faults = ("--nemesis", "kill,pause", "--nemesis-interval", 1.5, "--time-limit", 4)
+    faults = ("--nemesis", "pause,kill", "--nemesis-interval", 1.5, "--time-limit", 4)
     done, result = await run(tmp_path, f"{STORE}:System", *faults)
     assert (done.code, result["verdict"]) == (0, "linearizable"), done.out + done.err
     assert set(result["faults"]) == {"kill", "pause"}
