@@ -15,7 +15,7 @@ from gong.harness.faults.process import DOWN_MIN_S, ELECTION_TIMEOUT_S
 from gong.harness.own_store.cluster import LocalCluster
 from gong.harness.own_store.fault_targets import Replicas
 from gong.harness.own_store.leader_observer import Observer
-from gong.harness.own_store.pacer import Pacer
+from gong.harness.workloads import Gate
 from gong.history import Recorder
 from gong.node.config import ClusterConfig, ReplicaConfig
 from gong.node.types import Address, ReplicaId
@@ -102,11 +102,11 @@ class Stage:
         self.observer = Observer(CONFIG)
         self.cluster = FakeCluster(self.observer, nursery)
         self.recorder = Recorder(None, self._now, keep_events=True)
-        self.pacer = Pacer(rate=None, random=Random(1))
+        self.gate = Gate()
         self.target = Target(
             cluster=Replicas(cast("LocalCluster", self.cluster), self.observer),
             recorder=self.recorder,
-            barrier=self.pacer,
+            barrier=self.gate,
             clients=12,
             interval_s=3.0,
             random=Random(1),
@@ -116,7 +116,8 @@ class Stage:
             nursery.start_soon(self._client, process)
 
     async def _client(self, process: int) -> None:
-        while await self.pacer.turn():
+        while True:
+            await self.gate.wait()
             invocation = self.recorder.invoke(process, "get", key="k")
             await trio.sleep(0.05)
             self.recorder.ok(invocation, None)
