@@ -19,12 +19,13 @@ from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.file_check import Checked, check_files
 from gong.harness.cli.files import (
-    FORMAT,
     KEY_FIELDS,
     TOGETHER,
     FileReport,
     HistoryFile,
+    format_option,
     keep_apart,
+    keyed_option,
     load_history,
 )
 from gong.harness.cli.models import Specification, named_model, specification
@@ -72,14 +73,7 @@ def _assumption(name: str, claim: str) -> Callable[[_Command], _Command]:
     required=True,
     type=HistoryFile(),
 )
-@click.option(
-    "--format",
-    "format_name",
-    type=FORMAT,
-    default="auto",
-    show_default=True,
-    help="The format of the history files.",
-)
+@format_option(help="The format of the history files.")
 @click.option(
     "--model",
     "model_name",
@@ -134,11 +128,7 @@ def _assumption(name: str, claim: str) -> Callable[[_Command], _Command]:
     help="The limit on the resident memory of this process, also while a file loads.  "
     "[default: 75% of physical memory]",
 )
-@click.option(
-    "--keyed/--no-keyed",
-    default=None,
-    help="Whether values are [key value] pairs, as in Jepsen.  [default: detected]",
-)
+@keyed_option
 @KEY_FIELDS
 @click.option(
     "--certificate",

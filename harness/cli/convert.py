@@ -12,12 +12,13 @@ from msgspec.structs import replace
 from gong.checker.answers import is_number, says_not_done
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.files import (
-    FORMAT,
     KEY_FIELDS,
     STDIN,
     TOGETHER,
     HistoryFile,
+    format_option,
     keep_apart,
+    keyed_option,
     load_history,
 )
 from gong.history import History, HistoryError, Operation, Outcome
@@ -56,20 +57,9 @@ Exit status: 0 success, 254 invalid arguments or input (nothing is written).
 @click.argument(
     "target", metavar="OUT", type=click.Path(dir_okay=False, allow_dash=True, path_type=Path)
 )
-@click.option(
-    "--format",
-    "format_name",
-    type=FORMAT,
-    default="auto",
-    show_default=True,
-    help="The format of IN.",
-)
+@format_option(help="The format of IN.")
 @click.option("--to", "target_name", type=click.Choice(_TARGETS), help="The format of OUT.")
-@click.option(
-    "--keyed/--no-keyed",
-    default=None,
-    help="Whether values are [key value] pairs, as in Jepsen.  [default: detected]",
-)
+@keyed_option
 @KEY_FIELDS
 @TOGETHER
 @click.option(

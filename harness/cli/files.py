@@ -5,6 +5,7 @@ import os
 import stat
 import sys
 from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -162,3 +163,13 @@ def _place(name: str) -> tuple[object, ...] | None:
         parent = real.parent.stat()
         return parent.st_dev, parent.st_ino, real.name
     return (status.st_dev, status.st_ino) if stat.S_ISREG(status.st_mode) else None
+
+
+format_option = partial(
+    click.option, "--format", "format_name", type=FORMAT, default="auto", show_default=True
+)
+keyed_option = click.option(
+    "--keyed/--no-keyed",
+    default=None,
+    help="Whether values are [key value] pairs, as in Jepsen.  [default: detected]",
+)

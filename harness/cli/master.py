@@ -5,6 +5,7 @@ from pathlib import Path
 import click
 
 from gong.harness.cli import ExitCode, InputError
+from gong.harness.cli.common_options import until_stdin_closes_option
 from gong.node.cli import run_master
 from gong.node.errors import ConfigError, NodeError
 from gong.node.runtime.logs import FORMATS
@@ -17,11 +18,7 @@ from gong.node.runtime.logs import FORMATS
     required=True,
     help="The cluster's configuration file (TOML).",
 )
-@click.option(
-    "--until-stdin-closes",
-    is_flag=True,
-    help="Also stop when standard input is closed. This is useful under a supervisor.",
-)
+@until_stdin_closes_option
 @click.option(
     "--log-format",
     type=click.Choice(FORMATS),

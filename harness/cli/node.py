@@ -5,6 +5,7 @@ from pathlib import Path
 import click
 
 from gong.harness.cli import ExitCode, InputError
+from gong.harness.cli.common_options import until_stdin_closes_option
 from gong.node.cli import run_process
 from gong.node.errors import ConfigError, NodeError, Removed
 from gong.node.runtime.logs import FORMATS
@@ -28,11 +29,7 @@ from gong.node.runtime.logs import FORMATS
     help="The id of the replica to run. If replicas in the file have this number as their "
     "`process`, all of them are run.",
 )
-@click.option(
-    "--until-stdin-closes",
-    is_flag=True,
-    help="Also stop when standard input is closed. This is useful under a supervisor.",
-)
+@until_stdin_closes_option
 @click.option(
     "--lost-disk",
     is_flag=True,

@@ -10,6 +10,7 @@ from click.core import ParameterSource
 
 from gong.harness.adapters.catalogue import SYSTEMS
 from gong.harness.cli import ExitCode
+from gong.harness.cli.common_options import out_option
 from gong.harness.cli.conformance import check_conformance
 from gong.harness.cli.numbers import POSITIVE
 from gong.harness.cli.protocols import ProtocolName
@@ -210,13 +211,7 @@ recover, 2 undecided (for example, too little happened to prove anything),
     metavar="RUN",
     help="Repeat the options and the faults of a stored run. Other options replace stored ones.",
 )
-@click.option(
-    "--out",
-    type=click.Path(file_okay=False, path_type=Path),
-    default=Path("runs"),
-    show_default=True,
-    help="The directory in which run directories are created.",
-)
+@out_option(help="The directory in which run directories are created.")
 @click.option(
     "--conformance",
     is_flag=True,

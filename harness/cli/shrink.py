@@ -9,6 +9,7 @@ import click
 import msgspec
 
 from gong.harness.cli import ExitCode
+from gong.harness.cli.common_options import out_option
 from gong.harness.cli.numbers import POSITIVE
 from gong.harness.plurals import count_of
 from gong.harness.report.text import visible
@@ -53,13 +54,7 @@ _ENDINGS = {
     show_default=True,
     help="The number of fresh attempts that measure how often the smallest run fails.",
 )
-@click.option(
-    "--out",
-    type=click.Path(file_okay=False, path_type=Path),
-    default=Path("runs"),
-    show_default=True,
-    help="The directory in which the directory of the attempts is created.",
-)
+@out_option(help="The directory in which the directory of the attempts is created.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON object.")
 def command(
     *, run: Path, budget_s: float, attempts: int, measure: int, out: Path, as_json: bool

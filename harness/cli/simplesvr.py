@@ -5,6 +5,7 @@ from pathlib import Path
 import click
 
 from gong.harness.cli import ExitCode, InputError
+from gong.harness.cli.common_options import until_stdin_closes_option
 from gong.node.cli import run_simplesvr
 from gong.node.errors import ConfigError, NodeError
 from gong.node.types import Address
@@ -24,11 +25,7 @@ configuration, 255 a bug in gong.
 @click.command("simplesvr", epilog=_EPILOG)
 @click.argument("config", type=click.Path(path_type=Path), metavar="CONFIG")
 @click.argument("address", metavar="HOST:PORT")
-@click.option(
-    "--until-stdin-closes",
-    is_flag=True,
-    help="Also stop when standard input is closed. This is useful under a supervisor.",
-)
+@until_stdin_closes_option
 def command(config: Path, address: str, *, until_stdin_closes: bool) -> ExitCode:
     """Run one replica of a log that you can use with telnet, until SIGTERM or SIGINT.
 

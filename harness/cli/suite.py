@@ -11,6 +11,7 @@ import msgspec
 import trio
 
 from gong.harness.cli import ExitCode, InputError, run as run_command
+from gong.harness.cli.common_options import out_option
 from gong.harness.cli.numbers import POSITIVE
 from gong.harness.cli.scheduler import connect, scheduler_options
 from gong.harness.errors import WorkLost
@@ -112,13 +113,7 @@ class _SuiteCommand(click.Command):
     show_default=True,
     help="Whether to continue an interrupted suite with the same definition.",
 )
-@click.option(
-    "--out",
-    type=click.Path(file_okay=False, path_type=Path),
-    default=Path("runs"),
-    show_default=True,
-    help="The directory in which the suite's directory is created.",
-)
+@out_option(help="The directory in which the suite's directory is created.")
 @scheduler_options
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON object.")
 def command(

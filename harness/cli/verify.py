@@ -13,7 +13,14 @@ from gong.checker.verifier.certificate import Certificate, CertificateError, Cor
 from gong.checker.verifier.transactions.evidence import BadReads, Cycles, Schedule
 from gong.checker.verifier.verify import CONFIGURATIONS_MAX, verify
 from gong.harness.cli import ExitCode, InputError
-from gong.harness.cli.files import FORMAT, KEY_FIELDS, HistoryFile, keep_apart, load_history
+from gong.harness.cli.files import (
+    KEY_FIELDS,
+    HistoryFile,
+    format_option,
+    keep_apart,
+    keyed_option,
+    load_history,
+)
 from gong.harness.cli.models import named_model, reporting_errors_of
 
 _EPILOG: Final = """\b
@@ -33,19 +40,8 @@ of --configurations was reached, 254 invalid arguments or input.
     metavar="CERTIFICATE",
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
 )
-@click.option(
-    "--format",
-    "format_name",
-    type=FORMAT,
-    default="auto",
-    show_default=True,
-    help="The format of the history file.",
-)
-@click.option(
-    "--keyed/--no-keyed",
-    default=None,
-    help="Whether values are [key value] pairs, as in Jepsen.  [default: detected]",
-)
+@format_option(help="The format of the history file.")
+@keyed_option
 @click.option(
     "--model",
     "model_name",

@@ -30,8 +30,6 @@ from gong.history import History, Operation
 from gong.history.files.atomic_file import written_whole
 from gong.history.formats.saving import save
 
-FOLDER: Final = "gong-failures"
-
 TESTS_MAX: Final = 50
 """The number of test folders to keep. Older ones are removed, so that a run in which every test
 fails does not fill the disk."""

@@ -1,0 +1,19 @@
+"""Options that several commands have. Each command passes its own `help` to the partial ones."""
+
+from functools import partial
+from pathlib import Path
+
+import click
+
+out_option = partial(
+    click.option,
+    "--out",
+    type=click.Path(file_okay=False, path_type=Path),
+    default=Path("runs"),
+    show_default=True,
+)
+until_stdin_closes_option = click.option(
+    "--until-stdin-closes",
+    is_flag=True,
+    help="Also stop when standard input is closed. This is useful under a supervisor.",
+)
