@@ -11,19 +11,5 @@ from gong.harness.faults.interface import (
     FaultStats as FaultStats,
     Nemesis as Nemesis,
     Target as Target,
-    Toll as Toll,
 )
 from gong.harness.faults.kinds import KINDS as KINDS
-from gong.harness.faults.nemeses import (
-    AIM_AT_LEADERS as AIM_AT_LEADERS,
-    NEEDS as NEEDS,
-    NEMESES as NEMESES,
-    Links as Links,
-    partition as partition,
-)
-
-# The nemeses that version 0.1.0 exported.
-KillOne, KillLeader, KillAll = NEMESES["kill"], NEMESES["kill-leader"], NEMESES["kill-all"]
-PauseOne, PauseLeader = NEMESES["pause"], NEMESES["pause-leader"]
-Slow, Break = NEMESES["slow"], NEMESES["break"]
-Lose, Duplicate, Reorder = NEMESES["lose"], NEMESES["duplicate"], NEMESES["reorder"]

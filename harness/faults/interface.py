@@ -198,8 +198,3 @@ class Nemesis(Protocol):
 
     async def heal(self) -> None:
         """Undo the faults that are still active."""
-
-
-# The names that these classes had in version 0.1.0.
-Toll = FaultStats
-Crowd = ClientBarrier

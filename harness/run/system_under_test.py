@@ -171,9 +171,3 @@ class SystemFactory(Protocol):
 
     def open(self, context: RunContext) -> AbstractAsyncContextManager[SystemUnderTest]:
         """Prepare the system without starting it. Leaving the block ends all its processes."""
-
-
-# The names that these classes had in version 0.1.0.
-Surroundings = RunContext
-Tested = SystemUnderTest
-Opener = SystemFactory

@@ -23,12 +23,11 @@ from functools import wraps
 from inspect import iscoroutinefunction, signature
 from itertools import zip_longest
 from pathlib import Path
-from typing import Any, Final, Generic, Protocol, TypeVar
+from typing import Any, Final, Generic, Protocol, TypeVar, cast
 from weakref import WeakSet, finalize
 
 from msgspec import UNSET, Struct, UnsetType
 
-from gong import _write_report
 from gong.history.clocks import described
 from gong.history.errors import HistoryError
 from gong.history.event import Event, Info, Invocation, Value
@@ -243,7 +242,10 @@ class Recording(Generic[T]):
 
     def report(self, path: str | os.PathLike[str], model: str | Named | None = None) -> None:
         """Write an HTML report. If a model or its name is given, the report includes a verdict."""
-        _write_report(Path(path), self.history, model)
+        # This is the one import from a higher layer, and the import rules name it.
+        from gong.harness.report.history_page import write_report  # noqa: PLC0415
+
+        write_report(Path(path), self.history, cast("Any", model))
 
     def _proxy(self, target: T, methods: Mapping[str, str | Call]) -> Any:  # noqa: ANN401 - looks like T
         # Create a class for this object, because Python looks up special methods such as __enter__

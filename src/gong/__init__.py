@@ -8,13 +8,12 @@ subpackages have more: `gong.checker`, `gong.history`, `gong.clients`, `gong.har
 """
 
 import sys
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from gong.on_demand import names_of
 
 if TYPE_CHECKING:
     from importlib.machinery import ModuleSpec
-    from pathlib import Path
 
     from gong.checker import (
         ILLEGAL as ILLEGAL,
@@ -89,17 +88,6 @@ else:
             "history": "Call History HistoryError Operation Outcome Recorder Recording load record",
         },
     )
-
-
-def _write_report(path: "Path", history: "History", model: Any) -> None:  # noqa: ANN401
-    """Write the page for `Recording.report`. `model` is a `Model`, a model's name, or None.
-
-    A report needs the checker and the harness, which `gong.history` must not import. This package
-    sits above all three, so it supplies the writer, and imports it only when it is called.
-    """
-    from gong.harness.report.history_page import write_report  # noqa: PLC0415 - keeps `import gong` light
-
-    write_report(path, history, model)
 
 
 class _MovedModules:

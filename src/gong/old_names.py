@@ -27,7 +27,6 @@ _MOVED: Final = {
     "harness.cli.keeping": "harness.cli.outputs",
     "harness.store": "harness.run.directory",
     "harness.report.counterexample": "harness.report.drawing",
-    "harness.workload": "harness.own_store.pacer",
     "node.direct": "node.nonblocking",
     "history.whole": "history.files.atomic_file",
     "checker.evidence.looking": "checker.shrink.recheck",
@@ -198,9 +197,20 @@ _RENAMED: Final = {
     },
     "harness.own_store.bench.runner": {"FIRST_LEADER_PATIENCE_S": "FIRST_LEADER_TIMEOUT_S"},
     "harness.faults.process": {"ELECTION_PATIENCE_S": "ELECTION_TIMEOUT_S"},
-    "harness.own_store.pacer": {
-        name: f"harness.own_store.kv_workload:{name}"
-        for name in ("GET_SHARE", "PUT_SHARE", "KvWorkload")
+    "harness.faults": {
+        "Toll": "FaultStats",
+        **{
+            name: f"old_nemeses:{name}"
+            for name in (
+                "AIM_AT_LEADERS", "NEEDS", "NEMESES", "Break", "Duplicate", "KillAll", "KillLeader",
+                "KillOne", "Links", "Lose", "PauseLeader", "PauseOne", "Reorder", "Slow",
+                "partition",
+            )
+        },
+    },
+    "harness.faults.interface": {"Crowd": "ClientBarrier", "Toll": "FaultStats"},
+    "harness.run.system_under_test": {
+        "Opener": "SystemFactory", "Surroundings": "RunContext", "Tested": "SystemUnderTest",
     },
     "harness.own_store.placement": {"SPREAD_PATIENCE_S": "SPREAD_TIMEOUT_S"},
     "harness.run.runner": {
@@ -335,8 +345,10 @@ class _MovedPackage(Loader):
 
     def exec_module(self, module: ModuleType) -> None:
         new = import_module(self._name)
+        add_old_names(new)
         vars(module).update(__getattr__=partial(getattr, new), __dir__=partial(dir, new))
         public = [name for name in dir(new) if not name.startswith("_")]
+        public += _RENAMED.get(self._name.removeprefix("gong."), ())
         vars(module)["__all__"] = getattr(new, "__all__", public)
 
 

@@ -24,12 +24,15 @@ for old, new in MOVED.items():
 from gong.checker.evidence import verify
 from gong.history.file import FORMAT
 from gong.harness.cluster import open_cluster
-from gong.harness.nemesis import KillLeader
+from gong.harness.nemesis import *
+from gong.harness.nemesis.interface import Crowd
+from gong.harness.tested import Opener, Surroundings, Tested
 from gong.harness.network import partitions
 from gong.harness.systems import System, etcd
 
 assert open_cluster is gong.harness.own_store.cluster.open_cluster
-assert KillLeader is gong.harness.faults.KillLeader
+assert KillLeader is gong.old_nemeses.KillLeader
+assert Toll is FaultStats
 assert partitions is sys.modules["gong.harness.cluster.network.partitions"]
 assert issubclass(etcd.System, System)
 assert FORMAT == "gong"

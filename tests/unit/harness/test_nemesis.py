@@ -10,7 +10,7 @@ import trio
 from trio.testing import MockClock
 
 from gong.harness.cluster.network.direct import Direct
-from gong.harness.faults import NEMESES, FaultStats, KillAll, KillLeader, KillOne, Target
+from gong.harness.faults import FaultStats, Target
 from gong.harness.faults.process import DOWN_MIN_S, ELECTION_TIMEOUT_S
 from gong.harness.own_store.cluster import LocalCluster
 from gong.harness.own_store.fault_targets import Replicas
@@ -20,6 +20,7 @@ from gong.history import Recorder
 from gong.node.config import ClusterConfig, ReplicaConfig
 from gong.node.types import Address, ReplicaId
 from gong.node.wire.messages import StatusReply
+from gong.old_nemeses import NEMESES, KillAll, KillLeader, KillOne
 
 ONE, TWO, THREE = ReplicaId(1), ReplicaId(2), ReplicaId(3)
 CONFIG = ClusterConfig(

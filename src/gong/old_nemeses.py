@@ -61,3 +61,8 @@ def partition(name: str, *shapes: str) -> type[_Nemesis]:
 NEMESES: Final = {name: _nemesis(fault) for name, fault in KINDS.items()}
 NEEDS: Final = {name: kind.ability for name, kind in KINDS.items() if issubclass(kind, links.Links)}
 AIM_AT_LEADERS: Final = frozenset(name for name, kind in KINDS.items() if kind.role is Role.LEADER)
+
+KillOne, KillLeader, KillAll = NEMESES["kill"], NEMESES["kill-leader"], NEMESES["kill-all"]
+PauseOne, PauseLeader = NEMESES["pause"], NEMESES["pause-leader"]
+Slow, Break = NEMESES["slow"], NEMESES["break"]
+Lose, Duplicate, Reorder = NEMESES["lose"], NEMESES["duplicate"], NEMESES["reorder"]
