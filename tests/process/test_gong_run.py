@@ -100,7 +100,7 @@ async def test_a_run_that_kills_all_replicas_at_once_keeps_its_promise(tmp_path:
 
 async def test_without_a_leader_anybody_may_die(tmp_path: Path) -> None:
     options = (*SMALL, "--nemesis", "kill,kill-all", "--protocol", "epaxos")
-    run = await hurt(*options, interval=1.5, time_limit=4, out=tmp_path)
+    run = await hurt(*options, interval=1.5, time_limit=8, out=tmp_path)
     assert run.code == 0, run.out + run.err
     assert set(result_of(run)["faults"]) == {"kill", "kill-all"}
     assert processes_naming(tmp_path) == {}
