@@ -21,7 +21,7 @@ from gong.checker.model import Model
 from gong.checker.models.names import GETS, OVERWRITES, PUTS
 from gong.checker.models.traits import traits_of
 from gong.checker.values import show, token
-from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Verdict
+from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Valid, Verdict
 from gong.history import History, Operation, Outcome
 from gong.history.operation import READS
 
@@ -82,10 +82,13 @@ def lint(
             else History(operations=list(history), has_times=False)
         )
     history = interpreted(history, model)
+    coverage = (
+        coverage_warnings(history, model) if isinstance(verdict, Linearizable | Valid) else ()
+    )
     if isinstance(model, GuaranteeModel):  # the other warnings concern the search for an order
         first = list(history.operations[:LOOKED_AT])
         clocks = _mixed_clocks(first) if history.has_times else ()
-        return [*clocks, *_failed_timeouts(history, verdict)]
+        return [*clocks, *_failed_timeouts(history, verdict), *coverage]
     operations, horizon = _beginning(history)
     remarks = _remarks(history, model)
     operations = [operation for operation in operations if operation.process not in remarks]
@@ -105,9 +108,7 @@ def lint(
     if not _returns_written_values(model):  # otherwise `_values` knows which failures took effect
         found += _failed_timeouts(history, verdict)
     found += doubtful_failures(history, model)
-    if isinstance(verdict, Linearizable):
-        found += coverage_warnings(history, model)
-    return found
+    return [*found, *coverage]
 
 
 def _failed_timeouts(history: History, verdict: Verdict | None) -> Iterator[str]:

@@ -1,12 +1,14 @@
-"""Warnings about a history that passes but shows little: failed operations, and locks without owners.
+"""Warnings about a history that passes but shows little, for example because most operations failed.
 
-These checks cover the whole history. Where it has columns, they create no object for each operation.
+These checks cover the whole history, so they use its columns or stop at the first useful operation.
 """
 
 from collections.abc import Hashable, Iterable, Iterator
 from itertools import repeat
 
-from gong.checker.input.beginning import place_of
+from gong.checker.guarantee import GuaranteeModel
+from gong.checker.input.beginning import beginning, place_of
+from gong.checker.input.value_flow import FLOWS
 from gong.checker.model import Model
 from gong.checker.models.names import GETS
 from gong.checker.models.traits import traits_of
@@ -31,6 +33,9 @@ def coverage_warnings(history: History, model: Model) -> Iterator[str]:
             f"most operations did not succeed ({_fates(failed, unknown)} out of {total}), so the "
             f"verdict rests on the {ok} that did"
         )
+    if isinstance(model, GuaranteeModel):
+        yield from _empty_transactions(history, model)
+        return  # the other models of this kind are undecided without reads
     ok, failed, unknown = _counts(history, _READS)
     if not ok and failed + unknown:
         yield (
@@ -61,6 +66,21 @@ def _fates(failed: int, unknown: int) -> str:
     if unknown:
         parts.append(f"{unknown} {'has' if unknown == 1 else 'have'} an unknown outcome")
     return " and ".join(parts)
+
+
+def _empty_transactions(history: History, model: Model) -> Iterator[str]:
+    """Weak isolation levels allow every read to be empty, so a store that drops all writes passes."""
+    flow = FLOWS.get(model.name) if model.name.startswith("txn-") else None
+    if flow is not None and not any(
+        value is not None and (key, value) not in flow.written(row)
+        for row in beginning(history, len(history.operations))
+        if row.outcome is Outcome.OK
+        for key, value in flow.read(row)
+    ):
+        yield (
+            "no transaction read a value that another one wrote, so a database that discards all "
+            "writes would pass too. Check that the completions have the results of the reads"
+        )
 
 
 def _foreign_releases(history: History) -> Iterator[str]:

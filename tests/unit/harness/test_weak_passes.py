@@ -1,0 +1,52 @@
+"""A pass that rests on little evidence comes with a warning, whichever guarantee was checked."""
+
+import json
+
+import pytest
+
+from tests.support.command_line import caller
+
+
+@pytest.fixture
+def warnings(capsys, tmp_path):
+    def check(model, consistency, *operations):
+        events = [
+            {"type": kind, "process": process, "f": f, "value": value}
+            for process, (outcome, f, value) in enumerate(operations)
+            for kind in ("invoke", outcome)
+        ]
+        path = tmp_path / "history.jsonl"
+        path.write_text("".join(f"{json.dumps(event)}\n" for event in events))
+        code, _, err = caller(capsys)("check", path, "--model", model, "--consistency", consistency)
+        assert code == 0
+        return err
+
+    return check
+
+
+@pytest.mark.parametrize(
+    ("model", "steps", "is_empty"),
+    [
+        ("rw-register", [["w", "x", 2]], True),
+        ("rw-register", [["r", "x", None]], True),
+        ("rw-register", [["w", "x", 2], ["r", "x", 2]], True),
+        ("rw-register", [["r", "x", 0]], False),
+        ("list-append", [["r", "x", []]], True),
+        ("list-append", [["append", "x", 2], ["r", "x", [0, 2]]], False),
+    ],
+)
+def test_transactions_that_never_see_each_other_get_a_warning(warnings, model, steps, is_empty):
+    write = ["w" if model == "rw-register" else "append", "x", 0]
+    found = warnings(model, "causal", ("ok", "txn", [write]), ("ok", "txn", steps))
+    assert ("no transaction read a value that another one wrote" in found) == is_empty
+
+
+@pytest.mark.parametrize(
+    ("model", "consistency", "update"),
+    [("register", "causal", "write"), ("counter-bounds", "within-bounds", "add")],
+)
+def test_a_pass_says_that_most_operations_failed(warnings, model, consistency, update):
+    succeeded = [("ok", update, 1), ("ok", "read", 1)]
+    assert not warnings(model, consistency, *succeeded)
+    found = warnings(model, consistency, *succeeded, *[("fail", update, 2)] * 3)
+    assert "most operations did not succeed (3 failed out of 5)" in found
