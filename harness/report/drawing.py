@@ -94,11 +94,12 @@ def picture(operations: Sequence[Operation]) -> Picture | None:
     ranks = sorted({o.call for o in chosen} | {o.return_ for o in chosen if o.return_ is not None})
     step = (WIDTH - LEFT - 40) / (len(ranks) + 1)
     place = {rank: LEFT + (number + 0.5) * step for number, rank in enumerate(ranks)}
+    has_several_keys = any(o.key != chosen[0].key for o in chosen)
     bars = [
         Bar(
             index=o.index,
             name=f"#{o.index} · {process_name(o)}",
-            label=_cut(label(o)),
+            label=_cut(f"{value_text(o.key)}: {label(o)}" if has_several_keys else label(o)),
             x=place[o.call],
             y=6 + number * LINE,
             width=(WIDTH - 10 if o.return_ is None else place[o.return_]) - place[o.call],
