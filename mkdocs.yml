@@ -39,33 +39,49 @@ plugins:
             show_source: false
 
 nav:
-  - index.md
+  - Home: index.md
   - tutorial.md
-  - Testing a system:
-      - your-own-server.md
-      - run-results.md
-      - faults.md
-      - disk-faults.md
-      - clock-faults.md
-      - remote-hosts.md
-      - debugging.md
-      - suites.md
-      - dask.md
-      - systems.md
-      - adapters.md
-      - workloads.md
-      - transactions.md
-      - maelstrom.md
-      - testing-your-own-objects.md
-      - simulating-your-own-program.md
-  - Checking a history:
-      - recording.md
-      - checking.md
-      - history-files.md
-      - jepsen.md
-      - models.md
-      - weaker-guarantees.md
-  - Running gong's replicas:
+  - How-to guides:
+      - Testing a system:
+          - writing-tests.md
+          - faults.md
+          - disk-faults.md
+          - clock-faults.md
+          - custom-faults.md
+          - transactions.md
+          - embedded-stores.md
+          - client-protocol.md
+          - debugging.md
+          - maelstrom.md
+          - testing-your-own-objects.md
+          - simulating-your-own-program.md
+      - CI and other machines:
+          - ci.md
+          - suites.md
+          - dask.md
+          - remote-hosts.md
+      - Checking a history:
+          - recording.md
+          - jepsen.md
+  - Reference:
+      - Runs:
+          - run-results.md
+          - adapters.md
+          - systems.md
+          - workloads.md
+          - pytest.md
+      - Checks:
+          - checking.md
+          - history-files.md
+          - models.md
+          - causal-consistency.md
+          - weaker-guarantees.md
+      - commands.md
+      - api.md
+      - glossary.md
+      - upgrading.md
+  - gong's replicas:
+      - replicas.md
       - protocols.md
       - kv.md
       - multi-dispatch.md
@@ -74,38 +90,36 @@ nav:
       - cluster-id.md
       - tls.md
       - backup.md
-  - Reference:
-      - commands.md
-      - api.md
-      - glossary.md
-      - upgrading.md
   - Internals:
       - architecture.md
-      - internals/checker.md
-      - internals/engines.md
-      - internals/columns.md
-      - internals/sweeps.md
-      - internals/native-search.md
-      - internals/evidence.md
-      - internals/orders.md
-      - internals/transactions.md
-      - internals/streaming.md
-      - internals/harness.md
-      - internals/network-faults.md
-      - internals/report.md
-      - internals/simulation.md
-      - internals/simulation-shards.md
-      - internals/multipaxos.md
-      - internals/reads.md
-      - internals/membership.md
-      - internals/epaxos.md
-      - internals/spaxos.md
-      - internals/shards.md
-      - internals/mdl.md
-      - internals/a-new-protocol.md
-      - internals/storage.md
-      - internals/snapshots.md
-      - internals/comparing.md
-      - internals/wire.md
-      - internals/runtime.md
-      - internals/performance.md
+      - The checker:
+          - internals/checker.md
+          - internals/engines.md
+          - internals/columns.md
+          - internals/sweeps.md
+          - internals/native-search.md
+          - internals/evidence.md
+          - internals/orders.md
+          - internals/transactions.md
+          - internals/streaming.md
+      - The harness:
+          - internals/harness.md
+          - internals/network-faults.md
+          - internals/report.md
+          - internals/simulation.md
+          - internals/simulation-shards.md
+      - Replicas:
+          - internals/multipaxos.md
+          - internals/reads.md
+          - internals/membership.md
+          - internals/epaxos.md
+          - internals/spaxos.md
+          - internals/shards.md
+          - internals/mdl.md
+          - internals/a-new-protocol.md
+          - internals/storage.md
+          - internals/snapshots.md
+          - internals/comparing.md
+          - internals/wire.md
+          - internals/runtime.md
+          - internals/performance.md

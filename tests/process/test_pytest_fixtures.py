@@ -22,7 +22,7 @@ TIMEOUT_S: Final = 300
 
 @pytest.fixture
 def suite(pytester: pytest.Pytester) -> pytest.Pytester:
-    """A directory with the server of docs/your-own-server.md, without its bug."""
+    """A directory with the server of docs/tutorial.md, without its bug."""
     for name in ("server.py", "adapter.py"):
         shutil.copy(SERVER / name, pytester.path)
     set_cache(pytester, seconds="0")
@@ -168,7 +168,7 @@ def test_a_stale_cache_is_found_and_what_it_did_is_kept(suite: pytest.Pytester) 
     shutil.copy(SERVER / "test_server.py", suite.path)
     done = suite.runpytest_subprocess(*PLUGIN, timeout=TIMEOUT_S)
     done.assert_outcomes(failed=1)
-    folder = "gong-failures/test_server.py-test_the_store_keeps_its_promise"
+    folder = "gong-failures/test_server.py-test_the_store_survives_a_crash"
     done.stdout.fnmatch_lines(["not linearizable: * on key *", f"report: {folder}/report.html"])
     assert '"kill"' in (suite.path / folder / "history.jsonl").read_text()
 

@@ -70,9 +70,9 @@ def test_the_python_of_the_readme_explains_its_history(
     assert " ".join(explanation) in " ".join(blocks["console"].split())
 
 
-def test_the_tutorial_shows_a_history_as_it_is() -> None:
-    tutorial = (ROOT / "docs" / "tutorial.md").read_text()
-    match = re.search(r"^\$ cat (\S+)\n(.*?)^\$", tutorial, re.MULTILINE | re.DOTALL)
+def test_the_tour_shows_a_history_as_it_is() -> None:
+    tour = (ROOT / "docs" / "replicas.md").read_text()
+    match = re.search(r"^\$ cat (\S+)\n(.*?)^\$", tour, re.MULTILINE | re.DOTALL)
     assert match is not None
     path = ROOT / match[1]
     assert match[2] == path.read_text()
@@ -94,11 +94,11 @@ def shown_in(page: str, first: str) -> list[str]:
     return [_TIME.sub("", line) for line in match[1].split()]
 
 
-def test_the_tutorial_shows_what_a_check_says() -> None:
+def test_the_tour_shows_what_a_check_says() -> None:
     command = (
         "gong check tests/data/histories/bad/cas-twice-from-one-value.jsonl --model cas-register"
     )
-    assert shown_in("tutorial.md", f"$ {command}") == printed_by(command)
+    assert shown_in("replicas.md", f"$ {command}") == printed_by(command)
 
 
 @pytest.mark.slow

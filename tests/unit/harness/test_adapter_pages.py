@@ -11,7 +11,7 @@ import pytest
 from gong.harness.workloads import WORKLOADS, find_workload, simulate
 
 DOCS: Final = Path(__file__).parents[3] / "docs"
-PAGE: Final = DOCS / "your-own-server.md"
+PAGE: Final = DOCS / "tutorial.md"
 
 
 class Answering:

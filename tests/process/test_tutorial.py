@@ -1,4 +1,4 @@
-"""docs/your-own-server.md is followed word for word, in an empty directory."""
+"""docs/tutorial.md is followed word for word, in an empty directory."""
 
 import os
 import re
@@ -10,7 +10,7 @@ from typing import Final
 import pytest
 
 ROOT: Final = Path(__file__).parents[2]
-PAGE: Final = (ROOT / "docs" / "your-own-server.md").read_text()
+PAGE: Final = (ROOT / "docs" / "tutorial.md").read_text()
 EXAMPLES: Final = ROOT / "docs" / "examples" / "own_server"
 TIMEOUT_S: Final = 180
 
@@ -70,7 +70,7 @@ def test_every_command_of_the_page_does_what_it_shows(tmp_path: Path) -> None:
             assert words(done.stdout) == words(shown), said
     reports = re.findall(r"^report: (\S+)$", PAGE, re.MULTILINE)
     assert reports
-    for report in (*reports, "runs/latest/report.html"):
+    for report in (*reports, "runs/latest/report.html", "log.html"):
         assert (tmp_path / report).exists()
 
 
