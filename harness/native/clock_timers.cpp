@@ -39,8 +39,9 @@ struct Timer {
   int descriptor;  // of a timerfd, or -1 for a POSIX timer
   timer_t id;
   clockid_t clock;
-  int flags;          // zero unless the timer is armed with a deadline
-  int64_t offset_ns;  // the offset with which it was armed
+  int flags;            // zero unless the timer is armed with a deadline
+  int64_t offset_ns;    // the offset with which it was armed
+  int64_t deadline_ns;  // of its first expiry, on the node's clock
 };
 
 struct Deadlines {
@@ -110,7 +111,8 @@ void follow(Timer& timer) {
   // Arming a timerfd discards the expirations that the server has not read yet.
   pollfd unread{timer.descriptor, POLLIN, 0};
   if (timer.descriptor >= 0 && (clock_of(timer.descriptor) != timer.clock || poll(&unread, 1, 0) != 0)) return;
-  setting.it_value = from_ns(expiry_ns + timer.offset_ns - offset);
+  const bool repeats = to_ns(setting.it_interval) != 0;
+  setting.it_value = from_ns((repeats ? expiry_ns + timer.offset_ns : timer.deadline_ns) - offset);
   timer.offset_ns = offset;
   arm(timer.descriptor, timer.id, timer.flags, &setting, nullptr);
 }
@@ -168,7 +170,7 @@ void remember(int descriptor, timer_t id, clockid_t clock) {
       (*link)->clock = clock;
       (*link)->flags = 0;
     } else if (spare != nullptr) {
-      *spare = {nullptr, descriptor, id, clock, 0, 0};
+      *spare = {nullptr, descriptor, id, clock, 0, 0, 0};
       *link = spare;
       return;
     }
@@ -187,7 +189,8 @@ int set_timer(int descriptor, timer_t id, int flags, const itimerspec* setting, 
       return arm(descriptor, id, flags, setting, old);
     }
     timer->offset_ns = offset_ns();
-    const itimerspec moved{setting->it_interval, from_ns(to_ns(setting->it_value) - timer->offset_ns)};
+    timer->deadline_ns = to_ns(setting->it_value);
+    const itimerspec moved{setting->it_interval, from_ns(timer->deadline_ns - timer->offset_ns)};
     if (arm(descriptor, id, flags, &moved, old) != 0) return -1;
     timer->flags = flags;
   }
