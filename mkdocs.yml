@@ -36,6 +36,7 @@ plugins:
             heading_level: 3
             merge_init_into_class: true
             show_bases: false
+            show_root_toc_entry: false
             show_source: false
 
 nav:

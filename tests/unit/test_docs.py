@@ -17,6 +17,7 @@ PAGES: Final = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")])
 
 _LINK: Final = re.compile(r"\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?\)")
 _CODE: Final = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
+_OPTION: Final = re.compile(r"--[a-z][\w-]*")
 _TIME: Final = re.compile(r"^\d+\.\d\d$")
 _DIARY: Final = re.compile(
     r"\b20\d\d-\d\d-\d\d\b"  # a date
@@ -114,6 +115,21 @@ def test_commands_that_pages_name_exist() -> None:
     for page in PAGES:
         named = set(re.findall(r"^\$ gong ([a-z]+)\b", page.read_text(), re.MULTILINE))
         assert named <= commands, page
+
+
+def test_options_that_pages_show_exist() -> None:
+    reference = (ROOT / "docs" / "commands.md").read_text()
+    sections = re.findall(r"(?ms)^## `?gong (\w+)(.*?)(?=^## |\Z)", reference)
+    options = {name: {"--help", *_OPTION.findall(text)} for name, text in sections}
+    options["suite"] |= options["run"]
+    unknown = [
+        f"{page.name}: gong {name} {option}"
+        for page in PAGES
+        for name, rest in re.findall(r"(?m)(?:^|`|\$ )gong (\w+) ([^`|\n]*)", page.read_text())
+        for option in _OPTION.findall(rest)
+        if option not in options.get(name, ())
+    ]
+    assert unknown == []
 
 
 @cache
