@@ -103,6 +103,14 @@ def test_the_tour_shows_what_a_check_says() -> None:
 
 
 @pytest.mark.slow
+def test_the_spreadsheet_is_checked_as_its_page_shows(tmp_path: Path) -> None:
+    table = tmp_path / "stock.csv"
+    table.write_text("\n".join(shown_in("history-files.md", "$ cat stock.csv")) + "\n")
+    shown = shown_in("history-files.md", "$ gong check stock.csv --model register")
+    assert printed_by(f"gong check {shlex.quote(str(table))} --model register") == shown
+
+
+@pytest.mark.slow
 def test_the_page_on_simulation_shows_what_a_failing_seed_says() -> None:
     shown = shown_in("internals/simulation.md", "seed 5: invariant: fresh reads")
     printed = printed_by("gong simulate --seeds 5:6 --mutant local-reads --jobs 1")
@@ -125,7 +133,7 @@ def test_options_that_pages_show_exist() -> None:
     unknown = [
         f"{page.name}: gong {name} {option}"
         for page in PAGES
-        for name, rest in re.findall(r"(?m)(?:^|`|\$ )gong (\w+) ([^`|\n]*)", page.read_text())
+        for name, rest in re.findall(r"(?m)(?:^|`|\$ )gong ([a-z]+) ([^`|'\n]*)", page.read_text())
         for option in _OPTION.findall(rest)
         if option not in options.get(name, ())
     ]
