@@ -18,7 +18,7 @@ _TICKS: Final = {"election_timeout_ticks": 10, "heartbeat_ticks": 5, "batch_wait
 
 
 @pytest.mark.parametrize("path", _FILES, ids=lambda path: path.stem)
-def test_the_cores_say_and_write_what_the_file_says(path: Path, *, rewrite: bool) -> None:
+def test_core_messages_and_records_match_the_golden_file(path: Path, *, rewrite: bool) -> None:
     run_file(path, Scene().execute, rewrite=rewrite)
 
 

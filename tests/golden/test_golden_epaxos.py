@@ -140,7 +140,7 @@ def play(stage: Stage, script: list[str]) -> None:
 
 
 @pytest.mark.parametrize(("name", "bug"), WITHOUT.items())
-def test_without_its_rule_something_is_lost(name: str, bug: str) -> None:
+def test_removing_a_rule_breaks_its_schedule(name: str, bug: str) -> None:
     (core,) = (mutant.core for mutant in EPAXOS if mutant.name == bug)
     assert isinstance(core, type)
     stage = Stage(core)

@@ -12,7 +12,7 @@ _FILES: Final = sorted((Path(__file__).parent / "testdata" / "mdl").glob("*.txt"
 
 
 @pytest.mark.parametrize("path", _FILES, ids=lambda path: path.stem)
-def test_the_shards_say_and_execute_what_the_file_says(path: Path, *, rewrite: bool) -> None:
+def test_shard_messages_and_executions_match_the_golden_file(path: Path, *, rewrite: bool) -> None:
     run_file(path, Scene().execute, rewrite=rewrite)
 
 

@@ -154,17 +154,17 @@ _STUCK: Final[dict[str, type[Mdl] | type[OrderedStateMachine]]] = {
 
 
 @pytest.mark.parametrize("name", list(_SCENES))
-def test_without_its_rule_there_is_no_history(name: str) -> None:
+def test_removing_a_safety_rule_leaves_no_valid_order(name: str) -> None:
     assert "no history" in _last(name, _SCENES[name])
 
 
 @pytest.mark.parametrize("name", list(_STUCK))
-def test_without_its_rule_something_is_never_done(name: str) -> None:
+def test_removing_a_liveness_rule_changes_the_final_result(name: str) -> None:
     right = (_FILES / f"{name}.txt").read_text().rpartition("judge\n----\n")[2].strip()
     assert _last(name, _STUCK[name]) != right
 
 
-def test_without_its_rule_a_query_sees_what_is_no_more() -> None:
+def test_answering_a_query_without_waiting_causes_a_stale_read() -> None:
     name = "queries_see_what_others_were_told"
     assert "value=None" not in "\n".join(line for line in _all(name, Mdl) if "query" in line)
     printed = _all(name, AnswersAtOnce)

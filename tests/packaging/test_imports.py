@@ -41,7 +41,7 @@ def imported_by(program: str) -> set[str]:
 
 
 @pytest.mark.slow
-def test_a_small_register_is_judged_without_engines_and_what_else_is_heavy(tmp_path: Path) -> None:
+def test_checking_a_small_register_imports_no_engines_or_heavy_modules(tmp_path: Path) -> None:
     history = tmp_path / "history.jsonl"
     history.write_text(HISTORY)
     arguments = ["check", str(history), "--model", "register"]
@@ -63,7 +63,7 @@ def test_gong_itself_and_its_pytest_plugin_import_nothing_of_its_parts() -> None
 
 
 @pytest.mark.parametrize("package", ["gong", "gong.checker", "gong.history"])
-def test_names_on_demand_are_those_that_a_type_checker_sees(package: str) -> None:
+def test_lazy_exports_match_the_names_that_a_type_checker_sees(package: str) -> None:
     module = import_module(package)
     assert module.__file__ is not None
     tree = ast.parse(Path(module.__file__).read_text())
@@ -80,6 +80,6 @@ def test_names_on_demand_are_those_that_a_type_checker_sees(package: str) -> Non
         assert getattr(module, name) is getattr(import_module(str(source)), name)
 
 
-def test_a_name_that_is_not_there_is_said_to_be_missing() -> None:
+def test_an_unknown_name_is_reported_as_missing() -> None:
     with pytest.raises(AttributeError, match=r"module 'gong.checker' has no attribute 'chekc'"):
         import_module("gong.checker").chekc  # noqa: B018

@@ -89,7 +89,9 @@ def test_cpus_are_counted_without_an_affinity_mask(monkeypatch: pytest.MonkeyPat
     assert processors() == os.cpu_count()
 
 
-async def test_what_needs_linux_says_so(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+async def test_linux_only_features_report_that_they_need_linux(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     monkeypatch.delattr(select, "epoll")
     monkeypatch.setattr(platform, "system", lambda: "Darwin")
     with pytest.raises(CannotIsolate, match="Linux"):

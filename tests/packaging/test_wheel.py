@@ -106,7 +106,7 @@ def test_the_wheel_carries_licence_and_script(wheel: Path) -> None:
     [('"1"', 0, "linearizable"), ("null", 1, "not-linearizable")],
     ids=["good", "bad"],
 )
-def test_a_history_is_judged_in_an_empty_directory(
+def test_a_history_is_checked_in_an_empty_directory(
     gong: Path, tmp_path: Path, value: str, code: int, verdict: str
 ) -> None:
     history = tmp_path / "history.jsonl"
@@ -212,7 +212,7 @@ assert Alarm is gong.checker.Alarm
 """
 
 
-def test_programs_with_the_old_names_are_told_the_new_ones(gong: Path, tmp_path: Path) -> None:
+def test_using_an_old_name_reports_the_new_name(gong: Path, tmp_path: Path) -> None:
     (tmp_path / "old.py").write_text(OLD_PROGRAM)
     command = [str(gong.parent / "python"), "-W", "always", "old.py"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
@@ -239,9 +239,7 @@ def test_the_command_is_a_module_too_under_its_old_name_as_well(
     assert "version" in run(gong.parent / "python", "-m", module, "--version", cwd=tmp_path)
 
 
-def test_what_had_another_name_is_found_and_what_is_gone_says_so(
-    gong: Path, tmp_path: Path
-) -> None:
+def test_renamed_names_resolve_and_removed_names_are_reported(gong: Path, tmp_path: Path) -> None:
     program = tmp_path / "program.py"
     program.write_text(
         "import checker.culprit as culprit\n"

@@ -38,7 +38,7 @@ async def test_any_replica_leads_to_all_others(tmp_path: Path) -> None:
         assert f"replica {follower} is no longer a member" in gone.out
 
 
-async def test_who_is_at_an_address_is_said_when_it_is_somebody_else(tmp_path: Path) -> None:
+async def test_an_address_of_the_wrong_kind_of_server_is_explained(tmp_path: Path) -> None:
     async with running_cluster(tmp_path) as running:
         config = running.cluster.config
         replica, master = client_address(running, 2), str(config.master)
@@ -63,7 +63,7 @@ async def test_who_is_at_an_address_is_said_when_it_is_somebody_else(tmp_path: P
 
 
 @pytest.mark.parametrize("which", ["peer_address", "client_address"])
-async def test_an_address_that_was_changed_in_one_file_only_is_not_heard(
+async def test_an_address_changed_in_only_one_config_is_reported_as_unreachable(
     which: str, tmp_path: Path
 ) -> None:
     async with running_cluster(tmp_path, replicas=3) as running:

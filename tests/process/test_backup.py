@@ -23,7 +23,7 @@ def door(running: Running) -> tuple[str, str]:
 @pytest.mark.parametrize(
     ("protocol", "shards"), [("multipaxos", 1), ("mdl", 2), ("epaxos", 1), ("spaxos", 1)]
 )
-async def test_a_backup_under_load_has_all_that_was_acknowledged_and_comes_back(
+async def test_a_backup_under_load_restores_every_acknowledged_write(
     protocol: str, shards: int, tmp_path: Path
 ) -> None:
     file = tmp_path / "b.gong"
@@ -83,7 +83,7 @@ async def test_a_backup_under_load_has_all_that_was_acknowledged_and_comes_back(
             assert "such as the key 'other'" in other.err
 
 
-async def test_why_there_is_no_copy_the_leader_says(tmp_path: Path) -> None:
+async def test_the_leader_reports_why_a_backup_is_unavailable(tmp_path: Path) -> None:
     async with running_cluster(tmp_path, timing=PATIENT) as running:
         replicas = running.cluster.config.group(0)
         async with copying(replicas, timeout_s=TIMEOUT_S), copying(replicas, timeout_s=TIMEOUT_S):
@@ -92,7 +92,7 @@ async def test_why_there_is_no_copy_the_leader_says(tmp_path: Path) -> None:
                     pass
 
 
-async def test_a_restore_that_broke_off_inside_of_a_value_goes_on(tmp_path: Path) -> None:
+async def test_a_restore_interrupted_inside_a_value_resumes(tmp_path: Path) -> None:
     file = tmp_path / "b.gong"
     writer = Writer(file)
     writer.begin(cluster="old", protocol="multipaxos", shards=1)
@@ -114,7 +114,7 @@ async def test_a_restore_that_broke_off_inside_of_a_value_goes_on(tmp_path: Path
             assert await kv.get("long") == "é" * 200_000
 
 
-async def test_nothing_is_rescued_while_a_majority_lives_though_nobody_leads(
+async def test_rescue_is_refused_while_a_majority_is_alive_even_without_a_leader(
     tmp_path: Path,
 ) -> None:
     file = tmp_path / "last.gong"
@@ -150,7 +150,7 @@ async def test_a_replica_of_each_shard_is_rescued_whatever_the_protocol(
     assert len(found) >= 40, "that the last ones were chosen it may not have heard"
 
 
-async def test_what_the_last_replica_has_is_saved_when_the_majority_is_lost(tmp_path: Path) -> None:
+async def test_the_last_replicas_data_is_rescued_when_the_majority_is_lost(tmp_path: Path) -> None:
     file = tmp_path / "last.gong"
     async with running_cluster(tmp_path, timing=PATIENT) as running:
         last = running.followers()[0]

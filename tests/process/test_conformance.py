@@ -59,7 +59,7 @@ async def found(system: System, tmp_path: Path, rule: str, network=None) -> Find
     ],
     ids=lambda value: value.__name__ if isinstance(value, type) else None,
 )
-async def test_a_broken_rule_is_told_with_what_to_do(
+async def test_a_broken_rule_is_reported_with_a_remedy(
     tmp_path: Path, system: type[System], rule: str, says: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # These adapters know at once who leads, or never will.
@@ -77,7 +77,7 @@ async def test_a_broken_rule_is_told_with_what_to_do(
         (bad.HelpedFromElsewhere(), "still running in its data directory"),
     ],
 )
-async def test_what_gong_did_not_start_survives_a_kill(
+async def test_a_process_that_gong_did_not_start_survives_a_kill(
     tmp_path: Path, system: bad.StartsElsewhere, says: str
 ) -> None:
     try:
@@ -203,7 +203,7 @@ async def test_the_adapter_of_the_docs_conforms_as_the_page_shows(tmp_path: Path
     assert done.out.strip() == f"ok{shown}".strip()
 
 
-async def test_a_bad_adapter_is_told_in_words(tmp_path: Path) -> None:
+async def test_a_bad_adapter_gets_an_explanation(tmp_path: Path) -> None:
     bad_one = f"{bad.__name__}:DeafToPorts"
     done = await gong("run", "--conformance", "--system", bad_one, "--out", tmp_path)
     assert done.code == 1, done.err

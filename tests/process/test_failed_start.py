@@ -20,7 +20,7 @@ from tests.support.processes import TIMEOUT_S, background, gong, processes_namin
 pytestmark = pytest.mark.process
 
 
-async def test_a_cluster_with_a_port_that_is_taken_says_which_and_leaves_nobody(
+async def test_a_port_in_use_is_reported_and_no_process_is_left_running(
     tmp_path: Path,
 ) -> None:
     with socket.socket() as squatter:
@@ -66,7 +66,7 @@ async def test_a_master_whose_port_is_taken_says_so(tmp_path: Path) -> None:
     )
 
 
-async def test_a_data_directory_that_cannot_be_made_stops_the_replica_with_a_sentence(
+async def test_an_uncreatable_data_directory_stops_the_replica_with_a_clear_error(
     tmp_path: Path,
 ) -> None:
     (tmp_path / "data").write_text("this is a file")

@@ -71,7 +71,7 @@ async def test_writes_are_refused_and_reads_answered_until_there_is_space(tmp_pa
         assert all(log.count("the disk is full") < 10 for log in logs)
 
 
-async def test_whoever_has_space_goes_on_when_the_leader_has_none(tmp_path: Path) -> None:
+async def test_replicas_with_space_continue_when_the_leaders_disk_is_full(tmp_path: Path) -> None:
     async with running_cluster(tmp_path) as running:
         addresses = running.cluster.client_addresses
         async with open_client(cluster="test", replicas=addresses, timeout_s=10) as client:

@@ -26,7 +26,7 @@ MEMORY_JUMP_MB = 48.0
 """The work of the clients included; far less than any limit allows."""
 
 
-async def test_foreign_bytes_harm_nobody_and_every_refusal_is_counted(tmp_path: Path) -> None:
+async def test_garbage_bytes_do_no_harm_and_every_rejection_is_counted(tmp_path: Path) -> None:
     async with (
         running_cluster(tmp_path, metrics=True, timing=PATIENT) as running,
         loaded(running.cluster, tmp_path, clients=4) as load,

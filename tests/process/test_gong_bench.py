@@ -41,7 +41,7 @@ async def test_the_report_says_what_was_measured_and_what_it_cost(tmp_path: Path
     assert report["fsync_ms"] > 0
 
 
-async def test_delays_are_those_that_messages_have_to_take(tmp_path: Path) -> None:
+async def test_latency_includes_the_configured_message_delays(tmp_path: Path) -> None:
     """Client to leader, leader to follower, and both back: no answer can be faster."""
     report = await bench(tmp_path, "--clients", 2, "--delay", 20)
     assert report["latency_ms"]["p50"] >= 4 * 20

@@ -44,7 +44,7 @@ def result_of(run: Finished) -> dict[str, Any]:
     return result
 
 
-async def test_a_run_that_kills_leaders_is_judged_and_leaves_everything_in_its_directory(
+async def test_a_run_that_kills_leaders_is_checked_and_stores_all_its_files(
     tmp_path: Path,
 ) -> None:
     run = await hurt(*KILLING, "--seed", 7, interval=1.5, time_limit=3, out=tmp_path)
@@ -92,13 +92,13 @@ async def check_agrees(history: Path, result: dict[str, Any]) -> None:
     assert json.loads(checked.out)["operations"] == result["operations"]
 
 
-async def test_a_run_that_kills_all_replicas_at_once_keeps_its_promise(tmp_path: Path) -> None:
+async def test_a_run_that_kills_all_replicas_at_once_passes(tmp_path: Path) -> None:
     run = await hurt(*SMALL, "--nemesis", "kill-all", interval=2, time_limit=2, out=tmp_path)
     assert run.code == 0, run.out + run.err
     assert result_of(run)["faults"] == {"kill-all": 1}
 
 
-async def test_without_a_leader_anybody_may_die(tmp_path: Path) -> None:
+async def test_a_leaderless_protocol_survives_kills_of_any_replica(tmp_path: Path) -> None:
     options = (*SMALL, "--nemesis", "kill,kill-all", "--protocol", "epaxos")
     run = await hurt(*options, interval=1.5, time_limit=8, out=tmp_path)
     assert run.code == 0, run.out + run.err
@@ -107,7 +107,9 @@ async def test_without_a_leader_anybody_may_die(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("nemesis", ["kill-leader", "kill", "kill-all"])
-async def test_a_nemesis_that_never_struck_proves_nothing(tmp_path: Path, nemesis: str) -> None:
+async def test_a_run_whose_nemesis_injected_no_fault_is_inconclusive(
+    tmp_path: Path, nemesis: str
+) -> None:
     options = (*SMALL, "--nemesis", nemesis, "--nemesis-interval", 10, "--time-limit", 1)
     run = await gong("run", *options, "--out", tmp_path)
     result = result_of(run)
@@ -123,7 +125,7 @@ async def test_without_a_nemesis_a_quiet_cluster_is_enough(tmp_path: Path) -> No
     assert processes_naming(tmp_path) == {}
 
 
-async def test_two_runs_of_one_seed_at_the_same_time_do_not_meet(tmp_path: Path) -> None:
+async def test_concurrent_runs_with_the_same_seed_do_not_interfere(tmp_path: Path) -> None:
     """Drawn from the seed, their ports would be the same: clients of one, replicas of the other."""
     runs: list[Finished] = []
 
@@ -220,7 +222,7 @@ async def test_a_run_that_is_killed_takes_its_cluster_with_it_and_leaves_its_his
     assert json.loads(checked.out)["operations"] > 50
 
 
-async def test_a_place_where_no_run_can_be_kept_is_a_wrong_argument(tmp_path: Path) -> None:
+async def test_an_unusable_output_directory_is_an_invalid_argument(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     run = await gong("run", "--out", tmp_path / "file" / "runs")
     assert run.code == 254
@@ -228,7 +230,7 @@ async def test_a_place_where_no_run_can_be_kept_is_a_wrong_argument(tmp_path: Pa
     assert run.err.count("\n") == 1
 
 
-async def test_a_protocol_of_ones_own_runs_over_real_sockets(tmp_path: Path) -> None:
+async def test_a_custom_protocol_runs_over_real_sockets(tmp_path: Path) -> None:
     """One without a leader, which nothing but its own file knows."""
     options = (*SMALL, "--protocol", "tests.support.toy_protocol:TOY", "--rate", 60, "--clients", 4)
     run = await hurt(*options, "--nemesis", "kill-all", interval=2, time_limit=3, out=tmp_path)

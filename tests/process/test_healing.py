@@ -36,7 +36,7 @@ async def _all_say_that_they_hear_nobody(cluster: LocalCluster) -> None:
             await trio.sleep(0.1)
 
 
-async def test_replicas_that_were_all_apart_serve_soon_after_the_heal(tmp_path: Path) -> None:
+async def test_fully_partitioned_replicas_serve_soon_after_healing(tmp_path: Path) -> None:
     random = Random(1)
     async with (
         open_network("namespaces", nodes=3, random=random) as network,

@@ -56,7 +56,7 @@ async def test_a_replica_without_a_majority_is_alive_and_not_ready(
         assert (await wait_ready(running, one, 200))["reason"] is None
 
 
-async def test_a_replica_that_waits_for_others_to_say_who_it_is_is_alive(tmp_path: Path) -> None:
+async def test_a_replica_waiting_to_bootstrap_is_alive_but_not_ready(tmp_path: Path) -> None:
     config = write_config(tmp_path / "cluster.toml", replicas=3)
     metrics = Address("127.0.0.1", free_ports(1, Random())[0])
     async with background(

@@ -153,7 +153,7 @@ async def throw(address: Address, data: bytes) -> None:
                 pass  # it did not even read to the end
 
 
-async def test_what_is_no_message_ends_its_connection_and_nothing_else(tmp_path: Path) -> None:
+async def test_an_invalid_message_closes_only_its_connection(tmp_path: Path) -> None:
     async with victim(tmp_path, timing=PATIENT) as replica:
         ballot = replica.running.observer.ballot
         for data in BAD_FOR_CLIENTS.values():
@@ -172,7 +172,7 @@ async def test_what_is_no_message_ends_its_connection_and_nothing_else(tmp_path:
         assert replica.running.observer.ballot == ballot, "no leader was deposed"
 
 
-async def test_a_refused_client_is_told_why(tmp_path: Path) -> None:
+async def test_a_rejected_client_receives_the_reason(tmp_path: Path) -> None:
     async with victim(tmp_path) as replica:
         for name, expected in {
             "huge length": b"4294967295",

@@ -10,7 +10,7 @@ from tests.support.processes import TIMEOUT_S, Finished, gong, running_cluster
 pytestmark = pytest.mark.process
 
 
-async def test_operations_print_what_they_found_and_exit_with_what_became_of_them(
+async def test_operations_print_their_result_and_the_exit_code_gives_their_outcome(
     tmp_path: Path,
 ) -> None:
     async with running_cluster(tmp_path, replicas=1) as running:
@@ -46,7 +46,7 @@ async def test_without_a_quorum_no_session_opens_so_nothing_was_done(tmp_path: P
 
 
 @pytest.mark.parametrize("address", ["nowhere", "127.0.0.1:0", "127.0.0.1:70000"])
-async def test_an_address_that_is_none_is_a_wrong_argument(address: str) -> None:
+async def test_an_invalid_address_is_rejected_as_an_argument(address: str) -> None:
     told = await gong("kv", "--master", address, "get", "k")
     assert told.code == 254
     assert told.err.startswith(f"gong: --master: '{address}' is not HOST:PORT")

@@ -17,7 +17,7 @@ from tests.support.processes import PATIENT, TIMEOUT_S, Running, running_cluster
 pytestmark = pytest.mark.process
 
 
-async def test_a_leader_that_is_told_to_stop_hands_over_under_load(tmp_path: Path) -> None:
+async def test_a_leader_transfers_leadership_on_shutdown_under_load(tmp_path: Path) -> None:
     """Nobody had to run out of patience: the next leader was asked to lead."""
     async with (
         running_cluster(tmp_path, timing=PATIENT) as running,

@@ -35,7 +35,7 @@ async def wait_located(running: Running) -> Located:
             await trio.sleep(0.02)
 
 
-async def test_the_cluster_goes_on_without_its_master_and_tells_a_new_one_everything(
+async def test_the_cluster_runs_without_its_master_and_registers_with_a_new_master(
     tmp_path: Path,
 ) -> None:
     async with running_cluster(tmp_path) as running:
@@ -107,7 +107,7 @@ async def test_epochs_grow_over_the_deaths_of_masters_and_leaders_while_clients_
         assert load.verdict().kind is VerdictKind.LINEARIZABLE
 
 
-async def test_a_client_of_another_cluster_is_told_that_it_knocks_at_the_wrong_door(
+async def test_a_client_of_another_cluster_gets_a_cluster_mismatch_error(
     tmp_path: Path,
 ) -> None:
     async with running_cluster(tmp_path, replicas=1) as running:

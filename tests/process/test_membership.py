@@ -135,7 +135,7 @@ async def test_a_member_that_lost_its_disk_may_not_join_as_if_it_were_new(tmp_pa
             await again.wait_said("votes again")
 
 
-async def test_what_is_not_possible_is_refused_in_a_sentence(tmp_path: Path) -> None:
+async def test_an_impossible_membership_change_gets_a_clear_error(tmp_path: Path) -> None:
     async with running_cluster(tmp_path) as running:
         unknown = await admin(running, "remove", 9)
         assert (unknown.code, unknown.err) == (

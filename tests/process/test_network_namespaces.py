@@ -186,7 +186,7 @@ async def test_a_server_has_one_address_for_clients_and_peers_and_they_have_thei
         assert network.abilities == set(Ability)
 
 
-async def test_a_server_is_who_started_it_and_reaches_nothing_but_nodes() -> None:
+async def test_a_server_keeps_the_users_uid_and_sees_only_the_test_network() -> None:
     async with _network() as network:
         assert await _inside(network, 1, "import os; print(os.getuid())") == f"{os.getuid()}\n"
         names = await _inside(network, 1, "import socket; print(socket.if_nameindex())")
@@ -194,7 +194,7 @@ async def test_a_server_is_who_started_it_and_reaches_nothing_but_nodes() -> Non
         assert "gong" not in [name for _, name in socket.if_nameindex()]
 
 
-async def test_a_port_refuses_clients_while_nobody_listens_in_the_node() -> None:
+async def test_a_port_refuses_clients_while_the_node_has_no_listener() -> None:
     async with _network() as network:
         way = network.way(CLIENTS, 1, PORT)
         for _ in range(2):
@@ -240,7 +240,7 @@ async def test_after_a_long_cut_connections_go_on_at_once() -> None:
             assert await _line(stream) == "late"
 
 
-async def test_packets_are_cut_lost_doubled_and_reordered_as_told() -> None:
+async def test_packets_are_blocked_dropped_duplicated_and_reordered_as_configured() -> None:
     count = 400
     async with _network() as network:
         assert await _heard(network, count) == list(range(count))
@@ -392,7 +392,9 @@ async def test_leaving_the_block_leaves_nothing() -> None:
     await wait_until(lambda: not own & _alive(), what="all namespaces are gone")
 
 
-async def test_a_machine_that_cannot_says_what_is_missing(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_an_unsupported_machine_reports_what_is_missing(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setenv("PATH", "/nowhere")
     assert why_not() == "nsenter is missing: install the package util-linux"
     with pytest.raises(CannotIsolate, match="util-linux"):

@@ -25,7 +25,7 @@ async def put_some(config: ClusterConfig) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-async def test_a_replica_that_is_told_to_stop_stops_and_has_kept_everything(
+async def test_a_replica_shuts_down_on_request_and_keeps_all_data(
     tmp_path: Path, number: signal.Signals
 ) -> None:
     path = write_config(tmp_path / "cluster.toml")
@@ -48,7 +48,7 @@ async def test_a_replica_that_is_told_to_stop_stops_and_has_kept_everything(
             assert await KvClient(client).get("k") == "kept"
 
 
-async def test_a_master_that_is_told_to_stop_stops(tmp_path: Path) -> None:
+async def test_a_master_shuts_down_cleanly_on_sigterm(tmp_path: Path) -> None:
     path = write_config(tmp_path / "cluster.toml")
     async with background("master", "--config", path, log=tmp_path / "log") as master:
         await master.wait_said("serves")

@@ -46,7 +46,9 @@ def usual_limit() -> Iterator[None]:
     resource.setrlimit(resource.RLIMIT_NOFILE, before)
 
 
-async def test_clients_cannot_take_the_files_that_the_disk_needs(tmp_path: Path) -> None:
+async def test_clients_cannot_exhaust_the_file_descriptors_needed_for_storage(
+    tmp_path: Path,
+) -> None:
     path = write_config(tmp_path / "cluster.toml")
     path.write_text(path.read_text() + "[snapshots]\nslots = 5\nslots_kept = 2\n")
     address = load_config(path).replicas[0].client_address
@@ -89,7 +91,7 @@ async def wait_counted(metrics: Address, *, refused: int) -> None:
 
 
 @pytest.mark.usefixtures("usual_limit")
-async def test_a_thousand_clients_of_each_end_none_of_three_replicas(tmp_path: Path) -> None:
+async def test_three_replicas_survive_a_thousand_clients_each(tmp_path: Path) -> None:
     settings = "[snapshots]\nslots = 5\nslots_kept = 2\n"
     async with (
         running_cluster(tmp_path, metrics=True, settings=settings) as running,

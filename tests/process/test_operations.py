@@ -133,7 +133,7 @@ async def test_the_status_says_all_that_an_operator_asks_for(tmp_path: Path) -> 
         )
 
 
-async def test_servers_that_are_told_to_stop_under_load_stop_soon_and_well(tmp_path: Path) -> None:
+async def test_servers_under_load_shut_down_promptly_and_cleanly(tmp_path: Path) -> None:
     async with running_cluster(tmp_path) as running, loaded(running.cluster, tmp_path) as load:
         await load.wait_answers(60)
         assert load.recorder.in_flight > 0
@@ -245,9 +245,7 @@ async def test_a_disk_that_fails_ends_a_replica_with_its_own_exit_status(tmp_pat
     ],
     ids=["too small", "unknown", "below a frame", "do not fit"],
 )
-async def test_limits_that_make_no_sense_are_refused_with_a_sentence(
-    tmp_path: Path, more: str, reason: str
-) -> None:
+async def test_invalid_limits_get_a_clear_error(tmp_path: Path, more: str, reason: str) -> None:
     path = write_config(tmp_path / "cluster.toml")
     path.write_text(path.read_text() + more)
     ended = await gong("node", "--config", path, "--id", 1)
@@ -256,7 +254,7 @@ async def test_limits_that_make_no_sense_are_refused_with_a_sentence(
     assert ended.err.count("\n") == 1
 
 
-async def test_a_metrics_address_that_is_none_is_refused_with_a_sentence(tmp_path: Path) -> None:
+async def test_an_invalid_metrics_address_gets_a_clear_error(tmp_path: Path) -> None:
     path = write_config(tmp_path / "cluster.toml")
     ended = await gong("node", "--config", path, "--id", 1, "--metrics", "nine-thousand")
     assert ended.code == 254

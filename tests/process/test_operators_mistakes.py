@@ -77,7 +77,7 @@ async def test_a_wiped_disk_takes_no_acknowledged_write_with_it(
 
 
 @pytest.mark.parametrize("order", [(2, 3, 1), (1, 2, 3), (3, 1, 2)])
-async def test_one_replica_does_not_become_three_by_its_file(
+async def test_editing_the_config_does_not_grow_one_replica_to_three(
     machines: Machines, order: tuple[int, ...]
 ) -> None:
     machines.write_file(1, [1])
@@ -100,7 +100,7 @@ async def test_one_replica_does_not_become_three_by_its_file(
 
 
 @pytest.mark.parametrize("order", [(4, 5, 3, 1, 2), (3, 4, 5, 1, 2), (1, 2, 3, 4, 5)])
-async def test_three_replicas_do_not_become_five_by_their_file(
+async def test_editing_the_config_does_not_grow_three_replicas_to_five(
     machines: Machines, order: tuple[int, ...]
 ) -> None:
     """With 3, which does not know of the write, two new ones would be a majority of five."""
@@ -161,7 +161,7 @@ async def vote_until_remembered(machines: Machines, number: int, other: int) -> 
 
 
 @pytest.mark.parametrize("protocol", ["multipaxos", "epaxos", "spaxos"])
-async def test_an_old_copy_is_noticed_when_nobody_runs_who_knows_better(
+async def test_a_stale_data_directory_is_detected_while_up_to_date_peers_are_down(
     machines: Machines, tmp_path: Path, protocol: str
 ) -> None:
     """1 is down that knows of the write, and 3 was down when 2 voted for it."""
@@ -190,7 +190,9 @@ async def test_an_old_copy_is_noticed_when_nobody_runs_who_knows_better(
     assert await answers(machines, 1, 2, 3) == {"yes"}
 
 
-async def test_a_new_cluster_waits_for_all_and_says_for_whom(machines: Machines) -> None:
+async def test_a_new_cluster_waits_for_all_members_and_names_the_missing_ones(
+    machines: Machines,
+) -> None:
     for number in (1, 2, 3):
         machines.write_file(number, (1, 2, 3))
     await machines.start(1, 2)
@@ -199,7 +201,7 @@ async def test_a_new_cluster_waits_for_all_and_says_for_whom(machines: Machines)
     await machines.put("k", "v", 1, 2, 3)
 
 
-async def test_replicas_with_different_leases_do_not_speak(machines: Machines) -> None:
+async def test_replicas_with_different_lease_settings_reject_each_other(machines: Machines) -> None:
     for number in (1, 2, 3):
         machines.write_file(number, (1, 2, 3), "[timing]\nlease_ticks = 20")
     await machines.start(1, 2, 3)
@@ -216,7 +218,7 @@ async def test_replicas_with_different_leases_do_not_speak(machines: Machines) -
     assert await machines.read("k", 3, timeout_s=REFUSAL_S) == "refused"
 
 
-async def test_a_lost_disk_is_refused_where_a_protocol_cannot_make_it_good(
+async def test_a_lost_disk_is_refused_if_the_protocol_cannot_recover_from_it(
     machines: Machines,
 ) -> None:
     await three_with_a_write(machines, 'protocol = "spaxos"')

@@ -49,7 +49,7 @@ def servers(folder: Path) -> list[int]:
     return found
 
 
-def test_a_system_is_loaded_and_hurt_by_plain_tests_and_by_those_on_trio_or_asyncio(
+def test_sync_trio_and_asyncio_tests_can_apply_load_and_inject_faults(
     suite: pytest.Pytester,
 ) -> None:
     suite.makeini("[pytest]\ntrio_mode = true\ngong_system = adapter.py:System\n")
@@ -173,7 +173,7 @@ def test_a_stale_cache_is_found_and_what_it_did_is_kept(suite: pytest.Pytester) 
     assert '"kill"' in (suite.path / folder / "history.jsonl").read_text()
 
 
-def test_what_goes_wrong_is_said_beside_the_line_of_the_test(suite: pytest.Pytester) -> None:
+def test_errors_are_reported_with_the_line_of_the_test(suite: pytest.Pytester) -> None:
     suite.makepyfile(
         test_it="""
         import trio

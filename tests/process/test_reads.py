@@ -15,7 +15,7 @@ pytestmark = pytest.mark.process
 GETS = 50
 
 
-async def test_gets_take_no_place_in_the_log_unless_they_are_told_to(tmp_path: Path) -> None:
+async def test_gets_bypass_the_log_unless_configured_otherwise(tmp_path: Path) -> None:
     async with running_cluster(tmp_path, timing=PATIENT) as running:
         leader = running.observer.leader
         assert leader is not None

@@ -116,7 +116,7 @@ async def test_several_values_are_one_entry(tmp_path: Path) -> None:
             await log.read(0)
 
 
-async def test_whoever_loses_an_index_is_told_who_won(tmp_path: Path) -> None:
+async def test_a_proposer_that_loses_an_index_learns_the_winner(tmp_path: Path) -> None:
     async with logs(tmp_path) as opened:
         won: list[LogEntry] = []
         lost: list[Conflict] = []
@@ -140,7 +140,7 @@ async def test_whoever_loses_an_index_is_told_who_won(tmp_path: Path) -> None:
             assert await opened[0].read(conflict.index) == conflict.winner
 
 
-async def test_a_proposal_tells_what_became_of_it_however_late_it_is_asked(
+async def test_the_outcome_of_a_proposal_can_be_retrieved_at_any_later_time(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whoever asked when the log had forgotten it waited for ever, or was told that a no-op had won."""
@@ -167,7 +167,7 @@ async def test_a_proposal_tells_what_became_of_it_however_late_it_is_asked(
         assert [conflict.winner for conflict in lost] == [won.get(each.index) for each in lost]
 
 
-async def test_thousands_may_ask_at_once(tmp_path: Path) -> None:
+async def test_thousands_of_concurrent_requests_are_served(tmp_path: Path) -> None:
     """A replica refused more than its clients may ask, and nobody told those who waited."""
     async with logs(tmp_path, 1) as (log,):
         await log.propose(b"v")
@@ -176,7 +176,7 @@ async def test_thousands_may_ask_at_once(tmp_path: Path) -> None:
                 nursery.start_soon(log.latest)
 
 
-async def test_an_index_that_nobody_used_is_settled_with_a_no_op(tmp_path: Path) -> None:
+async def test_an_unused_index_is_filled_with_a_no_op(tmp_path: Path) -> None:
     async with logs(tmp_path) as (one, other, _):
         entry = await one.propose(b"v")
         assert await other.settle(entry.index) == entry
@@ -186,7 +186,7 @@ async def test_an_index_that_nobody_used_is_settled_with_a_no_op(tmp_path: Path)
             await one.settle(1000)
 
 
-async def test_it_goes_on_where_it_was(tmp_path: Path) -> None:
+async def test_a_reopened_log_keeps_its_entries_and_continues_after_them(tmp_path: Path) -> None:
     async with logs(tmp_path) as opened:
         entries = [await opened[0].propose(b"%d" % number) for number in range(5)]
     async with logs(tmp_path) as opened:
@@ -229,7 +229,7 @@ async def test_a_disk_that_fails_ends_the_block(
         ({}, 1, "members: expected 1 to 15"),
     ],
 )
-async def test_members_that_cannot_be_are_refused(
+async def test_invalid_members_are_rejected(
     tmp_path: Path,
     members: Any,  # noqa: ANN401
     me: Any,  # noqa: ANN401
@@ -240,7 +240,7 @@ async def test_members_that_cannot_be_are_refused(
             pass
 
 
-async def test_a_directory_belongs_to_the_members_that_it_was_begun_with(tmp_path: Path) -> None:
+async def test_a_directory_is_bound_to_its_initial_members(tmp_path: Path) -> None:
     """Two logs could go on under one name, each with a value of its own at index 1."""
     one, two = free_ports(2, Random())
     with trio.fail_after(TIMEOUT_S):
@@ -272,7 +272,7 @@ async def test_an_empty_directory_is_not_a_member(tmp_path: Path) -> None:
                     await trio.sleep_forever()
 
 
-async def test_a_request_that_is_under_way_is_not_made_again(tmp_path: Path) -> None:
+async def test_a_request_in_flight_is_not_proposed_again(tmp_path: Path) -> None:
     members = {n: f"127.0.0.1:{port}" for n, port in enumerate(free_ports(3, Random()), start=1)}
     with trio.fail_after(TIMEOUT_S):
         async with open_log(members, me=1, directory=tmp_path) as log:
@@ -290,7 +290,7 @@ async def test_a_request_that_is_under_way_is_not_made_again(tmp_path: Path) -> 
             await first_try.wait()
 
 
-async def test_whoever_reads_lets_others_work(tmp_path: Path) -> None:
+async def test_reading_yields_to_other_tasks(tmp_path: Path) -> None:
     async with logs(tmp_path, 1) as (log,):
         for number in range(30):
             log.start(b"%d" % number)
@@ -310,7 +310,7 @@ async def test_whoever_reads_lets_others_work(tmp_path: Path) -> None:
         assert turns >= 20
 
 
-async def test_a_log_is_opened_again_behind_a_snapshot(
+async def test_a_log_can_be_reopened_after_a_snapshot(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """What had read the snapshot kept its lock."""
@@ -371,7 +371,7 @@ async def telnet(address: Address) -> AsyncIterator[Callable[[bytes], Awaitable[
         yield ask
 
 
-async def test_a_line_asks_and_a_line_answers(tmp_path: Path) -> None:
+async def test_each_request_line_gets_a_response_line(tmp_path: Path) -> None:
     config = json.loads((ROOT / "docs" / "examples" / "simplesvr.json").read_text())
     (port, own) = free_ports(2, Random())
     path = written(tmp_path, groups=[{**config["groups"][0], "port": own}])
@@ -425,7 +425,7 @@ async def test_without_a_majority_a_line_is_answered_in_time(
         ({"stimeouts": {}}, "unknown field `stimeouts`"),
     ],
 )
-def test_a_configuration_that_cannot_be_is_refused(
+def test_an_invalid_configuration_is_rejected(
     tmp_path: Path, changes: dict[str, object], why: str
 ) -> None:
     with pytest.raises(ConfigError, match=why):

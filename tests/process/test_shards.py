@@ -117,7 +117,7 @@ async def test_the_coordinator_may_die_and_come_back_while_sessions_go_on(tmp_pa
         assert answered.failures == []
 
 
-async def test_a_process_ends_with_the_sentence_of_the_replica_that_failed(tmp_path: Path) -> None:
+async def test_a_process_exits_with_the_error_of_its_failed_replica(tmp_path: Path) -> None:
     async with running_cluster(tmp_path, shards=2) as running:
         running.kill(ReplicaId(1))
         journal = tmp_path / "data" / "replica-4" / "journal"

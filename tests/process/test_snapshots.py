@@ -51,7 +51,7 @@ async def test_a_replica_that_missed_ten_thousand_operations_catches_up_by_a_sna
         await running.wait_all_serve()
 
 
-async def test_a_replica_that_lost_its_disk_learns_in_silence_and_then_votes(
+async def test_a_replica_that_lost_its_disk_catches_up_before_it_votes(
     tmp_path: Path,
 ) -> None:
     """Its vote counts again when another replica is gone: the two that are left are a quorum."""

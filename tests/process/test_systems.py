@@ -38,7 +38,7 @@ async def run(tmp_path: Path, system: str, *options: object) -> tuple[Finished, 
     return done, result
 
 
-async def test_a_sound_server_is_killed_and_paused_and_keeps_its_promise(tmp_path: Path) -> None:
+async def test_a_correct_server_passes_under_kills_and_pauses(tmp_path: Path) -> None:
     faults = ("--nemesis", "pause,kill", "--nemesis-interval", 1.5, "--time-limit", 4)
     done, result = await run(tmp_path, f"{STORE}:System", *faults)
     assert (done.code, result["verdict"]) == (0, "linearizable"), done.out + done.err
@@ -54,13 +54,13 @@ async def test_a_stale_cache_is_found(tmp_path: Path) -> None:
     assert "a get started" in result["counterexample"]["explanation"]
 
 
-async def test_a_mistake_in_the_adapter_is_told_and_proves_nothing(tmp_path: Path) -> None:
+async def test_an_adapter_bug_is_reported_and_makes_the_run_inconclusive(tmp_path: Path) -> None:
     done, result = await run(tmp_path, f"{STORE}:Wrong", "--time-limit", 1)
     assert (done.code, result["verdict"]) == (2, "undecided"), done.out
     assert result["reason"].startswith("the adapter has a bug: TypeError: ")
 
 
-async def test_who_elects_for_a_while_after_the_heal_is_not_stuck(tmp_path: Path) -> None:
+async def test_a_slow_election_after_healing_does_not_count_as_stuck(tmp_path: Path) -> None:
     faults = ("--nemesis", "kill", "--nemesis-interval", 8, "--time-limit", 5)
     done, result = await run(tmp_path, f"{STORE}:Electing", *faults)
     assert (done.code, result["reason"]) == (0, None), done.out
@@ -133,7 +133,7 @@ async def test_a_server_that_does_not_start_says_why(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("method", ["set_up", "command", "environment", "begin"])
-async def test_what_an_adapter_raises_is_why_nothing_started(
+async def test_an_adapter_exception_is_reported_as_the_cause_of_a_failed_start(
     tmp_path: Path, method: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail(*_: object) -> None:

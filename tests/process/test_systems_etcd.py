@@ -25,7 +25,7 @@ async def test_3_5_1_loses_an_acknowledged_write_after_one_kill(tmp_path: Path) 
     assert re.search(r"faults +kill 1\b", found)
 
 
-async def test_debians_etcd_keeps_them(tmp_path: Path) -> None:
+async def test_debians_etcd_keeps_acknowledged_writes(tmp_path: Path) -> None:
     if DEBIAN is None:
         is_missing("apt install etcd-server")
     said = (await trio.run_process([DEBIAN, "--version"], capture_stdout=True)).stdout.decode()
@@ -39,13 +39,13 @@ async def test_debians_etcd_keeps_them(tmp_path: Path) -> None:
     assert f"  program      {programs}/etcd" in done.out.splitlines()
 
 
-async def test_serializable_reads_are_late(tmp_path: Path) -> None:
+async def test_serializable_reads_are_stale(tmp_path: Path) -> None:
     # The first fault is that links are slow, which shows it; pauses do so by chance.
     options = ("--nemesis", "pause") if why_not() else ("--time-limit", 5)
     await find_bug("etcd:serializable", *options, out=tmp_path)
 
 
-async def test_other_reads_are_not(tmp_path: Path) -> None:
+async def test_linearizable_reads_are_not_stale(tmp_path: Path) -> None:
     options = ("--workload", "register", "--keys", 2, "--clients", 12, "--time-limit", 5)
     done = await judge("etcd", *options, out=tmp_path)
     assert done.code == 0, done.out + done.err

@@ -19,11 +19,11 @@ def open_folder() -> Iterator[Path]:
         yield Path(folder)
 
 
-async def test_reads_from_a_standby_are_late(open_folder: Path) -> None:
+async def test_reads_from_a_standby_are_stale(open_folder: Path) -> None:
     assert "a get started" in await find_bug("postgres:standby", out=open_folder)
 
 
-async def test_the_first_node_keeps_its_promise_when_it_is_killed(open_folder: Path) -> None:
+async def test_the_primary_stays_linearizable_when_it_is_killed(open_folder: Path) -> None:
     faults = ("--nemesis", "kill-all", "--nemesis-interval", 3, "--time-limit", 5)
     done = await judge("postgres", *faults, out=open_folder)
     assert done.code == 0, done.out + done.err

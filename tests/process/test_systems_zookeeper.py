@@ -9,7 +9,7 @@ from tests.support.famous import find_bug, judge
 pytestmark = pytest.mark.process
 
 
-async def test_reads_are_late(tmp_path: Path) -> None:
+async def test_reads_are_stale(tmp_path: Path) -> None:
     assert "a get started" in await find_bug("zookeeper", out=tmp_path)
 
 

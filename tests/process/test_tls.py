@@ -46,7 +46,7 @@ def certify(directory: Path, number: int, authority: trustme.CA) -> None:
         (directory / "new" / file).replace(place / file)
 
 
-async def test_a_wrong_certificate_is_told_everywhere_and_put_right_without_a_restart(
+async def test_a_wrong_certificate_is_reported_everywhere_and_replaced_without_a_restart(
     tmp_path: Path, machines: Machines
 ) -> None:
     ours, others = trustme.CA(), trustme.CA()
@@ -80,7 +80,7 @@ async def test_a_wrong_certificate_is_told_everywhere_and_put_right_without_a_re
     assert "this port speaks TLS, and was spoken to without it" in without.err
 
 
-async def test_a_certificate_of_a_client_does_not_make_a_replica(
+async def test_a_client_certificate_does_not_authenticate_a_replica(
     tmp_path: Path, machines: Machines
 ) -> None:
     ours = trustme.CA()
@@ -103,9 +103,7 @@ async def test_a_certificate_of_a_client_does_not_make_a_replica(
     await wait_until(lambda: "not for replica-2.test" in machines.running[1].said, what="its log")
 
 
-async def test_it_is_turned_on_one_replica_after_another(
-    tmp_path: Path, machines: Machines
-) -> None:
+async def test_tls_can_be_enabled_one_replica_at_a_time(tmp_path: Path, machines: Machines) -> None:
     ours = trustme.CA()
     for number in (1, 2, 3):
         machines.write_file(number, (1, 2, 3))

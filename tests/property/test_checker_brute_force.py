@@ -37,19 +37,19 @@ def agrees_with_trying_every_order(operations: Sequence[Operation], model: Model
 
 @given(any_history(REGISTER_LETTERS))
 @settings(max_examples=100, deadline=None)
-def test_a_register_is_judged_as_by_trying_every_order(operations: list[Operation]) -> None:
+def test_register_verdicts_match_brute_force(operations: list[Operation]) -> None:
     agrees_with_trying_every_order(operations, REGISTER)
 
 
 @given(any_history(CAS_LETTERS))
 @settings(max_examples=100, deadline=None)
-def test_a_cas_register_is_judged_as_by_trying_every_order(operations: list[Operation]) -> None:
+def test_cas_register_verdicts_match_brute_force(operations: list[Operation]) -> None:
     agrees_with_trying_every_order(operations, CAS_REGISTER)
 
 
 @given(any_history(KV_LETTERS, keys=("x", "y")))
 @settings(max_examples=100, deadline=None)
-def test_a_kv_store_is_judged_as_by_trying_every_order(operations: list[Operation]) -> None:
+def test_kv_store_verdicts_match_brute_force(operations: list[Operation]) -> None:
     """Also the claim that keys can be judged one by one: trying every order does not split."""
     agrees_with_trying_every_order(operations, KV)
 
@@ -103,7 +103,7 @@ def test_widening_the_intervals_of_an_accepted_history_keeps_it_accepted(
     st.integers(0, 2**32), st.integers(1, 60), st.integers(1, 12), st.sampled_from([0.0, 0.1, 0.3])
 )
 @settings(max_examples=100, deadline=None)
-def test_what_an_atomic_object_answered_is_accepted(
+def test_histories_of_an_atomic_object_are_accepted(
     seed: int, count: int, processes: int, crashed: float
 ) -> None:
     operations = atomic_history(

@@ -59,7 +59,7 @@ FEW = settings(max_examples=25, deadline=None)
 @FEW
 @given(messages)
 @pytest.mark.slow
-def test_a_message_comes_back_as_it_was(message: object) -> None:
+def test_a_message_survives_a_round_trip(message: object) -> None:
     decoded = CODEC.decode(CODEC.encode(message))
     assert decoded == message
     assert type(decoded) is type(message)
@@ -100,7 +100,7 @@ packed_values = st.recursive(
 
 @settings(max_examples=15, deadline=None)
 @given(st.sampled_from([12, 20, 21, 30, 40]), st.lists(packed_values, max_size=4))
-def test_any_fields_behind_a_known_tag_are_refused_or_a_message(
+def test_arbitrary_fields_after_a_known_tag_are_rejected_or_decoded(
     tag: int, fields: list[object]
 ) -> None:
     assert_refused_or_a_message(msgspec.msgpack.encode([tag, *fields]))

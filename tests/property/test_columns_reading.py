@@ -211,7 +211,7 @@ def outcome(read: Read, data: bytes) -> tuple[object, ...]:
     [(gong.read, events_file), (operations.read, operations_file)],
     ids=["events", "operations"],
 )
-def test_both_readers_make_the_same_of_any_file(
+def test_both_readers_agree_on_any_file(
     read: Read, make: Callable[[random.Random], bytes], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     seen: Counter[str] = Counter()
@@ -233,7 +233,7 @@ def test_both_readers_make_the_same_of_any_file(
     assert min(seen.values()) > BUDGET // 10, seen
 
 
-def test_operations_made_one_by_one_are_those_made_at_once() -> None:
+def test_operations_built_individually_equal_those_built_in_bulk() -> None:
     lines = [
         {
             "process": n % 3,

@@ -82,7 +82,7 @@ def small(rng: random.Random, model: Model, *, again: float = 0.03) -> list[dict
 
 
 @pytest.mark.slow
-def test_small_histories_are_judged_as_by_trying_every_order() -> None:
+def test_verdicts_on_small_histories_match_brute_force() -> None:
     seen: Counter[str] = Counter()
     for seed in range(BUDGET):
         rng = random.Random(seed)
@@ -107,7 +107,7 @@ def test_small_histories_are_judged_as_by_trying_every_order() -> None:
 
 
 @pytest.mark.slow
-def test_values_written_once_contradict_each_other_beside_others() -> None:
+def test_violations_on_unique_values_are_certified_among_repeated_values() -> None:
     """Deletes, and values that come back: no order is found here, but what refutes has a certificate."""
     seen: Counter[str] = Counter()
     for seed in range(BUDGET):
@@ -179,7 +179,7 @@ def lines_of(some: list[Operation]) -> list[dict[str, Any]]:
 
 
 @pytest.mark.parametrize("seed", range(24))
-def test_larger_histories_are_judged_as_by_the_python_engine(seed: int) -> None:
+def test_verdicts_on_larger_histories_match_the_python_engine(seed: int) -> None:
     """Histories of an atomic register, and the same with a few reads exchanged."""
     rng, model = random.Random(seed), find_model("register")
     made = atomic_history(

@@ -62,7 +62,7 @@ def small(rng: random.Random, model: Model) -> list[Operation]:
 
 
 @pytest.mark.slow
-def test_small_histories_are_judged_as_by_trying_every_order() -> None:
+def test_verdicts_on_small_histories_match_brute_force() -> None:
     seen: Counter[str] = Counter()
     for seed in range(BUDGET):
         rng = random.Random(seed)
@@ -122,7 +122,7 @@ def open_ended(rng: random.Random, model: Model) -> list[Operation]:
 
 
 @pytest.mark.slow
-def test_what_is_settled_beforehand_changes_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_preprocessing_changes_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
     """As if each history were a hard one: what somebody saw took place, and what nobody did is one."""
     monkeypatch.setattr(search, "_EASY", 0)
     seen: Counter[str] = Counter()
@@ -143,7 +143,7 @@ def test_what_is_settled_beforehand_changes_no_verdict(monkeypatch: pytest.Monke
 
 
 @pytest.mark.parametrize("seed", range(24))
-def test_larger_histories_are_judged_as_with_the_model_in_python(seed: int) -> None:
+def test_verdicts_on_larger_histories_match_the_python_model(seed: int) -> None:
     rng = random.Random(seed)
     model = find_model(rng.choice(["cas-register", "kv"]))
     made = atomic_history(

@@ -82,9 +82,7 @@ def plain(kind: str) -> list[tuple[list[Operation], Model, Columns]]:
         *((kind, Way.BEAM) for kind in ("cas-register", "equal stack", "counter-of-amounts")),
     ],
 )
-def test_a_sweep_finds_an_order_only_where_there_is_one_and_mostly_there(
-    kind: str, way: Way
-) -> None:
+def test_a_sweep_finds_only_valid_orders_and_finds_most_of_them(kind: str, way: Way) -> None:
     answers: Counter[tuple[bool, bool]] = Counter()
     for part, model, columns in plain(kind):
         found = swept_order(columns, model, way)
@@ -121,7 +119,7 @@ def test_a_dive_gets_through_a_long_history_of_five_clients(
 
 
 @pytest.mark.parametrize("kind", ALL)
-def test_the_replay_on_columns_believes_what_the_model_believes(kind: str) -> None:
+def test_columnar_replay_agrees_with_the_model(kind: str) -> None:
     rng, believed = random.Random(kind), Counter[bool]()
     for part, model, columns in plain(kind):
         for slack in (0, 0, 0, 3):
@@ -155,7 +153,7 @@ def test_a_verdict_by_suspects_is_right_and_has_a_certificate(
 
 
 @pytest.mark.parametrize("kind", ALL)
-def test_a_window_around_anybody_accuses_only_the_guilty_and_leads_to_a_certificate(
+def test_any_window_reports_only_real_violations_and_yields_a_certificate(
     kind: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(windows, "LENGTH_MIN", 1)

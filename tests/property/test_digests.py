@@ -109,7 +109,7 @@ MACHINES = (SessionedStateMachine, OrderedStateMachine, PartialOrderStateMachine
 
 @pytest.mark.parametrize("kind", MACHINES)
 @given(data=st.data())
-def test_it_does_not_matter_when_somebody_looked_or_what_came_in_a_snapshot(
+def test_a_digest_does_not_depend_on_earlier_digest_calls_or_snapshot_restores(
     kind: type[SessionedStateMachine], data: st.DataObject
 ) -> None:
     one, other = It(kind), It(kind)

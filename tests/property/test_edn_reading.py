@@ -154,7 +154,7 @@ def content(history: History | str) -> Any:  # noqa: ANN401
 
 
 @pytest.mark.slow
-def test_both_readers_say_the_same_of_any_file() -> None:
+def test_both_readers_agree_on_any_file() -> None:
     seen: Counter[str] = Counter()
     for number in range(BUDGET):
         rng = random.Random(number)

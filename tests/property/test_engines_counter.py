@@ -117,7 +117,7 @@ def assert_right_answer(
     return answer.rule
 
 
-def test_a_random_counter_that_lost_adds_is_judged_as_trying_every_order_does() -> None:
+def test_verdicts_on_counters_with_unknown_adds_match_brute_force() -> None:
     rules = Counter(
         assert_right(*random_counter(random.Random(seed))) for seed in range(1000 * BUDGET)
     )
@@ -126,7 +126,7 @@ def test_a_random_counter_that_lost_adds_is_judged_as_trying_every_order_does() 
     }  # fmt: skip
 
 
-def test_a_random_counter_of_several_amounts_is_judged_as_trying_every_order_does(
+def test_verdicts_on_counters_with_several_amounts_match_brute_force(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """In a build without native parts."""
@@ -143,7 +143,7 @@ def test_a_random_counter_of_several_amounts_is_judged_as_trying_every_order_doe
 
 @pytest.mark.parametrize("amount", [1, 2])
 @pytest.mark.parametrize("seen", [3.0000000000001, 2.9999999999999])
-def test_a_sum_that_a_store_rounded_is_no_violation(amount: int, seen: float) -> None:
+def test_a_sum_rounded_by_the_store_is_not_a_violation(amount: int, seen: float) -> None:
     """One that adds floating-point numbers; the model allows for it."""
     adds = [("add", amount, None, 0, 1), ("add", 3 - amount, None, 2, 3)]
     if amount == 1:
@@ -152,7 +152,7 @@ def test_a_sum_that_a_store_rounded_is_no_violation(amount: int, seen: float) ->
 
 
 @needs_native
-def test_sums_of_several_amounts_are_all_judged() -> None:
+def test_sums_of_several_amounts_are_all_decided() -> None:
     """By the search alone: nothing is known beforehand of what is out of bounds."""
     rules: Counter[str] = Counter()
     for seed in range(1000 * BUDGET):
@@ -165,7 +165,7 @@ def test_sums_of_several_amounts_are_all_judged() -> None:
 
 @needs_native
 @pytest.mark.slow
-def test_long_sums_are_judged_as_the_general_search_does() -> None:
+def test_verdicts_on_long_sums_match_the_general_search() -> None:
     """One late read is altered in each. Here the search goes back, and what it left is tried again."""
     answers: Counter[str] = Counter()
     for number in range(100 * BUDGET):
@@ -182,7 +182,7 @@ def test_long_sums_are_judged_as_the_general_search_does() -> None:
 
 
 @pytest.mark.slow
-def test_three_reads_and_all_that_three_adds_can_be_to_them() -> None:
+def test_every_interleaving_of_three_reads_and_three_adds_gets_the_right_verdict() -> None:
     """One client reads three times. An add is called before, between or after, and so returns."""
     spans = [(call, end) for call in range(4) for end in (*range(call, 4), None)]
     rules: Counter[str] = Counter()

@@ -68,7 +68,7 @@ def assert_right_answer(
 
 
 @pytest.mark.parametrize("name", ALL)
-def test_an_engine_judges_as_trying_every_order_does(name: str) -> None:
+def test_engine_verdicts_match_brute_force(name: str) -> None:
     """Also: what it accepts replays, and what it points at is illegal by itself."""
     answers = Counter(
         assert_right(part, ALL[name].model) for part in histories(name, 500 * BUDGET, seed=1)
@@ -79,7 +79,7 @@ def test_an_engine_judges_as_trying_every_order_does(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ALL)
-def test_widening_the_intervals_of_what_was_accepted_refutes_nothing(name: str) -> None:
+def test_widening_the_intervals_of_an_accepted_history_never_refutes_it(name: str) -> None:
     """A longer interval orders fewer operations; at most an engine can no longer tell."""
     model = ALL[name].model
     rng = random.Random(3)
@@ -95,7 +95,7 @@ def with_sessions(wide: Sequence[Operation], part: Sequence[Operation]) -> list[
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ALL)
-def test_what_an_atomic_object_answered_is_never_refuted(name: str) -> None:
+def test_histories_of_an_atomic_object_are_never_refuted(name: str) -> None:
     """Too long to try all orders, but known to be legal."""
     kind = ALL[name]
     for seed in range(15 * BUDGET):
@@ -109,7 +109,7 @@ def test_what_an_atomic_object_answered_is_never_refuted(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_items_that_only_together_contradict_each_other_are_judged_right(name: str) -> None:
+def test_items_that_conflict_only_in_combination_get_the_right_verdict(name: str) -> None:
     """Nothing is wrong with any one item of these histories; half of them are illegal."""
     answers: Counter[str] = Counter()
     for number in range(300 * BUDGET):
@@ -121,7 +121,7 @@ def test_items_that_only_together_contradict_each_other_are_judged_right(name: s
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
 @pytest.mark.parametrize("name", NAMES)
-def test_collections_with_equal_items_are_all_judged(name: str) -> None:
+def test_collections_with_equal_items_are_all_decided(name: str) -> None:
     """By the engine that is exact for them, whether or not another one could do it too."""
     answers: Counter[str] = Counter()
     for number in range(500 * BUDGET):
@@ -133,7 +133,7 @@ def test_collections_with_equal_items_are_all_judged(name: str) -> None:
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
 @pytest.mark.parametrize("is_easy", [True, False])
-def test_texts_of_equal_pieces_are_all_judged(
+def test_strings_of_equal_pieces_are_all_decided(
     monkeypatch: pytest.MonkeyPatch, *, is_easy: bool
 ) -> None:
     """Also where parts of them are judged first, as of long histories."""
@@ -151,7 +151,7 @@ def test_texts_of_equal_pieces_are_all_judged(
 
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
-def test_parts_of_stacks_are_judged_right(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_parts_of_stack_histories_get_the_right_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
     try_parts(monkeypatch)
     answers: Counter[str] = Counter()
     for number in range(500 * BUDGET):
@@ -168,7 +168,7 @@ def try_parts(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
-def test_sets_of_few_elements_are_all_judged() -> None:
+def test_sets_of_few_elements_are_all_decided() -> None:
     """By the engine that is exact for them, whether or not another one could do it too."""
     answers: Counter[str] = Counter()
     for number in range(500 * BUDGET):
@@ -180,7 +180,7 @@ def test_sets_of_few_elements_are_all_judged() -> None:
 
 @pytest.mark.slow
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
-def test_long_histories_of_few_elements_are_judged_as_the_general_search_does() -> None:
+def test_verdicts_on_long_histories_of_few_elements_match_the_general_search() -> None:
     """One read is altered in each. Here elements by themselves are followed far ahead, and remembered."""
     kind = KINDS["set-read"]
     answers: Counter[str] = Counter()

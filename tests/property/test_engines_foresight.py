@@ -59,7 +59,7 @@ def found_until(last: int, part: list[Operation], model: Model) -> Found:
 @pytest.mark.parametrize(
     ("name", "engine"), [("stack", ExactCollectionSearch()), ("kv append", EqualPieces())]
 )
-def test_who_gives_up_early_misses_no_order_and_blames_no_earlier_return(
+def test_early_pruning_misses_no_order_and_blames_no_earlier_response(
     name: str, engine: KeyEngine
 ) -> None:
     rng, model = random.Random(name), find_model(name.split(maxsplit=1)[0])

@@ -26,7 +26,7 @@ def tied(part: list[Operation]) -> list[Operation]:
 
 @pytest.mark.parametrize("name", KINDS)
 @pytest.mark.slow
-def test_all_engines_judge_equal_ranks_as_trying_every_order_does(name: str) -> None:
+def test_all_engines_match_brute_force_on_equal_ranks(name: str) -> None:
     model, seen = KINDS[name].model, set[VerdictKind]()
     for part in histories(name, 150, seed=random.Random(name).randrange(1_000)):
         if not any(o.outcome is Outcome.OK for o in part):

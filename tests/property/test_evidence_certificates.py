@@ -62,7 +62,7 @@ def test_the_certificate_of_a_verdict_verifies(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", SPECIAL)
-def test_what_special_engines_decide_is_certified(name: str) -> None:
+def test_verdicts_of_specialized_engines_are_certified(name: str) -> None:
     kinds = dict.fromkeys(VerdictKind, 0)
     model = SPECIAL[name].model
     for history in histories(name, 60 * BUDGET, seed=41):

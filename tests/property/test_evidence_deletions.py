@@ -29,7 +29,7 @@ BUDGET = int(os.environ.get("GONG_BUDGET", "1"))
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", list(LETTERS))
-def test_what_deletions_leave_of_a_legal_history_is_legal(name: str) -> None:
+def test_a_legal_history_stays_legal_after_the_deletion_steps(name: str) -> None:
     rng = random.Random(f"{name} {BUDGET}")
     legal = used = 0
     for _ in range(200 * BUDGET):

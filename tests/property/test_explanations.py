@@ -117,7 +117,7 @@ def claim(part: Sequence[Operation], model: Model, found: Counterexample) -> str
 
 @pytest.mark.parametrize("name", KINDS)
 @pytest.mark.parametrize("engine", ["reference", "native"])
-def test_what_the_search_says_of_a_history_is_true(name: str, engine: str) -> None:
+def test_the_search_explains_a_history_correctly(name: str, engine: str) -> None:
     model, claims = KINDS[name].model, Counter[str]()
     for part in histories(name, 60 * BUDGET, seed=21):
         verdict = check(part, model, engine=engine, shrink=False)
@@ -155,7 +155,7 @@ def test_only_one_pause_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("name", KINDS)
-def test_what_is_said_of_a_core_is_true(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_explanation_of_a_core_is_true(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """The words of the search again, about the few operations that were left."""
     monkeypatch.setattr(core_explanation, "diagnose", lambda *_: None)
     model, claims = KINDS[name].model, Counter[str]()
@@ -167,7 +167,7 @@ def test_what_is_said_of_a_core_is_true(name: str, monkeypatch: pytest.MonkeyPat
 
 
 @pytest.mark.parametrize("name", [name for name in KINDS if name != "owned-mutex"])
-def test_what_an_alarm_says_is_true(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_explanation_of_an_alarm_is_true(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Of states to which only operations without an answer lead, it need not speak."""
     monkeypatch.setattr(RecentOperations, "diagnose", lambda *_: None)
     model, alarms = KINDS[name].model, 0
@@ -195,7 +195,7 @@ def test_what_an_alarm_says_is_true(name: str, monkeypatch: pytest.MonkeyPatch) 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["mutex", "set", "set-read"])
-def test_what_is_counted_in_a_long_history_is_the_number(
+def test_operation_counts_in_the_explanation_of_a_long_history_are_correct(
     name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Of one element, also where reads of everything are among what is left."""
@@ -233,7 +233,7 @@ OF_ENGINES = {
 
 
 @pytest.mark.slow
-def test_what_engines_find_is_true() -> None:
+def test_engine_findings_are_true() -> None:
     """Each kind of finding, and each comes up."""
     found = Counter[type]()
     for name, kind in KINDS.items():
@@ -251,7 +251,7 @@ def test_what_engines_find_is_true() -> None:
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
 @pytest.mark.parametrize("timeout_s", [0.3, -1.0])
-def test_what_the_search_finds_is_true(timeout_s: float, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_search_findings_are_true(timeout_s: float, monkeypatch: pytest.MonkeyPatch) -> None:
     """Also where it has no time to look for the first operation without a place."""
     monkeypatch.setattr(culprit, "_PLAIN_S", -1.0)
     monkeypatch.setattr(culprit, "_EXTRA_S", timeout_s)
@@ -294,7 +294,7 @@ def test_the_name_and_the_steps_are_true_whichever_engine_found_the_violation() 
 
 
 @pytest.mark.slow
-def test_a_diagnosis_is_true_of_the_whole_history_and_never_accuses_a_valid_one() -> None:
+def test_a_diagnosis_holds_for_the_whole_history_and_is_never_a_false_positive() -> None:
     found = Counter[type]()
     for name, kind in KINDS.items():
         for number, history in enumerate(histories(name, 200 * BUDGET, seed=26)):
@@ -323,7 +323,7 @@ def after_writing_nothing(history: Sequence[Operation]) -> list[Operation]:
 
 
 @pytest.mark.skipif(not columnar.IS_NATIVE, reason="no native engine in this build")
-def test_what_columns_call_incompatible_is_so() -> None:
+def test_results_that_the_columnar_engine_calls_incompatible_have_no_order() -> None:
     """Whatever other reads returned: without these there is no order either."""
     model, told = KINDS["cas-register"].model, 0
     for history in histories("cas-register", 5000 * BUDGET, seed=32):

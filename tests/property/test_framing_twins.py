@@ -40,21 +40,25 @@ def outcome(call: Callable[[], object]) -> list[object]:
     return seen
 
 
-def test_the_native_ones_are_in_use() -> None:
+def test_the_native_implementations_are_in_use() -> None:
     assert frame is not IN_PYTHON["frame"]
     assert FrameDecoder is not IN_PYTHON["FrameDecoder"]
 
 
 @settings(max_examples=60, deadline=None)
 @given(payload=payloads, limit=limits, kind=st.sampled_from([bytes, bytearray]))
-def test_both_make_the_same_frames(payload: bytes, limit: int, kind: type) -> None:
+def test_native_and_python_encoders_produce_the_same_frames(
+    payload: bytes, limit: int, kind: type
+) -> None:
     native, in_python = (partial(f, kind(payload), limit) for f in (frame, IN_PYTHON["frame"]))
     assert outcome(native) == outcome(in_python)
 
 
 @settings(max_examples=300, deadline=None)
 @given(limit=limits, calls=st.lists(calls, max_size=12))
-def test_both_cut_and_refuse_alike(limit: int, calls: list[tuple[object, ...]]) -> None:
+def test_native_and_python_decoders_split_and_reject_alike(
+    limit: int, calls: list[tuple[object, ...]]
+) -> None:
     decoders = FrameDecoder(limit), IN_PYTHON["FrameDecoder"](limit)
     for name, *arguments in calls:
         native, in_python = (

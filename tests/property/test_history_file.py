@@ -129,7 +129,7 @@ def test_ranks_are_distinct_and_tell_when_one_operation_ended_before_another_beg
 @pytest.mark.slow
 @MANY
 @given(recorded())
-def test_operations_survive_being_made_events_again(events: list[Event]) -> None:
+def test_operations_survive_a_round_trip_through_events(events: list[Event]) -> None:
     operations = pair(lined(events)).operations
     again = pair(lined(list(events_of(operations)))).operations
 
@@ -150,7 +150,7 @@ def test_operations_survive_being_made_events_again(events: list[Event]) -> None
 @given(
     st.binary(max_size=60) | st.builds(lambda text: text.encode(), st.text(alphabet='{}[]":,1a\n'))
 )
-def test_garbage_is_refused_and_nothing_else(garbage: bytes) -> None:
+def test_garbage_raises_only_a_history_error_with_a_line_number(garbage: bytes) -> None:
     try:
         read(io.BytesIO(garbage))
     except HistoryError as error:
@@ -159,7 +159,7 @@ def test_garbage_is_refused_and_nothing_else(garbage: bytes) -> None:
 
 @FEW
 @given(st.text(alphabet='{}[]()#_"\\:;,/ \nab1-+.', max_size=30))
-def test_garbage_is_no_edn_or_some_value(text: str) -> None:
+def test_garbage_is_rejected_as_edn_or_parsed_as_a_value(text: str) -> None:
     try:
         list(read_all(text, unwrap=True))
     except HistoryError as error:

@@ -164,7 +164,7 @@ def test_a_majority_of_answers_is_not_enough() -> None:
         assert cluster.has_forgotten is forgotten
 
 
-def test_without_lives_some_forget() -> None:
+def test_ignoring_directory_ids_lets_a_majority_forget_chosen_values() -> None:
     assert any(forgets(seed, blind_to_directory_ids) for seed in range(300))
 
 
@@ -183,7 +183,7 @@ def waits_for_good(judge: Judge) -> tuple[int, int]:
     return stuck, served
 
 
-def test_who_begins_beside_a_lost_disk_does_not_take_its_own_for_lost() -> None:
+def test_a_new_replica_does_not_mistake_a_peers_lost_disk_for_its_own() -> None:
     stuck, served = waits_for_good(judge)
     assert stuck == 0
     assert served > 100

@@ -87,7 +87,7 @@ def test_native_and_reference_agree_on_longer_histories(name: str) -> None:
 
 
 @pytest.mark.parametrize("ask", [ask_cas_register, ask_unique_register], ids=["five", "distinct"])
-def test_nearly_valid_histories_are_judged_as_by_the_reference(ask: object) -> None:
+def test_verdicts_on_nearly_valid_histories_match_the_reference(ask: object) -> None:
     """One result of a valid history is changed: the violation, if it is one, is well hidden."""
     model, rng = find_model("cas-register"), random.Random(f"{SEED} nearly")
     kinds = dict.fromkeys(VerdictKind, 0)

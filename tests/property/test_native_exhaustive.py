@@ -131,7 +131,7 @@ def operations(
 
 
 @pytest.mark.slow
-def test_every_small_history_is_judged_rightly() -> None:
+def test_every_small_history_gets_the_right_verdict() -> None:
     model = find_model("cas-register").with_initial(0)
     count = legal = 0
     for changes, lost, times, read in histories():

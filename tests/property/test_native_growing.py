@@ -29,7 +29,7 @@ SEED = int(os.environ.get("GONG_SEED", "1"))
 
 
 @pytest.mark.parametrize("name", LETTERS)
-def test_any_small_history_is_judged_as_by_trying_every_order(name: str) -> None:
+def test_verdicts_on_small_histories_match_brute_force(name: str) -> None:
     rng = random.Random(f"{SEED} growing {name}")
     seen = [
         verdict_of(small_history(rng, LETTERS[name], operations_max=8), name)
@@ -40,7 +40,7 @@ def test_any_small_history_is_judged_as_by_trying_every_order(name: str) -> None
 
 
 @pytest.mark.parametrize("name", LETTERS)
-def test_nearly_valid_histories_are_judged_as_by_trying_every_order(name: str) -> None:
+def test_verdicts_on_nearly_valid_histories_match_brute_force(name: str) -> None:
     rng = random.Random(f"{SEED} nearly growing {name}")
     seen = [
         verdict_of(nearly_valid(rng, name, count=rng.randrange(4, 12)), name)
@@ -51,7 +51,7 @@ def test_nearly_valid_histories_are_judged_as_by_trying_every_order(name: str) -
 
 
 @pytest.mark.parametrize("name", LETTERS)
-def test_each_prefix_is_judged_alike_with_and_without_looking_ahead(name: str) -> None:
+def test_each_prefix_gets_the_same_verdict_with_and_without_lookahead(name: str) -> None:
     """What is returned after the end of a prefix is not required, and so nobody waits for it."""
     native, meter = native_search(), Meter(Budget())
     assert native is not None

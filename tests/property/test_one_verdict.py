@@ -194,7 +194,7 @@ def assert_stream_agrees(rows: list[Row], model: Model, verdict: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", MODELS)
-def test_all_judges_and_all_entries_say_the_same(name: str) -> None:
+def test_all_checkers_and_entry_points_agree(name: str) -> None:
     model, seen = find_model(name), Counter[str]()
     for seed in range(100 * BUDGET):
         rows = events_of(random.Random(f"{name} {seed}"), model)
@@ -206,7 +206,7 @@ def test_all_judges_and_all_entries_say_the_same(name: str) -> None:
     assert min(seen[kind] for kind in ("linearizable", "not-linearizable", "refused")) > 1, seen
 
 
-def test_what_no_json_can_hold_is_the_same_to_all_engines() -> None:
+def test_all_engines_agree_on_values_that_json_cannot_represent() -> None:
     """A recording of objects, or EDN, may have numbers that are none."""
     model = find_model("register")
     for answer, verdict in ((math.nan, "linearizable"), (math.inf, "not-linearizable")):

@@ -134,7 +134,7 @@ def agrees(operations: list[Operation], model: Model, consistency: str) -> Verdi
 
 @pytest.mark.parametrize("consistency", ["sequential", "mdl"])
 @pytest.mark.parametrize("shape", SHAPES)
-def test_an_order_is_judged_as_by_trying_every_one(consistency: str, shape: str) -> None:
+def test_order_verdicts_match_brute_force(consistency: str, shape: str) -> None:
     rng = random.Random(f"{consistency} {shape}")
     kinds = dict.fromkeys(VerdictKind, 0)
     for _ in range(60):
@@ -261,7 +261,7 @@ def states_without(culprit: Operation, operations: list[Operation], model: Model
 
 
 @pytest.mark.slow
-def test_why_there_is_no_order_is_true() -> None:
+def test_the_explanation_of_a_violation_is_true() -> None:
     kinds = Counter[type]()
     for shape, order in product(SHAPES, Order):
         rng = random.Random(f"{order} {shape} why")

@@ -70,7 +70,7 @@ def history_of_misses(rng: random.Random, count: int) -> list[Operation]:
 
 
 @pytest.mark.parametrize("order", Order)
-def test_short_ones_are_judged_as_by_trying_every_order(order: Order) -> None:
+def test_verdicts_on_short_histories_match_brute_force(order: Order) -> None:
     rng = random.Random(f"{SEED} misses {order.value}")
     kinds = {True: 0, False: 0}
     for _ in range(COUNT):
@@ -82,7 +82,7 @@ def test_short_ones_are_judged_as_by_trying_every_order(order: Order) -> None:
 
 
 @pytest.mark.parametrize("order", Order)
-def test_longer_ones_are_judged_as_by_the_reference(order: Order) -> None:
+def test_verdicts_on_longer_histories_match_the_reference(order: Order) -> None:
     rng = random.Random(f"{SEED} longer misses {order.value}")
     kinds: dict[bool | None, int] = {True: 0, False: 0, None: 0}
     for _ in range(COUNT):
@@ -105,7 +105,7 @@ def test_longer_ones_are_judged_as_by_the_reference(order: Order) -> None:
 
 
 @pytest.mark.parametrize(("count", "seed"), [(10_000, 0), (10_000, 1), (16_000, 6)])
-def test_what_twenty_clients_of_a_run_make_in_ten_seconds_is_decided(count: int, seed: int) -> None:
+def test_a_ten_second_history_of_twenty_clients_is_decided(count: int, seed: int) -> None:
     """The last one took 37 s when nothing followed from a miss; now 1 s."""
     operations = bursting_history(random.Random(seed), operations=count, sessions=20, keys=10)
     missed = sum(one.f == "cas" and one.output is False for one in operations)

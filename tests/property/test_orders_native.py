@@ -139,7 +139,7 @@ def longer_history(rng: random.Random, name: str) -> list[Operation]:
     ids=["sequential", "mdl"],
 )
 @pytest.mark.parametrize("values", [0, 1, 2, 3, None], ids=str)
-def test_what_is_valid_by_construction_is_found(
+def test_histories_that_are_valid_by_construction_are_accepted(
     order: Order, generate: Generator, values: int | None
 ) -> None:
     """And with one result changed, the reference agrees wherever it is fast enough."""

@@ -48,7 +48,7 @@ def stamped(
 
 @pytest.mark.parametrize("consistency", CONSISTENCIES)
 @pytest.mark.slow
-def test_stamps_of_an_order_decide_and_what_was_lost_is_found_where_it_was_seen(
+def test_stamps_decide_the_order_and_unknown_operations_are_placed_where_observed(
     consistency: str,
 ) -> None:
     rng = random.Random(f"{SEED} {consistency}")
@@ -71,7 +71,7 @@ def test_stamps_of_an_order_decide_and_what_was_lost_is_found_where_it_was_seen(
 
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.slow
-def test_what_many_clients_lost_at_the_end_is_found(seed: int) -> None:
+def test_trailing_unknown_operations_of_many_clients_are_placed(seed: int) -> None:
     """A run of 50 clients, all of which lose the last operations that they had in flight."""
     rng = random.Random(seed)
     whole = bursting_history(rng, operations=2_000, sessions=50, keys=10, has_stamps=True)

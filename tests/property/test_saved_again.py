@@ -19,7 +19,7 @@ from tests.support.saved import FORMATS, WAYS
 
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.parametrize("format_name", FORMATS)
-def test_a_promise_is_kept_or_broken_however_the_file_was_saved(
+def test_the_verdict_does_not_depend_on_how_the_file_was_saved(
     format_name: str, way: str, tmp_path: Path
 ) -> None:
     model = find_model("fifo-queue" if format_name == "limo-hist" else "kv")
@@ -92,7 +92,7 @@ def damaged(data: bytes, rng: random.Random) -> bytes:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("format_name", FORMATS)
-def test_a_damaged_file_is_judged_or_refused_in_a_sentence(format_name: str) -> None:
+def test_a_damaged_file_is_checked_or_rejected_with_a_clear_error(format_name: str) -> None:
     model = find_model("fifo-queue" if format_name == "limo-hist" else "kv")
     whole = FORMATS[format_name]("green").encode()
     refused, longest = 0, 0

@@ -29,7 +29,7 @@ NAMES = ("append", "append", "append", "put", "delete", "get", "get", "get", "ca
 
 
 @pytest.mark.slow
-def test_the_search_agrees_with_trying_every_order() -> None:
+def test_the_search_agrees_with_brute_force() -> None:
     model, native, seen = find_model("kv"), native_search(), Counter[str]()
     assert native is not None
     for seed in range(COUNT):
@@ -50,7 +50,7 @@ def test_the_search_agrees_with_trying_every_order() -> None:
     assert min(seen["found"], seen["stuck"], seen["merged"]) > COUNT // 20, seen
 
 
-def test_texts_that_nobody_sees_do_not_multiply_the_work() -> None:
+def test_unread_strings_do_not_multiply_the_work() -> None:
     """Six appends at once, replaced unseen: many hundred texts, and one state."""
     model, native = find_model("kv"), native_search()
     assert native is not None

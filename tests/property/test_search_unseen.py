@@ -59,7 +59,7 @@ def history(rng: random.Random, operations_max: int) -> list[Operation]:
 
 
 @pytest.mark.slow
-def test_the_search_agrees_with_trying_every_order() -> None:
+def test_the_search_agrees_with_brute_force() -> None:
     model, rng = find_model("cas-register"), random.Random(SEED)
     merged, kinds = 0, dict.fromkeys(VerdictKind, 0)
     for _ in range(COUNT):
@@ -87,7 +87,7 @@ def broken_history() -> list[Operation]:
 
 
 @pytest.mark.slow
-def test_lost_writes_that_nobody_saw_do_not_multiply_the_work() -> None:
+def test_unobserved_writes_with_unknown_outcome_do_not_multiply_the_work() -> None:
     operations, model = broken_history(), find_model("cas-register")
     native = native_search()
     assert native is not None

@@ -145,7 +145,7 @@ def told_otherwise(events: Sequence[Event], *, is_late: bool) -> list[Event]:
     return told
 
 
-def test_recorders_of_other_habits_have_one_verdict_too() -> None:
+def test_streaming_and_batch_verdicts_agree_for_other_recording_conventions() -> None:
     rng, verdicts = random.Random(8), dict.fromkeys(VerdictKind, 0)
     for _ in range(200):
         name = rng.choice(list(LETTERS))
@@ -172,7 +172,7 @@ def test_thousands_of_small_random_streams() -> None:
 
 @pytest.mark.parametrize("crashed", [0.0, 0.1])
 @pytest.mark.parametrize("ask", [ask_cas_register, ask_unique_register])
-def test_what_an_atomic_object_answered_never_rings(crashed: float, ask: Ask) -> None:
+def test_histories_of_an_atomic_object_never_raise_an_alarm(crashed: float, ask: Ask) -> None:
     rng = random.Random(4)
     model = find_model("cas-register").with_initial(0)
     for processes in (2, 5):

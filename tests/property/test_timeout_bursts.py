@@ -77,7 +77,7 @@ def ask_set(rng, state):
 @pytest.mark.parametrize(
     "engine", [RetriedQueue(), pytest.param(ExactCollectionSearch(), marks=needs_native)]
 )
-def test_queues_with_resent_items_are_judged_as_by_trying_every_order(engine) -> None:
+def test_verdicts_on_queues_with_resent_items_match_brute_force(engine) -> None:
     answers = Counter(
         assert_right_answer(part, QUEUE, engine.judge(part, QUEUE))
         for part in small_histories(QUEUE, ask_queue, 400)
@@ -86,7 +86,7 @@ def test_queues_with_resent_items_are_judged_as_by_trying_every_order(engine) ->
     assert answers["refuted"] > 2 * BUDGET
 
 
-def test_sets_whose_updates_return_nothing_are_judged_as_by_trying_every_order() -> None:
+def test_verdicts_on_sets_whose_updates_return_nothing_match_brute_force() -> None:
     model, answers = Unsaid(frozenset({1})), Counter()
     for part in small_histories(model, ask_set, 200):
         answer = SilentElements().judge(part, model)

@@ -22,7 +22,7 @@ def play(floor: str, seed: int) -> Outcome:
 
 
 @pytest.mark.parametrize(("floor", "first"), [("core", 1), ("runtime", 5)])
-def test_replicas_find_it_and_nobody_else_does(
+def test_only_state_comparison_between_replicas_detects_the_divergence(
     floor: str, first: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """In one world of three; `first` is a seed that finds it."""

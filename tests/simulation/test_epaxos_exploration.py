@@ -21,13 +21,13 @@ def explore(core: type[EPaxos], asks: tuple[tuple[str, int], ...], depth: int) -
 
 
 @pytest.mark.parametrize("asks", [TWO_COORDINATORS, ONE_COORDINATOR])
-def test_nothing_is_lost_whatever_comes_when(asks: tuple[tuple[str, int], ...]) -> None:
+def test_nothing_is_lost_in_any_explored_schedule(asks: tuple[tuple[str, int], ...]) -> None:
     states = explore(EPaxos, asks, DEPTH)
     assert len(states) == DEPTH
     assert states[-1] > 10_000
 
 
-def test_what_is_wrong_is_found() -> None:
+def test_exploration_finds_injected_bugs() -> None:
     with pytest.raises(Broken, match="one has executed"):
         explore(MissesConflicts, TWO_COORDINATORS, 7)
     with pytest.raises(Broken, match="PreAccept"):
@@ -35,10 +35,10 @@ def test_what_is_wrong_is_found() -> None:
 
 
 @pytest.mark.parametrize("members", [5, 7])
-def test_larger_groups_agree_in_schedules_by_chance(members: int) -> None:
+def test_larger_groups_agree_in_random_schedules(members: int) -> None:
     assert walks(range(80), members=members) > 200
 
 
-def test_a_fast_quorum_that_is_too_small_shows_by_chance() -> None:
+def test_random_schedules_expose_a_fast_quorum_that_is_too_small() -> None:
     with pytest.raises(Broken, match="one has executed"):
         walks(range(100), members=5, core=FastQuorumTooSmall)

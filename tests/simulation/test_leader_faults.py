@@ -62,7 +62,9 @@ def test_a_leader_without_followers_answers_from_an_old_state(
 )
 @pytest.mark.parametrize("replicas", [1, 2])
 @pytest.mark.slow
-def test_where_nobody_else_can_lead_nothing_happens(kind: Kind, replicas: int) -> None:
+def test_a_leader_fault_has_no_effect_if_no_other_replica_can_lead(
+    kind: Kind, replicas: int
+) -> None:
     outcome = run(world(kind, replicas=replicas))
     assert outcome.failure is None
     assert kind.value not in outcome.effects

@@ -32,7 +32,7 @@ SOON = (
     [*(("core", seed) for seed in range(16)), *(("runtime", seed) for seed in range(3))],
 )
 @pytest.mark.parametrize("protocol", ["epaxos", "spaxos"])
-def test_a_world_ends_well(protocol: str, floor: str, seed: int) -> None:
+def test_a_leaderless_scenario_passes(protocol: str, floor: str, seed: int) -> None:
     there = find_simulator(floor)
     outcome = there.run(there.draw_world(seed, Size(protocol=protocol)))
     assert outcome.failure is None
@@ -44,7 +44,7 @@ def test_a_world_ends_well(protocol: str, floor: str, seed: int) -> None:
     [("epaxos", 40, SOON), ("spaxos", 100, tuple(bug.name for bug in SPAXOS.mutants))],
     ids=["epaxos", "spaxos"],
 )
-def test_planted_bugs_are_found(protocol: str, budget: int, names: tuple[str, ...]) -> None:
+def test_injected_bugs_are_found(protocol: str, budget: int, names: tuple[str, ...]) -> None:
     named = [word for name in names for word in ("--mutant", name)]
     options = ["--protocol", protocol, "--budget", str(budget), "--jobs", "1", "--json"]
     result = CliRunner().invoke(mutants, [*options, *named], standalone_mode=False)

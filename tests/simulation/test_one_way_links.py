@@ -104,24 +104,24 @@ def play(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("first", [1, 2, 3])
-def test_three_replicas_come_to_terms_with_every_set_of_cut_links(first: int) -> None:
+def test_three_replicas_tolerate_every_set_of_cut_links(first: int) -> None:
     for cuts in all_cuts(3):
         play(cuts, first=first, replicas=3)
 
 
-def test_five_replicas_come_to_terms_with_cut_links() -> None:
+def test_five_replicas_tolerate_cut_links() -> None:
     for number, cuts in enumerate(some_cuts(5, seed=0, count=12)):
         play(cuts, first=number % 5 + 1, replicas=5)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("replicas", [4, 5])
-def test_more_replicas_come_to_terms_with_many_sets_of_cut_links(replicas: int) -> None:
+def test_larger_clusters_tolerate_many_sets_of_cut_links(replicas: int) -> None:
     for number, cuts in enumerate(some_cuts(replicas, seed=1, count=300)):
         play(cuts, first=number % replicas + 1, replicas=replicas)
 
 
-def test_without_asking_first_one_deaf_follower_deposes_every_leader() -> None:
+def test_without_pre_vote_a_follower_that_receives_nothing_deposes_every_leader() -> None:
     deaf = ((1, 3), (2, 3))
     play(deaf, first=1, replicas=3)
     with pytest.raises(AssertionError, match="deposed"):

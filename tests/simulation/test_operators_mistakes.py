@@ -50,7 +50,9 @@ def test_a_mistake_is_survived(floor: str, kind: Kind) -> None:
 
 @pytest.mark.parametrize("floor", ["core", "runtime"])
 @pytest.mark.parametrize("protocol", ["epaxos", "spaxos"])
-def test_an_old_copy_is_noticed_where_nobody_leads(floor: str, protocol: str) -> None:
+def test_a_stale_data_directory_is_detected_in_a_leaderless_protocol(
+    floor: str, protocol: str
+) -> None:
     # With this seed it votes between copy and mistake.
     copied = structs.replace(world(Kind.RESTORE_COPY, protocol), seed=2)
     outcome = find_simulator(floor).run(copied)
@@ -98,7 +100,7 @@ def test_a_data_dir_may_be_corrected_before_the_second_cluster_is_founded() -> N
 
 
 @pytest.mark.parametrize("amount", [0, 1])
-def test_nobody_lets_in_who_looks_for_another_replica(amount: int) -> None:
+def test_a_replica_rejects_a_link_meant_for_another_replica(amount: int) -> None:
     mistaken = world(Kind.MISTYPE_ADDRESS)
     fault = structs.replace(mistaken.faults[0], amount=amount)
     mistaken = structs.replace(mistaken, faults=(fault,), is_founded=False)
@@ -113,7 +115,7 @@ def test_nobody_lets_in_who_looks_for_another_replica(amount: int) -> None:
 
 @pytest.mark.parametrize("target", [1, 2, 3])
 @pytest.mark.parametrize("protocol", ["multipaxos", "epaxos", "spaxos"])
-def test_a_copy_of_a_running_replica_is_noticed_whoever_proposes(
+def test_a_copy_of_a_running_replica_is_detected_regardless_of_the_proposer(
     protocol: str, target: int
 ) -> None:
     """Whoever proposes tells nobody else of its own votes."""
@@ -124,7 +126,7 @@ def test_a_copy_of_a_running_replica_is_noticed_whoever_proposes(
     assert outcome.effects["old-copy-noticed"] > 0
 
 
-def test_a_replica_notices_an_old_copy_by_what_it_has_written_down() -> None:
+def test_a_replica_detects_a_stale_data_directory_from_its_own_records() -> None:
     # With this seed it is stopped, and its machine goes on.
     planted = structs.replace(world(Kind.RESTORE_COPY), seed=2, mutant="forgets-itself")
     failure = find_simulator("runtime").run(planted).failure
@@ -133,19 +135,19 @@ def test_a_replica_notices_an_old_copy_by_what_it_has_written_down() -> None:
 
 
 @pytest.mark.parametrize("seed", [900292, 900326])
-def test_a_disk_that_fails_while_a_replica_starts_is_no_mistake_of_its_own(seed: int) -> None:
+def test_a_disk_failure_during_startup_is_not_blamed_on_the_replica(seed: int) -> None:
     """A bit flips when it has read its journal; and one that was wiped is started again after a failed read."""
     simulator = find_simulator("runtime")
     assert simulator.run(simulator.draw_world(seed, Size(protocol="spaxos"))).failure is None
 
 
-def test_who_has_voted_with_an_old_copy_has_no_right_directory_any_more() -> None:
+def test_a_scenario_in_which_a_replica_votes_from_a_stale_directory_passes() -> None:
     simulator = find_simulator("core")
     assert simulator.run(simulator.draw_world(910057, Size(protocol="spaxos"))).failure is None
 
 
 @pytest.mark.parametrize("seed", [801589, 801700])
-def test_who_begins_beside_a_lost_disk_does_not_take_its_own_for_lost(seed: int) -> None:
+def test_a_new_replica_does_not_mistake_a_peers_lost_disk_for_its_own(seed: int) -> None:
     """Some have begun, and one of them has lost its disk: it does not know the directories of the others."""
     simulator = find_simulator("core")
     assert simulator.run(simulator.draw_world(seed, Size())).failure is None
@@ -159,7 +161,7 @@ def test_an_old_copy_that_several_notice_is_replaced_once() -> None:
 @pytest.mark.parametrize(
     ("mutant", "rule"), [("", None), ("full-is-broken", "refuses a good disk")]
 )
-def test_a_full_disk_ends_no_replica(mutant: str, rule: str | None) -> None:
+def test_a_full_disk_does_not_stop_a_replica(mutant: str, rule: str | None) -> None:
     full = structs.replace(world(Kind.FILL_DISK), is_founded=False, snapshot_slots=3, mutant=mutant)
     outcome = find_simulator("runtime").run(full)
     assert (outcome.failure and outcome.failure.rule) == rule
@@ -214,7 +216,7 @@ def test_a_link_that_leads_nowhere_is_opened_anew(mutant: str, rule: str | None)
 
 
 @pytest.mark.parametrize("protocol", ["multipaxos", "mdl", "epaxos"])
-def test_who_reaches_one_replica_only_is_served(protocol: str) -> None:
+def test_a_client_that_reaches_only_one_replica_is_served(protocol: str) -> None:
     """With a leader, mostly by way of a follower."""
     calm = structs.replace(
         world(Kind.LOSE_DISK, protocol), faults=(), is_founded=False, remote=3, operations=6
@@ -227,14 +229,14 @@ def test_who_reaches_one_replica_only_is_served(protocol: str) -> None:
         ]
 
 
-def test_who_reaches_one_machine_only_is_served_by_all_shards() -> None:
+def test_a_client_that_reaches_only_one_machine_is_served_by_all_shards() -> None:
     """The simulator had kept another machine for each shard, and cut both off for the others."""
     calm = structs.replace(world(Kind.LOSE_DISK, "mdl"), faults=(), is_founded=False, operations=6)
     shared = structs.replace(calm, shards=2, shared_machines=True, coordination="fast", remote=3)
     assert find_simulator("runtime").run(shared).failure is None
 
 
-def test_who_is_written_into_the_files_of_a_cluster_that_never_served_is_a_member() -> None:
+def test_a_replica_added_to_the_config_before_bootstrap_is_a_member() -> None:
     """Seed 201000 of 22af5d6: all five had begun together, and the simulator knew of three."""
     mistaken = world(Kind.EDIT_MEMBERS)
     crash = Fault(number=2, kind=Kind.CRASH, at=1 * MS, target=1, until=900 * MS)
@@ -243,7 +245,7 @@ def test_who_is_written_into_the_files_of_a_cluster_that_never_served_is_a_membe
 
 
 @pytest.mark.parametrize("seed", [210020, 210032])
-def test_a_client_who_reaches_one_of_many_is_served(seed: int) -> None:
+def test_a_client_that_reaches_one_of_many_replicas_is_served(seed: int) -> None:
     """Of 1211a42. In 210020 that one was no member, which was the simulator's mistake.
 
     In 210032 the client had forgotten that nobody answers for the leader when it had tried all others.
@@ -269,7 +271,7 @@ def test_a_client_who_reaches_one_of_many_is_served(seed: int) -> None:
         ("runtime", "never-dials-anew", 3),
     ],
 )
-def test_a_rule_that_is_gone_is_missed(floor: str, mutant: str, seed: int) -> None:
+def test_removing_a_rule_makes_its_seed_fail(floor: str, mutant: str, seed: int) -> None:
     simulator = find_simulator(floor)
     planted = simulator.draw_world(
         seed, Size(mutant=mutant, operations=40 if floor == "runtime" else None)

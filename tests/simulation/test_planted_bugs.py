@@ -70,7 +70,7 @@ OF_SNAPSHOTS: Final = {"M18", "M19", "S7", "S8", "S9", "S10", "S11"}
 """What takes a snapshot or a lost disk, which no script has: the simulator finds them."""
 
 
-def test_there_is_a_script_for_every_planted_bug_in_a_replica() -> None:
+def test_every_injected_replica_bug_has_a_script() -> None:
     planted = {
         name
         for name, bug in MUTANTS.items()
@@ -85,11 +85,11 @@ def test_there_is_a_script_for_every_planted_bug_in_a_replica() -> None:
 
 
 @pytest.mark.parametrize("name", SCRIPTS)
-def test_the_checker_refuses_what_clients_saw_of(name: str) -> None:
+def test_the_checker_rejects_the_history_of_each_injected_bug(name: str) -> None:
     assert SCRIPTS[name](MUTANTS[name]).verdict() is VerdictKind.NOT_LINEARIZABLE
 
 
 @pytest.mark.parametrize("name", SCRIPTS)
-def test_the_same_script_accuses_nobody_without(name: str) -> None:
+def test_the_same_script_passes_without_the_injected_bug(name: str) -> None:
     """In some, nobody is answered unless the bug is there: then there is nothing to judge."""
     assert SCRIPTS[name](NO_BUG).verdict() is not VerdictKind.NOT_LINEARIZABLE

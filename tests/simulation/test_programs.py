@@ -159,7 +159,7 @@ def test_virtual_time_costs_no_real_time() -> None:
     assert time.monotonic() - began < 5
 
 
-def test_whoever_waits_for_ever_ends_with_the_virtual_time() -> None:
+def test_a_program_that_waits_forever_ends_at_the_virtual_time_limit() -> None:
     async def main(_: Simulation) -> None:
         await trio.sleep_forever()
 
@@ -167,7 +167,7 @@ def test_whoever_waits_for_ever_ends_with_the_virtual_time() -> None:
         simulate(main, seed=1, limit_s=10)
 
 
-def test_an_error_of_a_program_ends_the_run_bare_and_names_the_seed() -> None:
+def test_a_program_error_propagates_unwrapped_and_names_the_seed() -> None:
     async def program(_: Life) -> None:
         await trio.sleep(1)
         raise KeyError("lost")
@@ -181,7 +181,7 @@ def test_an_error_of_a_program_ends_the_run_bare_and_names_the_seed() -> None:
     assert "seed 77" in "".join(caught.value.__notes__)
 
 
-def test_what_was_synced_survives_a_crash_and_the_rest_does_not() -> None:
+def test_only_synced_data_survives_a_crash() -> None:
     async def program(life: Life) -> None:
         file = life.disk.open(LOG)
         seen.append(file.read())
@@ -207,7 +207,7 @@ def test_what_was_synced_survives_a_crash_and_the_rest_does_not() -> None:
     assert seen == [b"", b"syncedwritten", b"syncedwrittensynced"]
 
 
-def test_the_dead_change_nothing() -> None:
+def test_cleanup_code_on_a_crashed_host_has_no_effect() -> None:
     """A crash cancels tasks, and cancelled tasks run their `finally` blocks."""
 
     async def program(life: Life) -> None:
@@ -278,7 +278,7 @@ def test_a_crash_in_the_middle_of_a_sync_finds_it_not_done() -> None:
     assert set(lengths) == {0, 1}, "synced but not yet answered happens too"
 
 
-def test_a_paused_host_does_nothing_and_then_all_of_it() -> None:
+def test_a_paused_host_does_nothing_until_it_resumes_and_catches_up() -> None:
     async def program(_: Life) -> None:
         while True:
             await trio.sleep(0.1)

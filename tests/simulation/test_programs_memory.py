@@ -180,7 +180,7 @@ WAYS: dict[str, Callable[[], int]] = {
 
 @quietly
 @pytest.mark.parametrize("way", WAYS)
-def test_each_life_remembers_its_own_calls_only(way: str) -> None:
+def test_each_incarnation_remembers_only_its_own_calls(way: str) -> None:
     async def program(life: Life) -> None:
         for _ in range(3):
             calls.append((life.name, life.number, WAYS[way]()))
@@ -216,7 +216,7 @@ async def crash_and_restart(world: Simulation, *names: str) -> None:
     await trio.sleep(1)
 
 
-def test_the_test_sees_what_all_lives_have_collected() -> None:
+def test_the_test_sees_data_collected_by_all_incarnations() -> None:
     """Nobody is warned of it either: hosts fill these, and do not read them."""
 
     async def program(life: Life) -> None:
@@ -288,7 +288,7 @@ LOCK, LOG, NUMBERS, DONE = trio.Lock(), StringIO(), array("q"), trio.Event()
 LOCAL = threading.local()
 
 
-def test_what_cannot_be_exchanged_is_named() -> None:
+def test_state_that_cannot_be_isolated_between_hosts_is_named() -> None:
     """Servers that wait for each other's lock, or read each other's log, do so nowhere else."""
 
     async def program(_: Life) -> None:
@@ -315,7 +315,7 @@ def test_what_cannot_be_exchanged_is_named() -> None:
     simulate(main, seed=1, shared=[LOCK, LOG, NUMBERS, LOCAL])  # a warning would be an error
 
 
-def test_a_failure_is_told_what_hosts_did_not_share() -> None:
+def test_a_failure_reports_the_state_that_hosts_did_not_share() -> None:
     async def program(_: Life) -> None:
         number()
         await trio.sleep_forever()
@@ -354,7 +354,7 @@ async def count_in_main(world: Simulation) -> None:
         raise LookupError("too many")
 
 
-def test_what_main_keeps_from_run_to_run_is_named_when_a_seed_goes_another_way() -> None:
+def test_state_kept_between_runs_is_named_when_a_seed_diverges() -> None:
     global TOTAL  # noqa: PLW0603 - as it was
     TOTAL = 0
     simulate(count_in_main, seed=1)

@@ -59,7 +59,7 @@ def test_bytes_arrive_in_order_and_whole() -> None:
     run(main)
 
 
-def test_a_sender_waits_for_a_reader_who_does_not_read() -> None:
+def test_a_sender_blocks_while_the_receiver_does_not_read() -> None:
     async def main(world: Simulation) -> None:
         world.host("server").start(silent)
         sent = 0
@@ -74,7 +74,7 @@ def test_a_sender_waits_for_a_reader_who_does_not_read() -> None:
     run(main)
 
 
-def test_nobody_listens() -> None:
+def test_connecting_fails_without_a_listener() -> None:
     async def main(world: Simulation) -> None:
         world.host("server")
         with pytest.raises(OSError, match="failed") as caught:
@@ -192,7 +192,7 @@ def test_one_port_has_a_listener_for_each_address() -> None:
     assert answers == ["127.0.0.1", "::1", "server"]
 
 
-def test_the_dead_are_not_heard_of_until_somebody_speaks_to_them() -> None:
+def test_a_peers_crash_is_noticed_only_after_sending_to_it() -> None:
     async def main(world: Simulation) -> None:
         server = world.host("server")
         server.start(echo)
@@ -239,7 +239,7 @@ def test_a_cut_stalls_and_a_short_one_loses_nothing() -> None:
     run(main)
 
 
-def test_a_long_cut_breaks_the_connection_of_whoever_sends() -> None:
+def test_a_long_cut_breaks_the_senders_connection() -> None:
     async def main(world: Simulation) -> None:
         world.host("server").start(echo)
         stream = await trio.open_tcp_stream("server", 7)
@@ -251,7 +251,7 @@ def test_a_long_cut_breaks_the_connection_of_whoever_sends() -> None:
     run(main)
 
 
-def test_mending_takes_back_an_isolation_too() -> None:
+def test_healing_also_undoes_an_isolation() -> None:
     async def main(world: Simulation) -> None:
         world.host("server").start(echo)
         world.isolate("server")
@@ -263,7 +263,7 @@ def test_mending_takes_back_an_isolation_too() -> None:
 
 
 @pytest.mark.parametrize("name", ["isolate", "mine"])
-def test_cuts_are_mended_by_name(name: str) -> None:
+def test_cuts_are_healed_by_name(name: str) -> None:
     async def main(world: Simulation) -> None:
         world.host("server").start(echo)
         world.isolate("server", name=name)
@@ -278,7 +278,7 @@ def test_cuts_are_mended_by_name(name: str) -> None:
     run(main)
 
 
-def test_nobody_connects_across_a_cut_until_it_is_mended() -> None:
+def test_no_connection_crosses_a_cut_until_it_is_healed() -> None:
     async def main(world: Simulation) -> None:
         world.host("server").start(echo)
         world.cut("outside", "server")
@@ -330,7 +330,7 @@ def test_a_closed_stream_says_so() -> None:
     run(main)
 
 
-def test_taking_a_fault_out_leaves_what_others_draw() -> None:
+def test_removing_a_fault_does_not_change_the_timing_of_other_links() -> None:
     """The messages of one link do not depend on what is cut elsewhere."""
 
     def arrivals(*, cut: bool) -> list[float]:
@@ -361,7 +361,7 @@ def test_taking_a_fault_out_leaves_what_others_draw() -> None:
     assert arrivals(cut=False) == arrivals(cut=True)
 
 
-def test_a_connection_breaks_behind_what_was_heard_and_its_sender_cannot_know() -> None:
+def test_a_connection_can_break_after_delivery_without_the_sender_knowing() -> None:
     """What a duplicate is over TCP: it comes once, but whoever sent it has to ask again."""
 
     async def serve(_: Life) -> None:

@@ -63,7 +63,7 @@ def test_a_host_has_its_own_clocks() -> None:
     assert shown == [pytest.approx(seconds) for seconds in (10, 3610, 10, 3610)]
 
 
-def test_chance_is_decided_by_the_seed() -> None:
+def test_randomness_is_determined_by_the_seed() -> None:
     async def main(_: Simulation) -> tuple[object, ...]:
         return os.urandom(9), random.getrandbits(64), random.Random().random(), uuid.uuid4()
 
@@ -93,7 +93,7 @@ def test_the_random_module_is_as_before_after_a_run() -> None:
     ],
     ids=["trio socket", "socket", "subprocess", "run_process", "sleep", "open_file"],
 )
-def test_what_cannot_repeat_is_refused(
+def test_nondeterministic_calls_are_rejected(
     module: ModuleType, name: str, arguments: tuple[object, ...]
 ) -> None:
     async def main(_: Simulation) -> None:
@@ -174,7 +174,7 @@ def test_a_host_does_nothing_to_the_real_machine(act: Callable[[], object], tmp_
     [lambda: trio.Path("/log").exists(), lambda: Path("/log").read_text()],
     ids=["trio.Path.exists", "read_text"],
 )
-def test_what_is_on_the_simulated_disk_is_not_looked_for_on_the_real_one(
+def test_simulated_files_are_not_looked_up_on_the_real_disk(
     look: Callable[[], object],
 ) -> None:
     async def program(life: Life) -> None:
@@ -198,7 +198,7 @@ def test_a_real_file_that_a_host_writes_is_named(tmp_path: Path) -> None:
     assert (tmp_path / "log").read_text() == "kept"
 
 
-def test_what_a_host_changes_for_the_whole_process_is_named(
+def test_process_wide_changes_by_a_host_are_named(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setenv("GONG_TEST", "before")
@@ -309,7 +309,7 @@ def test_a_host_has_its_own_day(today: Callable[[], object]) -> None:
     assert type(days[0]) in (dt.datetime, date), "such as all others are"
 
 
-def test_whatever_the_module_time_says_repeats() -> None:
+def test_the_time_module_is_deterministic() -> None:
     async def program(_: Life) -> None:
         said.append(
             (

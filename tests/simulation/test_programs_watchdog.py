@@ -142,7 +142,7 @@ def test_a_loop_in_a_thread_ends_the_run_and_leaves_no_thread() -> None:
 
 
 @pytest.mark.slow
-def test_much_work_at_one_instant_is_no_loop() -> None:
+def test_much_work_at_one_instant_is_not_reported_as_a_loop() -> None:
     async def work(life: Life) -> None:
         del life
         for _ in range(5):
@@ -153,7 +153,7 @@ def test_much_work_at_one_instant_is_no_loop() -> None:
     run(work)
 
 
-def test_after_a_hung_run_another_one_is_as_ever() -> None:
+def test_a_run_after_a_hung_run_works_normally() -> None:
     async def rest(life: Life) -> None:
         await trio.sleep(life.number)
 
@@ -176,7 +176,7 @@ class _Rings:
             signal.raise_signal(signal.SIGVTALRM)
 
 
-def test_an_alarm_that_rings_while_the_run_clears_up_leaves_nothing_behind(
+def test_an_alarm_during_cleanup_leaves_nothing_behind(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """It ended the clearing up half-way: all that ran in this process later had no threads."""
@@ -198,7 +198,7 @@ def test_an_alarm_that_rings_while_the_run_clears_up_leaves_nothing_behind(
         signal.signal(signal.SIGVTALRM, unheard)
 
 
-def test_an_alarm_that_is_heard_late_gives_the_run_its_time_to_end() -> None:
+def test_an_alarm_that_is_handled_late_gives_the_run_time_to_end() -> None:
     """It goes on ringing while the thread waits, and the next time may be near."""
     watchdog = Watchdog(lambda: 0, lambda _: None, stuck_s=100)
 

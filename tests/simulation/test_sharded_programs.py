@@ -71,7 +71,7 @@ def shard_at(event: Event) -> int:
 
 
 @pytest.mark.parametrize("shared", [False, True])
-def test_a_calm_world_answers_everything(shared: bool) -> None:
+def test_every_request_is_answered_in_a_scenario_without_faults(shared: bool) -> None:
     outcome = run(world(shared_machines=shared))
     assert (outcome.failure, outcome.undecided, outcome.crashes) == (None, "", 0)
     assert outcome.completed == outcome.operations == 90 + 3 * 4, "and each client reads every key"
@@ -109,7 +109,7 @@ def test_the_leader_of_one_shard_is_lost() -> None:
         assert [shard_at(event) for event in crashes(trace)] == [shard]
 
 
-def test_with_a_machine_goes_a_replica_of_each_shard() -> None:
+def test_losing_a_machine_loses_a_replica_of_each_shard() -> None:
     trace = Trace(is_kept=True)
     outcome = run(world(fault(Kind.CRASH, target=5), shared_machines=True), trace=trace)
     assert outcome.failure is None
@@ -139,7 +139,7 @@ def test_with_a_machine_goes_a_replica_of_each_shard() -> None:
     ],
     ids=lambda value: f"{value.kind.value}-{value.shard}",
 )
-def test_what_befalls_leaders_and_machines_bites_and_is_survived(
+def test_leader_and_machine_faults_take_effect_and_are_survived(
     struck: Fault, shared: bool
 ) -> None:
     outcome = run(world(struck, shared_machines=shared))
@@ -147,7 +147,7 @@ def test_what_befalls_leaders_and_machines_bites_and_is_survived(
     assert outcome.effects[struck.kind.value] > 0
 
 
-def test_a_cut_between_shards_spares_their_insides() -> None:
+def test_a_cut_between_shards_spares_links_within_each_shard() -> None:
     trace = Trace(is_kept=True)
     cut = fault(Kind.CUT_SHARDS, shard=1, amount=1)
     outcome = run(world(cut), trace=trace)
@@ -158,14 +158,14 @@ def test_a_cut_between_shards_spares_their_insides() -> None:
     assert all(len({(int(n) - 1) // 3 for n in way.split() if n.isdigit()}) == 2 for way in ways)
 
 
-def test_what_one_process_cannot_read_stops_all_its_replicas() -> None:
+def test_a_read_error_in_a_process_stops_all_its_replicas() -> None:
     crash = structs.replace(fault(Kind.CRASH, target=2), number=2)
     outcome = run(world(fault(Kind.FAIL_READ, at=800 * MS, target=5), crash, shared_machines=True))
     assert outcome.failure is None
     assert outcome.effects["fail-read"] == outcome.effects["stopped-by-disk"] == 1
 
 
-def test_a_damaged_machine_is_done_without() -> None:
+def test_the_cluster_continues_without_a_damaged_machine() -> None:
     flip = structs.replace(fault(Kind.FLIP_BIT, at=1000 * MS, target=4), number=2)
     outcome = run(world(flip, fault(Kind.CRASH, at=1100 * MS), shared_machines=True))
     assert (outcome.failure, outcome.unavailable) == (None, False)
@@ -179,7 +179,7 @@ def test_keys_are_looked_for_where_they_belong() -> None:
         assert [shard_of(key, shards) for key in keys] == [*range(shards), *range(shards)]
 
 
-def test_a_seed_is_one_world_whatever_the_process() -> None:
+def test_a_seed_gives_the_same_scenario_in_every_process() -> None:
     seeds = (3, 4, 5)
     here = [run(draw_world(seed, MDL)).trace_hash for seed in seeds]
     for hash_seed, order in (("1", seeds), ("2", seeds[::-1])):
@@ -195,7 +195,7 @@ def test_a_seed_is_one_world_whatever_the_process() -> None:
 
 
 @pytest.mark.parametrize("coordination", ["fast", "durable"])
-def test_drawn_worlds_are_survived_and_their_faults_bite(coordination: str) -> None:
+def test_generated_scenarios_pass_and_their_faults_take_effect(coordination: str) -> None:
     seen: Counter[str] = Counter()
     size = structs.replace(MDL, coordination=coordination)
     for seed in range(SEEDS):
@@ -208,7 +208,7 @@ def test_drawn_worlds_are_survived_and_their_faults_bite(coordination: str) -> N
 
 @pytest.mark.parametrize("shards", [1, 3])
 @pytest.mark.parametrize("replicas", [1, 2, 5])
-def test_sizes_that_are_asked_for(shards: int, replicas: int) -> None:
+def test_scenarios_have_the_requested_size_and_pass(shards: int, replicas: int) -> None:
     drawn = draw_world(1, structs.replace(MDL, shards=shards, replicas=replicas))
     assert (drawn.shards, drawn.replicas) == (shards, replicas)
     outcome = run(drawn)
@@ -218,7 +218,7 @@ def test_sizes_that_are_asked_for(shards: int, replicas: int) -> None:
 @pytest.mark.parametrize(
     "mutant", ["forget-predecessor", "place-twice", "pass-failures", "vouch-for-first"]
 )
-def test_a_planted_bug_is_noticed_and_without_it_the_same_seed_does_not_fail(mutant: str) -> None:
+def test_a_seed_fails_with_its_injected_bug_and_passes_without_it(mutant: str) -> None:
     first = 71 if mutant == "vouch-for-first" else 0  # few runs of whole replicas show this one
     for seed in range(first, first + 60):
         if run(draw_world(seed, structs.replace(MDL, mutant=mutant))).failure is not None:

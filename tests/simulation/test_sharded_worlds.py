@@ -96,20 +96,20 @@ def in_another_process(*seeds: int, hash_seed: int) -> list[str]:
 
 
 @pytest.mark.slow
-def test_a_seed_is_one_world_whatever_the_process() -> None:
+def test_a_seed_gives_the_same_scenario_in_every_process() -> None:
     here = [run(draw_world(seed, MDL)).trace_hash for seed in (1, 2)]
     assert in_another_process(1, 2, hash_seed=1) == here
     assert in_another_process(2, 1, hash_seed=2) == here[::-1]
 
 
-def test_worlds_of_one_log_have_none_of_it() -> None:
+def test_unsharded_scenarios_have_no_shard_faults() -> None:
     for seed in range(20):
         world = draw_world(seed, Size())
         assert world.shards == 1
         assert not any(fault.kind in OF_SHARDS for fault in world.faults)
 
 
-def test_a_world_without_faults_answers_everything() -> None:
+def test_every_request_is_answered_in_a_scenario_without_faults() -> None:
     outcome = run(quiet(3))
     assert (outcome.failure, outcome.crashes) == (None, 0)
     assert outcome.completed == outcome.operations > 60, "all of them, and the last reads"
@@ -128,7 +128,7 @@ def test_both_leaders_are_lost_in_the_same_instant() -> None:
     assert outcome.completed == outcome.operations
 
 
-def test_a_cut_between_shards_spares_their_insides() -> None:
+def test_a_cut_between_shards_spares_links_within_each_shard() -> None:
     fault = Fault(number=1, kind=Kind.CUT_SHARDS, at=0, target=1, shard=1, amount=1)
     shards = [(1, 2), (3, 4), (5, 6)]
     cut = links_between(fault, shards)
@@ -137,7 +137,7 @@ def test_a_cut_between_shards_spares_their_insides() -> None:
     assert set(links_between(structs.replace(fault, amount=0), shards)) < set(cut)
 
 
-def test_while_shards_cannot_hear_each_other_clients_get_on_when_they_can_again() -> None:
+def test_clients_make_progress_after_a_partition_between_shards_heals() -> None:
     cut = Fault(
         number=1, kind=Kind.CUT_SHARDS, at=300 * MS, target=1, until=1300 * MS, shard=0, amount=1
     )
@@ -216,7 +216,7 @@ def test_disks_of_a_minority_of_each_shard_may_be_damaged() -> None:
     ] * 2
 
 
-def test_without_a_quorum_in_one_shard_nobody_is_blamed() -> None:
+def test_a_shard_without_a_quorum_is_not_reported_as_a_failure() -> None:
     faults = tuple(
         Fault(number=10 * target + n, kind=kind, at=at, target=target, until=at + 50 * MS)
         for target in (4, 5)
@@ -229,7 +229,7 @@ def test_without_a_quorum_in_one_shard_nobody_is_blamed() -> None:
 
 
 @pytest.mark.slow
-def test_worlds_that_end_well_are_decided_without_a_search(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_passing_scenarios_are_decided_without_a_search(monkeypatch: pytest.MonkeyPatch) -> None:
     """Half of them have readers whose queries stand in no log."""
     engines = []
 
@@ -250,7 +250,7 @@ def test_worlds_that_end_well_are_decided_without_a_search(monkeypatch: pytest.M
 
 @pytest.mark.slow
 @pytest.mark.parametrize("coordination", ["durable", "fast"])
-def test_worlds_of_the_swarm_are_survived_and_their_faults_bite(coordination: str) -> None:
+def test_swarm_scenarios_pass_and_their_faults_take_effect(coordination: str) -> None:
     seen: Counter[str] = Counter()
     size = structs.replace(MDL, coordination=coordination)
     for seed in range(SEEDS):
@@ -264,13 +264,13 @@ def test_worlds_of_the_swarm_are_survived_and_their_faults_bite(coordination: st
 @pytest.mark.slow
 @pytest.mark.parametrize("shards", [1, 2, 3])
 @pytest.mark.parametrize("replicas", [1, 2, 5])
-def test_sizes_that_are_asked_for(shards: int, replicas: int) -> None:
+def test_scenarios_have_the_requested_sizes(shards: int, replicas: int) -> None:
     for seed in range(4):
         outcome = run(draw_world(seed, structs.replace(MDL, shards=shards, replicas=replicas)))
         assert (outcome.failure, outcome.undecided) == (None, ""), seed
 
 
-def test_every_planted_bug_of_mdl_has_its_seed() -> None:
+def test_every_injected_mdl_bug_has_a_seed() -> None:
     assert set(FOUND_BY) == {name for name, bug in MUTANTS.items() if bug.protocol == "mdl"}
 
 

@@ -81,7 +81,7 @@ def in_another_process(script: str, *arguments: object, hash_seed: int) -> list[
 
 
 @pytest.mark.slow
-def test_a_seed_is_one_world_whatever_the_process_and_whatever_ran_before_it() -> None:
+def test_a_seed_gives_the_same_scenario_in_any_process_and_after_any_other_run() -> None:
     here = [run(draw_world(seed, Size())).trace_hash for seed in (7, 8, 9)]
     assert len(set(here)) == 3
     first = in_another_process(_IN_ANOTHER_PROCESS, 7, 8, 9, hash_seed=1)
@@ -97,7 +97,7 @@ def test_iterating_over_a_set_of_strings_in_a_core_is_noticed() -> None:
 
 
 @pytest.mark.slow
-def test_the_cluster_survives_and_every_kind_of_fault_bites_in_a_tenth_of_the_seeds() -> None:
+def test_the_cluster_survives_and_each_fault_kind_takes_effect_in_a_tenth_of_the_seeds() -> None:
     seen: Counter[str] = Counter()
     for seed in range(SEEDS):
         outcome = run(draw_world(seed, Size()))
@@ -116,7 +116,7 @@ def test_the_cluster_survives_and_every_kind_of_fault_bites_in_a_tenth_of_the_se
 
 @pytest.mark.slow
 @pytest.mark.parametrize("replicas", [1, 2, 9])
-def test_clusters_of_sizes_that_are_not_drawn(replicas: int) -> None:
+def test_clusters_of_sizes_that_seeds_do_not_generate_pass(replicas: int) -> None:
     for seed in range(12):
         outcome = run(draw_world(seed, Size(replicas=replicas)))
         assert (outcome.failure, outcome.undecided) == (None, ""), seed
@@ -132,7 +132,7 @@ def quiet(seed: int) -> World:
     return structs.replace(quick, rates=rates, faults=())
 
 
-def test_a_world_in_which_nothing_bit_says_so() -> None:
+def test_a_scenario_reports_when_no_fault_took_effect() -> None:
     outcome = run(quiet(3))
     assert (outcome.failure, outcome.effects, outcome.crashes) == (None, {}, 0)
 
@@ -150,7 +150,7 @@ def test_a_fault_that_is_taken_out_changes_nothing_before_it() -> None:
     assert before[0]
 
 
-def test_a_run_has_other_futures() -> None:
+def test_reseeding_changes_only_later_events() -> None:
     world, moment = draw_world(5, Size()), 500_000_000
     traces = {}
     for salt in (0, 1, 2):
@@ -161,7 +161,7 @@ def test_a_run_has_other_futures() -> None:
     assert len({trace.digest() for trace in traces.values()}) == 3
 
 
-def test_a_cluster_that_elects_nobody_is_stuck(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_cluster_that_elects_no_leader_is_stuck(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(MultiPaxos, "_on_tick", lambda _: None)
     outcome = run(quiet(4))
     assert outcome.failure is not None
@@ -200,7 +200,7 @@ def test_without_one_of_the_main_rules_a_seed_fails(rule: str) -> None:
 
 
 @pytest.mark.parametrize("count", [3, 4, 5, 7])
-def test_in_a_ring_everybody_hears_somebody_and_no_two_the_same(count: int) -> None:
+def test_in_a_ring_each_replica_hears_a_different_majority(count: int) -> None:
     members = [ReplicaId(n + 1) for n in range(count)]
     cut = ring(members)
     heard = {
@@ -210,7 +210,7 @@ def test_in_a_ring_everybody_hears_somebody_and_no_two_the_same(count: int) -> N
     assert len(set(heard.values())) == count
 
 
-def test_worlds_are_plain_data() -> None:
+def test_scenarios_are_plain_data() -> None:
     world = draw_world(12, Size(operations=500, replicas=5))
     assert World.from_json(world.to_json()) == world
     assert (world.operations, world.replicas) == (500, 5)

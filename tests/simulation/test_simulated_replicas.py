@@ -58,7 +58,7 @@ def fault(kind: Kind, *, at: int = 800 * MS, target: int = 1, **named: object) -
     return Fault(number=1, kind=kind, at=at, target=target, until=at + 300 * MS, **named)  # type: ignore[arg-type]
 
 
-def test_a_calm_world_answers_everything() -> None:
+def test_every_request_is_answered_in_a_scenario_without_faults() -> None:
     outcome = run(world())
     assert outcome.failure is None
     assert outcome.operations == outcome.completed == 78
@@ -90,7 +90,7 @@ def test_a_calm_world_answers_everything() -> None:
     ],
     ids=lambda value: value if isinstance(value, str) else value.where or value.kind.name.lower(),
 )
-def test_every_kind_of_fault_bites_and_is_survived(struck: Fault, effect: str) -> None:
+def test_every_kind_of_fault_takes_effect_and_is_survived(struck: Fault, effect: str) -> None:
     outcome = run(world(struck))
     assert outcome.failure is None
     assert outcome.effects[effect] > 0
@@ -123,7 +123,7 @@ def test_an_answer_from_a_state_older_than_the_query_is_seen(mutant: str, rule: 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", [Kind.CLOCK_STEP, Kind.CLOCK_STROBE])
-def test_a_wrong_wall_clock_bites_when_somebody_looks(kind: Kind) -> None:
+def test_a_wall_clock_fault_takes_effect_when_the_clock_is_read(kind: Kind) -> None:
     wrong = fault(kind, amount=SECOND, target=3)
     calm = run(world(wrong))
     assert calm.failure is None
@@ -135,7 +135,7 @@ def test_a_wrong_wall_clock_bites_when_somebody_looks(kind: Kind) -> None:
 
 
 @pytest.mark.slow
-def test_a_disk_that_cannot_be_read_once_is_started_from_at_the_second_try() -> None:
+def test_a_replica_starts_on_the_second_try_after_a_transient_read_error() -> None:
     crash = fault(Kind.CRASH)
     outcome = run(world(structs.replace(fault(Kind.FAIL_READ, at=700 * MS), number=2), crash))
     assert outcome.failure is None
@@ -143,7 +143,7 @@ def test_a_disk_that_cannot_be_read_once_is_started_from_at_the_second_try() -> 
 
 
 @pytest.mark.slow
-def test_a_damaged_replica_refuses_to_start_and_is_done_without() -> None:
+def test_a_damaged_replica_refuses_to_start_and_the_cluster_continues() -> None:
     flip = structs.replace(fault(Kind.FLIP_BIT, at=1000 * MS), number=2)
     outcome = run(world(flip, fault(Kind.CRASH, at=1100 * MS)))
     assert outcome.failure is None
@@ -152,14 +152,14 @@ def test_a_damaged_replica_refuses_to_start_and_is_done_without() -> None:
 
 
 @pytest.mark.slow
-def test_a_world_has_one_outcome_first_and_last_in_a_process() -> None:
+def test_a_scenario_has_the_same_outcome_when_run_first_or_last_in_a_process() -> None:
     worlds = [draw_world(seed, Size(operations=30)) for seed in (4, 5, 6)]
     first = [run(each) for each in worlds]
     assert [run(each) for each in reversed(worlds)] == first[::-1]
 
 
 @pytest.mark.slow
-def test_a_worker_plays_what_this_process_plays() -> None:
+def test_a_worker_process_simulates_the_same_run_as_this_process() -> None:
     size = Size(replicas=5)
     with open_executor(2, floor="runtime") as executor:
         batches = [executor.submit(run_seeds, "runtime", size, n, n + 2) for n in (3, 5)]
@@ -168,7 +168,7 @@ def test_a_worker_plays_what_this_process_plays() -> None:
 
 
 @pytest.mark.slow
-def test_a_world_has_one_outcome_in_another_process_with_another_hash_seed() -> None:
+def test_a_scenario_has_the_same_outcome_in_a_process_with_another_hash_seed() -> None:
     script = """
         from gong.harness.simulation.replicas import draw_world, run
         from gong.harness.simulation.worlds.world import Size
@@ -189,7 +189,7 @@ def test_a_world_has_one_outcome_in_another_process_with_another_hash_seed() -> 
 
 
 @pytest.mark.slow
-def test_the_trace_tells_what_happened() -> None:
+def test_the_trace_records_the_events_of_the_run() -> None:
     trace = Trace(is_kept=True)
     outcome = run(world(fault(Kind.CRASH)), trace=trace)
     assert outcome.trace_hash == trace.digest()
@@ -197,7 +197,7 @@ def test_the_trace_tells_what_happened() -> None:
     assert {"start", "serve", "send", "deliver", "note", "crash", "restart"} <= kinds
 
 
-def test_a_piece_of_a_stream_is_told_as_its_messages() -> None:
+def test_a_stream_chunk_is_described_by_its_messages() -> None:
     hello = PeerHello("test", ReplicaId(1), ReplicaId(2), 5)
     request = Request(ClientId(1), RequestNumber(2), RequestNumber(1), b"x")
     frames = [
@@ -238,7 +238,7 @@ def test_a_diagram_names_the_messages() -> None:
 
 
 @pytest.mark.slow
-def test_another_future_of_the_same_past() -> None:
+def test_reseeding_changes_only_later_events() -> None:
     past, future = Trace(is_kept=True), Trace(is_kept=True)
     run(world(), trace=past)
     run(structs.replace(world(), reseed=5, reseed_at=SECOND), trace=future)
@@ -251,14 +251,14 @@ def test_another_future_of_the_same_past() -> None:
 
 
 @pytest.mark.slow
-def test_drawn_worlds_are_survived() -> None:
+def test_generated_scenarios_pass() -> None:
     for seed in range(12):
         outcome = run(draw_world(seed, Size()))
         assert outcome.failure is None, f"seed {seed}: {outcome.failure}"
 
 
 @pytest.mark.slow
-def test_a_planted_bug_is_noticed() -> None:
+def test_an_injected_bug_is_detected() -> None:
     for mutant in ("no-fsync", "dedup-by-number-only", "half-is-enough"):
         outcomes = (run(draw_world(seed, Size(mutant=mutant))) for seed in range(10))
         assert any(outcome.failure is not None for outcome in outcomes), mutant
@@ -277,7 +277,7 @@ def test_a_planted_bug_is_noticed() -> None:
         ("count-duplicate-votes", "chosen by a quorum", 0),
     ],
 )
-def test_a_look_inside_notices_what_no_client_has_seen_yet(
+def test_internal_invariants_detect_a_bug_before_any_client_sees_it(
     mutant: str, rule: str, first_seed: int
 ) -> None:
     """Other rules may see it first in another world; no client does."""
@@ -319,12 +319,12 @@ def test_a_crash_at_a_failpoint_may_wait_for_a_write_that_can_be_torn() -> None:
     assert run(world(structs.replace(crash, amount=10**9))).crashes == 0
 
 
-def test_a_bug_of_the_other_floors_clients_cannot_be_planted_here() -> None:
+def test_a_client_bug_of_another_simulation_level_cannot_be_injected() -> None:
     with pytest.raises(ValueError, match="runs the real clients"):
         run(world(mutant="silence-is-failure"))
 
 
-def test_the_floor_is_found_by_its_name() -> None:
+def test_the_simulation_level_is_found_by_name() -> None:
     floor = find_simulator("runtime")
     assert floor.run is run
     assert floor.draw_world is draw_world

@@ -40,7 +40,7 @@ def with_slow_disks(seed: int, protocol: str) -> Outcome:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("protocol", ["multipaxos", "mdl"])
-def test_a_campaign_gets_the_time_that_disks_take(protocol: str) -> None:
+def test_election_timeouts_adapt_to_slow_disks(protocol: str) -> None:
     for seed in SEEDS:
         outcome = with_slow_disks(seed, protocol)
         assert (outcome.failure, outcome.undecided) == (None, ""), seed
@@ -48,7 +48,7 @@ def test_a_campaign_gets_the_time_that_disks_take(protocol: str) -> None:
 
 
 @pytest.mark.slow
-def test_without_that_nobody_leads_until_the_disks_are_quick(
+def test_without_backoff_no_leader_is_elected_until_the_disks_are_fast(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The planted bug: a campaign never gets more time than a silent leader."""

@@ -25,7 +25,7 @@ def run(seed: int, *, floor: str = "core") -> Outcome:
 
 
 @pytest.mark.parametrize(("floor", "seeds"), [("core", range(12)), ("runtime", range(2))])
-def test_worlds_of_it_end_well(floor: str, seeds: range) -> None:
+def test_toy_protocol_scenarios_pass(floor: str, seeds: range) -> None:
     outcomes = [run(seed, floor=floor) for seed in seeds]
     assert [outcome.failure for outcome in outcomes] == [None for _ in seeds]
     assert sum(outcome.crashes for outcome in outcomes) > len(seeds) // 2

@@ -21,7 +21,7 @@ def words(text: str) -> list[str]:
     return re.sub(r"\b\d+\.\d\d s\b", "0.00 s", text).split()
 
 
-def test_its_history_is_judged_as_it_says(
+def test_the_readme_history_gets_the_stated_verdict(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)

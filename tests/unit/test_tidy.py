@@ -117,7 +117,7 @@ def test_a_golden_file_opens_with_why() -> None:
 
 
 @pytest.mark.parametrize("pattern", _BANNED, ids=list(_BANNED.values()))
-def test_what_must_not_appear_does_not(pattern: str) -> None:
+def test_forbidden_text_does_not_appear(pattern: str) -> None:
     texts = ((path, path.read_text(errors="replace")) for path in sources())
     found = [
         f"{name(path)}:{text.count(chr(10), 0, match.start()) + 1}: {match[0]}"

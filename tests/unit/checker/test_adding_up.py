@@ -85,14 +85,14 @@ REFUSED = owned(
          "mutex", (1,), [values(0)]),
     ],
 )  # fmt: skip
-def test_an_innocent_history_is_not_convicted(
+def test_a_violation_certificate_for_a_correct_history_is_rejected(
     history: list[Operation], model: str, core: tuple[int, ...], steps: list[Step]
 ) -> None:
     assert check(history, find_model(model)).kind is VerdictKind.LINEARIZABLE
     assert reason(history, model, core, *steps)
 
 
-def test_a_sum_stands_for_all_that_came_before() -> None:
+def test_a_sum_summarizes_all_earlier_adds_in_a_certificate() -> None:
     rows: list[Row] = [("add", 3, None, 2 * n, 2 * n + 1) for n in range(100)]
     history = timeline(*rows, ("read", None, 290, 200, 201))
     proof = claim(history, "counter", (100,), Step(rule=Rule.SETTLED, keep=()))
@@ -116,11 +116,11 @@ def test_a_lock_is_counted_however_long_it_was_in_use() -> None:
 @pytest.mark.parametrize(
     "step", [Step(rule=Rule.AFTER, operation=2), values(1), Step(rule=Rule.IDLE, operations=(1,))]
 )
-def test_of_a_number_no_other_rule_may_conclude_a_state(step: Step) -> None:
+def test_no_other_rule_may_infer_a_state_after_a_counting_step(step: Step) -> None:
     assert reason(LOCK, "mutex", (1,), counted(0), step)
 
 
-def test_what_only_looked_goes_first_and_is_no_element() -> None:
+def test_observers_must_be_removed_before_a_counting_step() -> None:
     history = timeline(("add", 1, True, 0, 1), ("read", None, [1], 2, 3), ("add", 1, True, 4, 5))
     assert reason(history, "set", (2,), counted(0))
     proof = claim(history, "set", (2,), observers(1), counted(0))

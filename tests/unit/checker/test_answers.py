@@ -68,7 +68,7 @@ def test_all_engines_read_an_answer_in_the_same_way(name: str, f: str) -> None:
 
 
 @pytest.mark.parametrize(("name", "f"), CHANGES)
-def test_no_answer_is_passed_over_in_silence(name: str, f: str) -> None:
+def test_no_response_is_silently_ignored(name: str, f: str) -> None:
     """Unless it says nothing, it decides, or it is refused, or it is named."""
     model, argument = find_model(name), ARGUMENTS.get(f, 1)
     for output in ANSWERS:
@@ -98,7 +98,7 @@ def test_a_cas_without_a_false_succeeded(done: object) -> None:
 
 
 @pytest.mark.parametrize("found", [4, 1, 0, "OK", [1, 2, 3]])
-def test_a_cas_whose_answer_is_a_riddle_is_refused(found: object) -> None:
+def test_a_cas_with_an_ambiguous_result_is_rejected(found: object) -> None:
     """A 4 may be the value that it made, or the one that it found."""
     with pytest.raises(OperationError, match=r"cas returned .*, expected true, or false"):
         _judged("cas-register", 1, ("cas", [3, 4], found), ("read", None, 1))
@@ -118,7 +118,7 @@ def test_a_delete_that_answered_false_found_nothing() -> None:
 @pytest.mark.parametrize(
     ("name", "f"), [c for c in CHANGES if MODELS[c[0]].answers[c[1]] is Answer.DONE]
 )
-def test_false_may_mean_that_it_did_not_happen(name: str, f: str) -> None:
+def test_a_false_result_can_mean_that_the_operation_had_no_effect(name: str, f: str) -> None:
     """A full queue, say: whoever records it has to say whether it is a fail."""
     with pytest.raises(
         OperationError, match=r"returned false.*an operation that had no effect as f"
@@ -146,14 +146,16 @@ def test_false_may_mean_that_it_did_not_happen(name: str, f: str) -> None:
     ids=repr,
 )
 @pytest.mark.parametrize(("name", "f"), CHANGES)
-def test_words_may_say_that_it_did_not_happen(name: str, f: str, answer: object) -> None:
+def test_a_failure_string_can_mean_that_the_operation_had_no_effect(
+    name: str, f: str, answer: object
+) -> None:
     """Taken for a success, such a write would accuse whoever still reads the value before it."""
     for engine in ("auto", "reference"):
         history = timeline((f, ARGUMENTS.get(f, 1), answer, 0, 1))
         assert re.search(rf"{f} returned .*, expected ", _said(history, name, engine))
 
 
-def test_other_words_say_that_it_happened() -> None:
+def test_other_strings_mean_that_the_operation_took_effect() -> None:
     for answer in (
         "OK",
         "ok",
@@ -168,13 +170,13 @@ def test_other_words_say_that_it_happened() -> None:
             assert _said(timeline(("write", 1, answer, 0, 1)), "register", engine) == "linearizable"
 
 
-def test_words_that_were_written_are_no_answer() -> None:
+def test_an_echoed_written_string_is_not_read_as_a_status() -> None:
     for text in ("timeout", "error"):
         verdict = _judged("register", None, ("write", text, text), ("read", None, text))
         assert isinstance(verdict, Linearizable)
 
 
-def test_what_a_python_object_returns_is_read_in_the_same_way() -> None:
+def test_results_of_a_python_object_are_interpreted_the_same_way() -> None:
     class Cell:
         """Its cas raises when it misses; this one never does."""
 

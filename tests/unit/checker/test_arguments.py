@@ -32,7 +32,7 @@ EVENTS = [Invocation(process=1, f="write", value=1), Ok(process=1, f="write", va
         ([{"process": 1, "f": "write"}], "expected gong.Operation objects, not {'process'"),
     ],
 )
-def test_what_is_no_history_is_named(history: Any, said: str) -> None:  # noqa: ANN401
+def test_an_invalid_history_argument_is_named(history: Any, said: str) -> None:  # noqa: ANN401
     with pytest.raises(OperationError, match=said):
         check(history, REGISTER)
 
@@ -42,7 +42,7 @@ def test_the_advice_for_events_works() -> None:
 
 
 @pytest.mark.parametrize("model", ["register", type(REGISTER), None])
-def test_what_is_no_model_is_named(model: Any) -> None:  # noqa: ANN401
+def test_an_invalid_model_argument_is_named(model: Any) -> None:  # noqa: ANN401
     for judge in (lambda: check([], model), lambda: StreamingChecker(model)):
         with pytest.raises(ModelError, match=r'expected a model, such as find_model\("register"\)'):
             judge()

@@ -25,7 +25,7 @@ def _told(verdict: Verdict) -> object:
 
 
 @pytest.mark.parametrize("name", [name for name in KINDS if KINDS[name].model.without_argument])
-def test_the_argument_of_a_read_changes_neither_verdict_nor_words(name: str) -> None:
+def test_the_argument_of_a_read_changes_neither_verdict_nor_explanation(name: str) -> None:
     model = KINDS[name].model
     for plain in histories(name, 12):
         noted = _with_arguments(plain, model.without_argument)

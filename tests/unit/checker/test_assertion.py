@@ -26,7 +26,7 @@ BROKEN = timeline(("write", 1, None, 0, 1), ("read", None, 2, 2, 3))
 OUT_OF_TIME = Budget(time_limit_s=0)
 
 
-def test_a_verdict_is_true_when_the_promise_was_kept() -> None:
+def test_a_verdict_is_truthy_when_the_guarantee_holds() -> None:
     assert check(GOOD, REGISTER)
     assert not check(BROKEN, REGISTER)
 
@@ -65,7 +65,7 @@ def test_an_assertion_fails_with_the_explanation() -> None:
         assert_linearizable(BROKEN, REGISTER, consistency="sequential")
 
 
-def test_an_assertion_fails_with_the_reason_when_nobody_knows() -> None:
+def test_an_assertion_fails_with_the_reason_when_the_verdict_is_undecided() -> None:
     with pytest.raises(
         AssertionError, match=r"^undecided whether linearizable: the time limit of 0"
     ):

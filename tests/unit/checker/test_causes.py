@@ -25,7 +25,7 @@ def explanation(operations: list[Operation], model: Model = REGISTER) -> Counter
     return said[0]
 
 
-def test_a_stale_read_is_told_with_the_write_that_it_missed() -> None:
+def test_a_stale_read_is_reported_with_the_write_that_it_missed() -> None:
     found = explanation(
         [
             operation(0, "write", 7, call=0, return_=1, key="x", line=2),
@@ -48,26 +48,26 @@ def test_a_stale_read_is_told_with_the_write_that_it_missed() -> None:
     assert found.key == "x"
 
 
-def test_a_value_that_nobody_wrote_is_told_so() -> None:
+def test_a_value_that_was_never_written_is_reported_as_such() -> None:
     found = explanation(timeline(("write", 1, None, 0, 1), ("read", None, 5, 2, 3)))
     assert "the value could only be 1." in found.explanation
     assert "No earlier state allows this result either." in found.explanation
     assert 1 in found.operations
 
 
-def test_a_value_that_was_written_only_later_is_told_so() -> None:
+def test_a_value_that_was_written_only_later_is_reported_as_such() -> None:
     found = explanation(timeline(("read", None, 5, 0, 1), ("write", 5, None, 2, 3)))
     assert "No earlier state allows this result either." in found.explanation
     assert found.operations == (0,)
 
 
-def test_a_return_to_the_initial_value_is_told_with_what_ended_it() -> None:
+def test_a_stale_read_of_the_initial_value_is_reported_with_its_overwrite() -> None:
     found = explanation(timeline(("write", 1, None, 0, 1), ("read", None, 0, 2, 3)))
     assert "at the start, when the value was 0, but no longer after step 1" in (found.explanation)
     assert found.operations == (0, 1)
 
 
-def test_a_value_that_somebody_saw_gone_is_told_with_the_observer() -> None:
+def test_a_value_observed_to_be_overwritten_is_reported_with_the_observer() -> None:
     """No completed write ended the 7: the write of 8 is of unknown outcome, but was read."""
     found = explanation(
         timeline(
@@ -81,7 +81,7 @@ def test_a_value_that_somebody_saw_gone_is_told_with_the_observer() -> None:
     assert found.operations == (0, 2, 3)
 
 
-def test_results_that_contradict_each_other_point_at_the_neighbourhood() -> None:
+def test_contradictory_results_are_reported_with_the_nearby_operations() -> None:
     """Both writes overlap both reads, and the reads disagree on their order."""
     found = explanation(
         timeline(

@@ -67,7 +67,7 @@ def test_there_is_no_certificate_without_evidence() -> None:
         (b"[" * 100_000, "not a certificate"),
     ],
 )
-def test_what_is_no_certificate_is_refused(data: bytes, why: str) -> None:
+def test_an_invalid_certificate_is_rejected(data: bytes, why: str) -> None:
     with pytest.raises(CertificateError, match=why):
         decode(data)
 

@@ -69,7 +69,7 @@ def test_a_memory_limit_ends_in_undecided() -> None:
     assert verdict.reason.startswith("the memory limit of 1 MB was reached")
 
 
-def test_a_violation_on_one_key_outranks_doubt_about_another() -> None:
+def test_a_violation_on_one_key_outranks_an_undecided_key() -> None:
     stale = [
         operation(100, "write", 1, call=2000, return_=2001, key="y"),
         operation(101, "read", None, 2, call=2002, return_=2003, key="y"),
@@ -81,7 +81,7 @@ def test_a_violation_on_one_key_outranks_doubt_about_another() -> None:
     assert verdict.counterexample.key == "y"
 
 
-def test_doubt_about_one_key_outranks_all_others_being_fine() -> None:
+def test_one_undecided_key_outranks_valid_keys() -> None:
     fine = [operation(100, "write", 1, call=2000, return_=2001, key="y")]
     verdict = check(
         [*hopeless(key="x"), *fine], REGISTER, engine="reference", budget=Budget(time_limit_s=0.2)
@@ -208,7 +208,9 @@ class Whether(Model):
 
 @pytest.mark.parametrize("engine", ["native", "reference"])
 @pytest.mark.parametrize("output", [1, 7])
-def test_a_model_that_says_whether_is_told_to_say_what_is(engine: str, output: int) -> None:
+def test_a_model_that_returns_a_boolean_instead_of_a_state_is_rejected(
+    engine: str, output: int
+) -> None:
     if engine == "native" and native_search() is None:
         pytest.skip("no native engine in this build")
     with pytest.raises(ModelError, match="must return the next state, or ILLEGAL"):

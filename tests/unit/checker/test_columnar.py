@@ -105,7 +105,7 @@ def test_two_values_read_in_turn() -> None:
     assert {2, 3, 4} <= set(shown)
 
 
-def test_a_value_that_nobody_wrote() -> None:
+def test_reading_a_value_that_was_never_written_is_a_violation() -> None:
     assert rule_of(history(("write", 1, 0, 1), ("read", 2, 2, 3))) == ("value never written", (1,))
 
 
@@ -128,7 +128,9 @@ def test_a_touching_call_and_return_are_concurrent() -> None:
 
 
 @pytest.mark.parametrize("reads", [(), (("read", 2, 5, 6),)])
-def test_a_crashed_write_took_effect_exactly_when_somebody_read_it(reads: tuple[Row, ...]) -> None:
+def test_a_write_with_unknown_outcome_took_effect_exactly_if_it_was_read(
+    reads: tuple[Row, ...],
+) -> None:
     rows: list[Row] = [("write", 1, 0, 1), ("write", 2, 2, None), ("read", 1, 3, 4), *reads]
     verdict = judged(history(*rows))
     assert isinstance(verdict, Linearizable)
@@ -155,7 +157,7 @@ def test_two_cas_cannot_take_one_value() -> None:
     assert rule_of(history(*rows), CAS) == ("value used up twice", (0, 1))
 
 
-def test_cas_in_a_circle() -> None:
+def test_a_cycle_of_cas_operations_is_a_violation() -> None:
     rows = [("cas", ([1, 2], True), 0, 9), ("cas", ([2, 1], True), 0, 9)]
     assert rule_of(history(*rows), CAS) == ("value cycle", (0, 1))
 
@@ -179,7 +181,7 @@ def test_a_failed_cas_is_placed_where_another_value_was() -> None:
     assert verdict.witness.order == (0, 2, 1)
 
 
-def test_a_failed_cas_without_a_place_is_for_the_search_to_judge() -> None:
+def test_a_failed_cas_that_cannot_be_placed_is_left_to_the_search() -> None:
     rows = [("write", 1, 0, 1), ("cas", ([1, 5], False), 2, 3)]
     verdict = judged(history(*rows), CAS)
     assert isinstance(verdict, NotLinearizable)
@@ -187,7 +189,7 @@ def test_a_failed_cas_without_a_place_is_for_the_search_to_judge() -> None:
     assert verdict.counterexample.core == (0, 1)
 
 
-def test_a_crashed_write_that_only_a_failed_cas_noticed_is_for_the_search_to_judge() -> None:
+def test_an_unknown_write_observed_only_by_a_failed_cas_is_left_to_the_search() -> None:
     rows = [("write", 1, 0, 1), ("write", 2, 2, None), ("cas", ([1, 5], False), 3, 4)]
     verdict = judged(history(*rows), CAS)
     assert isinstance(verdict, Linearizable)
@@ -195,7 +197,7 @@ def test_a_crashed_write_that_only_a_failed_cas_noticed_is_for_the_search_to_jud
     assert verdict.witness.order == (0, 1, 2)
 
 
-def test_a_value_written_twice_is_for_the_search_to_judge() -> None:
+def test_a_value_written_twice_is_left_to_the_search() -> None:
     rows = [("write", 1, 0, 1), ("write", 2, 2, 3), ("write", 1, 4, 9), ("read", 1, 5, 6)]
     verdict = judged(history(*rows))
     assert isinstance(verdict, Linearizable)
@@ -203,7 +205,7 @@ def test_a_value_written_twice_is_for_the_search_to_judge() -> None:
     assert verdict.statistics.engines == {"native": 1}
 
 
-def test_without_shrinking_the_search_tells_what_could_not_be() -> None:
+def test_without_shrinking_the_search_reports_the_possible_values() -> None:
     rows = [("put", 1, 0, 1, "k"), ("put", 2, 2, 9, "k"), ("put", 1, 3, 4, "k")]
     wrong = ("get", None, 5, 6, "k")
     verdict = on_columns(history(*rows, wrong), KV, shrink=False)
@@ -217,7 +219,7 @@ def test_without_shrinking_the_search_tells_what_could_not_be() -> None:
     assert told.core == (0, 3)
 
 
-def test_what_the_search_would_take_long_for_is_declined(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_history_that_needs_a_long_search_is_declined(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sweeps, "sweep", lambda *_: None)
     rows = [("write", 1, 0, 1), ("write", 1, 2, 3), ("read", 1, 4, 5)]
     assert judged(history(*rows)) is not None
@@ -249,7 +251,7 @@ def test_a_delete_writes_null_or_found_it() -> None:
         (find_model("fifo-queue"), [("enqueue", [1, 2], 0, 1)]),
     ],
 )
-def test_what_is_not_for_this_engine_is_declined(model: Model, rows: list[Row]) -> None:
+def test_unsupported_histories_are_declined(model: Model, rows: list[Row]) -> None:
     assert judged(history(*rows), model) is None
 
 
@@ -278,7 +280,7 @@ def test_the_initial_value_is_compared_as_json(initial: object, is_valid: bool) 
     assert isinstance(verdict, Linearizable if is_valid else NotLinearizable)
 
 
-def test_check_asks_here_first_and_its_certificate_holds() -> None:
+def test_check_tries_the_columnar_engine_first_and_its_certificate_verifies() -> None:
     stale = history(
         *[("write", n, 2 * n, 2 * n + 1) for n in range(40)],
         ("read", 3, 90, 91),
@@ -332,7 +334,7 @@ def test_the_core_of_a_chain_is_there_at_once() -> None:
     assert unasked.counterexample.core == (0, 1, 2)
 
 
-def test_the_core_of_what_hangs_on_many_writes_is_given_when_asked() -> None:
+def test_a_core_that_depends_on_many_writes_is_computed_only_on_request() -> None:
     rows: list[Row] = [("write", None, 0, 1), ("cas", ([None, 1], True), 2, 3)]
     rows += [("cas", ([1, 2], True), 4, 9), ("cas", ([1, 3], True), 4, 9)]
     unasked = check(history(*rows), CAS, shrink=False)
@@ -341,14 +343,14 @@ def test_the_core_of_what_hangs_on_many_writes_is_given_when_asked() -> None:
     assert rule_of(history(*rows), CAS) == ("value used up twice", (0, 1, 2, 3))
 
 
-def test_no_time_is_undecided() -> None:
+def test_an_exhausted_time_limit_gives_an_undecided_verdict() -> None:
     of = history(("write", 1, 0, 1))
     verdict = on_columns(of, REGISTER, budget=Budget(time_limit_s=1e-9), shrink=True)
     assert isinstance(verdict, Undecided)
     assert verdict.reason == "the time limit of 1e-09 s was reached"
 
 
-def test_too_little_memory_is_left_to_whoever_needs_less() -> None:
+def test_the_engine_declines_when_the_memory_limit_is_too_low() -> None:
     of = history(("write", 1, 0, 1))
     assert on_columns(of, REGISTER, budget=Budget(memory_limit_mb=1), shrink=True) is None
 

@@ -60,7 +60,7 @@ def columns(operations: list[Operation]) -> Columns:
     ],
     ids=str,
 )
-def test_what_leads_a_search_astray_is_ordered_by_a_sweep(cell: Cell) -> None:
+def test_a_sweep_orders_histories_that_mislead_the_search(cell: Cell) -> None:
     history, model = history_of(cell), find_model(cell.model.split()[0])
     order = swept_order(columns(history), model)
     assert order is not None
@@ -86,7 +86,7 @@ def test_only_suspects_become_objects(name: str, how: str, monkeypatch: pytest.M
 
 
 @pytest.mark.parametrize(("suspects", "items"), [([3], [2]), ([0, 4], [1]), ([3], [])])
-def test_suspects_that_only_look_guilty_without_the_others_accuse_nobody(
+def test_suspects_that_fail_only_in_isolation_cause_no_false_positive(
     suspects: list[int], items: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     history = in_turn(
@@ -110,7 +110,7 @@ def test_suspects_that_only_look_guilty_without_the_others_accuse_nobody(
 
 
 @pytest.mark.parametrize("name", ["mutex", "counter", "counter amounts"])
-def test_a_violation_of_what_adds_up_is_found_in_a_window(name: str) -> None:
+def test_a_violation_of_an_additive_model_is_found_in_a_window(name: str) -> None:
     history = history_of(Cell(name, 5, 1_000, "distinct", 0.0, "anomaly"))
     model = find_model(name.split(maxsplit=1)[0])
     verdict = check(history, model, shrink=False)
@@ -128,7 +128,7 @@ def test_a_violation_of_what_adds_up_is_found_in_a_window(name: str) -> None:
     )
 
 
-def test_what_timed_out_in_a_file_long_before_a_window_is_in_it(tmp_path: Path) -> None:
+def test_a_window_includes_operations_that_timed_out_long_before_it(tmp_path: Path) -> None:
     rows = [
         (0, "add", 1, "info", 1),
         *[(1, "read", "nil", "ok", 0)] * 20,
@@ -149,7 +149,7 @@ def test_what_timed_out_in_a_file_long_before_a_window_is_in_it(tmp_path: Path) 
 
 
 @pytest.mark.parametrize(("f", "output", "first"), [("acquire", False, 1), ("release", None, None)])
-def test_a_session_that_only_looks_guilty_without_the_holder_is_not_accused(
+def test_a_session_that_fails_only_without_the_holder_causes_no_false_positive(
     f: str, *, output: bool | None, first: int | None
 ) -> None:
     holder, other = in_turn(("acquire", None, None), (f, None, output))
@@ -181,7 +181,7 @@ def test_an_item_that_overtook_leaves_two_values_as_suspects() -> None:
     assert sorted(map(history.value, swept.items)) == [1, 2]
 
 
-def test_keys_behind_one_that_is_stuck_are_swept_only_when_that_is_innocent(
+def test_keys_after_a_stuck_key_are_swept_only_if_that_key_is_valid(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def on(key: str, last: int) -> list[Operation]:
@@ -317,6 +317,8 @@ def test_strings_in_lists_are_read_with_their_quotes_and_commas(name: str, f: st
         ("kv", ("append", 1, None)),
     ],
 )
-def test_what_a_model_refuses_is_not_swept(name: str, row: tuple[str, Any, Any]) -> None:
+def test_operations_that_the_model_rejects_are_not_swept(
+    name: str, row: tuple[str, Any, Any]
+) -> None:
     with pytest.raises(OperationError):
         check(in_turn(row), find_model(name))

@@ -62,7 +62,7 @@ def reason_of(answer: Accepted | Refuted | Declined) -> str:
     return answer.reason
 
 
-def test_a_stale_read_is_told_with_what_had_overwritten_its_value() -> None:
+def test_a_stale_read_is_reported_with_the_overwriting_operation() -> None:
     part = timeline(
         ("write", 7, None, 0, 1),
         ("write", 9, None, 2, 3),
@@ -80,14 +80,14 @@ def test_a_stale_read_is_told_with_what_had_overwritten_its_value() -> None:
     assert words == expected
 
 
-def test_a_read_of_the_initial_value_is_told_with_the_write_that_ended_it() -> None:
+def test_a_stale_read_of_the_initial_value_is_reported_with_its_overwrite() -> None:
     part = timeline(("write", 1, None, 0, 1), ("read", None, 5, 2, 3))
     rule, operations, words = refutation(part, REGISTER.with_initial(5))
     assert (rule, operations) == ("overlapping zones", (0, 1))
     assert "The initial value was 5. Nothing wrote 5 again." in words
 
 
-def test_a_cas_chain_out_of_order_is_told_with_its_order() -> None:
+def test_a_cas_chain_out_of_order_is_reported_with_its_order() -> None:
     part = timeline(
         ("write", 1, None, 0, 1),
         ("cas", [1, 2], True, 2, 3),
@@ -98,7 +98,7 @@ def test_a_cas_chain_out_of_order_is_told_with_its_order() -> None:
     assert "Step 1 replaced 1. Nothing wrote 1 again." in words
 
 
-def test_a_value_that_two_cas_used_up_is_told() -> None:
+def test_a_value_consumed_by_two_cas_operations_is_reported() -> None:
     part = timeline(
         ("write", 1, None, 0, 1), ("cas", [1, 2], True, 2, 9), ("cas", [1, 3], True, 4, 5)
     )
@@ -156,7 +156,7 @@ def test_each_first_append_needs_a_delete_of_its_own() -> None:
     assert refutation(part, KV)[:2] == ("no room between values", (0, 1, 2))
 
 
-def test_equal_items_are_told_apart_by_who_can_have_taken_them() -> None:
+def test_equal_items_are_distinguished_by_the_removals_that_could_take_them() -> None:
     part = timeline(
         ("enqueue", 1, None, 0, 3),
         ("enqueue", 2, None, 1, 2),
@@ -173,7 +173,7 @@ def test_equal_items_are_told_apart_by_who_can_have_taken_them() -> None:
 
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
-def test_equal_items_that_have_no_order_are_refuted_at_the_first_that_has_none() -> None:
+def test_equal_items_are_refuted_at_the_first_operation_that_cannot_be_ordered() -> None:
     part = timeline(
         ("push", 1, None, 0, 3),
         ("push", 2, None, 1, 2),
@@ -190,7 +190,7 @@ def test_equal_items_that_have_no_order_are_refuted_at_the_first_that_has_none()
 
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
-def test_what_has_no_order_is_refuted_also_where_time_ends_before_it_is_known_since_when(
+def test_a_violation_stands_if_time_runs_out_before_its_onset_is_found(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     part = timeline(
@@ -230,7 +230,7 @@ def test_a_priority_queue_that_began_with_one_of_several_contents_is_left_to_the
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
 @pytest.mark.parametrize("found", ["x", True, ["p", 0], 9])
-def test_what_nobody_inserted_needs_no_priority(found: object) -> None:
+def test_an_item_that_was_never_inserted_needs_no_priority(found: object) -> None:
     inserted = timeline(("insert", 1, None, 0, 9), ("insert", 1, None, 1, 10))
     (taken,) = timeline(("poll", None, found, 20, 21))
     taken = structs.replace(taken, index=2)
@@ -238,7 +238,9 @@ def test_what_nobody_inserted_needs_no_priority(found: object) -> None:
     assert isinstance(ExactCollectionSearch().judge([*inserted, taken], PRIORITY), Refuted)
 
 
-def test_different_amounts_make_what_was_read(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_read_is_explained_by_a_combination_of_different_amounts(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     part = timeline(
         ("add", 5, None, 0, 9),
         ("add", 2, None, 1, 8),
@@ -272,7 +274,7 @@ def test_a_read_of_a_set_may_stand_on_either_side_of_an_element() -> None:
 
 
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
-def test_texts_are_taken_apart_where_no_piece_begins_another() -> None:
+def test_strings_are_split_if_no_piece_is_a_prefix_of_another() -> None:
     part = timeline(
         ("append", "a;", None, 0, 1), ("append", "b;", None, 2, 3), ("get", None, "a;b;", 4, 5)
     )
@@ -287,7 +289,7 @@ def test_texts_are_taken_apart_where_no_piece_begins_another() -> None:
     assert "is a prefix of another" in reason(prefix, KV)
 
 
-def test_a_list_that_misses_an_element_is_told_with_the_append() -> None:
+def test_a_list_that_misses_an_element_is_reported_with_the_append() -> None:
     part = timeline(("append", 1, None, 0, 1), ("append", 2, None, 2, 3), ("read", None, [1], 4, 5))
     rule, operations, words = refutation(part, LIST)
     assert (rule, operations) == ("element lost", (1, 2))
@@ -299,7 +301,7 @@ def test_a_list_that_misses_an_element_is_told_with_the_append() -> None:
     )
 
 
-def test_items_out_of_order_are_told_with_both_orders() -> None:
+def test_items_out_of_order_are_reported_with_both_orders() -> None:
     part = timeline(
         ("enqueue", 1, None, 0, 1),
         ("enqueue", 2, None, 2, 3),
@@ -324,7 +326,7 @@ def test_three_items_can_contradict_each_other_where_no_two_do() -> None:
     assert refutation(part, QUEUE)[0] == "order cycle"
 
 
-def test_an_empty_answer_after_an_insert_is_told_with_the_item_that_was_there() -> None:
+def test_an_empty_result_after_an_insert_is_reported_with_the_present_item() -> None:
     """PolyLin's first defect: the end of time comes after empty answers too."""
     for model, insert, take in ((QUEUE, "enqueue", "dequeue"), (STACK, "push", "pop")):
         part = timeline((insert, 1, None, 1, 2), (take, None, None, 3, 4))
@@ -344,7 +346,7 @@ def test_a_history_that_polylin_accepts_is_refuted() -> None:
     assert refutation(part, STACK)[0] == "items in each other's way"
 
 
-def test_a_lesser_item_is_told_with_the_greater_one_that_was_there() -> None:
+def test_a_lower_priority_item_is_reported_with_the_higher_one_that_was_present() -> None:
     part = timeline(("insert", 1, None, 0, 1), ("insert", 2, None, 2, 3), ("poll", None, 1, 4, 5))
     rule, operations, words = refutation(part, PRIORITY)
     assert (rule, operations) == ("covered by greater items", (0, 1, 2))
@@ -361,7 +363,7 @@ def test_items_of_the_initial_state_were_inserted_in_its_order() -> None:
     )
 
 
-def test_a_take_of_unknown_outcome_may_have_taken_what_nobody_saw() -> None:
+def test_a_removal_with_unknown_outcome_may_have_taken_an_unobserved_item() -> None:
     unknown = ("dequeue", None, None, 2, None)
     part = timeline(("enqueue", 1, None, 0, 1), unknown, ("dequeue", None, None, 3, 4))
     assert accepts(part, QUEUE)
@@ -373,7 +375,7 @@ def test_a_take_of_unknown_outcome_may_have_taken_what_nobody_saw() -> None:
     assert refutation(late, QUEUE)[0] == "covered by items"
 
 
-def test_thousands_of_lost_takes_may_have_to_go_first() -> None:
+def test_thousands_of_removals_with_unknown_outcome_may_have_to_go_first() -> None:
     count = 1_200
     part = [
         operation(number, "enqueue", number % 3, call=2 * number, return_=2 * number + 1)
@@ -400,7 +402,7 @@ def test_a_sum_may_consist_of_thousands_of_different_amounts() -> None:
     assert accepts(part, COUNTER)
 
 
-def test_two_holders_of_a_lock_are_told() -> None:
+def test_two_holders_of_a_lock_are_reported() -> None:
     part = [
         structs.replace(o, session=session)
         for o, session in zip(
@@ -421,7 +423,7 @@ def test_two_holders_of_a_lock_are_told() -> None:
     assert refutation(without, MUTEX)[2].startswith("Lock held twice: the lock was acquired while")
 
 
-def test_a_count_is_told_with_what_bounds_it() -> None:
+def test_a_wrong_count_is_reported_with_its_bounds() -> None:
     adds = timeline(("add", 1, None, 0, 1), ("add", 1, None, 2, 9), ("read", None, 0, 3, 4))
     assert refutation(adds, COUNTER)[:2] == ("too many adds", (0, 2))
     more = [*adds[:2], operation(2, "read", None, 3, call=3, return_=4)]
@@ -434,7 +436,7 @@ def test_a_count_is_told_with_what_bounds_it() -> None:
     assert refutation(back, COUNTER)[:2] == ("count went back", (1, 2))
 
 
-def test_a_count_is_told_with_the_last_read_that_saw_more_than_had_returned() -> None:
+def test_a_wrong_count_is_reported_with_the_last_read_that_saw_pending_adds() -> None:
     """The second read took one add of two, so the first read, of a lost add, bounds the third."""
     part = timeline(
         ("add", 1, None, 0, None),
@@ -452,7 +454,7 @@ def test_a_count_is_told_with_the_last_read_that_saw_more_than_had_returned() ->
 
 
 @pytest.mark.parametrize("looks", [[], [3, 4], [9], [0]])
-def test_since_when_there_is_no_order_is_found_or_bounded_where_time_ends(looks: list[int]) -> None:
+def test_the_onset_of_a_violation_is_found_or_bounded_when_time_runs_out(looks: list[int]) -> None:
     assert first_stuck(10, list(looks), lambda at: at >= 4) == 4
 
     def only_late(at: int) -> bool:
@@ -463,7 +465,7 @@ def test_since_when_there_is_no_order_is_found_or_bounded_where_time_ends(looks:
     assert first_stuck(10, [7], only_late) == 7
 
 
-def test_a_sum_is_told_with_the_read_that_saw_most_and_what_was_added_since() -> None:
+def test_a_wrong_sum_is_reported_with_the_highest_read_and_the_later_adds() -> None:
     part = timeline(
         ("add", 5, None, 0, None),
         ("read", None, 5, 1, 2),
@@ -476,7 +478,7 @@ def test_a_sum_is_told_with_the_read_that_saw_most_and_what_was_added_since() ->
     assert words.endswith("1 add started and completed, so the counter was at least 8.")
 
 
-def test_a_lost_add_had_no_effect_before_a_read_that_leaves_no_room_for_it(
+def test_an_unknown_add_has_no_effect_before_a_read_that_excludes_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Without that, what the first reads saw has far too many explanations that end in nothing later."""
@@ -488,13 +490,13 @@ def test_a_lost_add_had_no_effect_before_a_read_that_leaves_no_room_for_it(
 
 @pytest.mark.slow
 @pytest.mark.skipif(native_search() is None, reason="no native engine in this build")
-def test_sums_of_a_long_history_with_lost_adds_are_explained() -> None:
+def test_sums_of_a_long_history_with_unknown_adds_are_explained() -> None:
     """Where a guess turns back again and again, and finds no order."""
     part = history_of(Cell("counter amounts", 20, 10_000, "distinct", 0.02, "valid"))
     assert accepts(part, COUNTER)
 
 
-def test_sums_too_great_for_the_native_search_are_judged_all_the_same() -> None:
+def test_sums_too_large_for_the_native_search_are_still_checked() -> None:
     great = 2**62
     part = timeline(
         ("add", great, None, 0, 1), ("add", 1, None, 2, 3), ("read", None, great + 1, 4, 5)
@@ -522,7 +524,7 @@ def test_a_counter_that_goes_down_has_its_bounds_the_other_way_round() -> None:
     ],
     ids=range(5),
 )
-def test_what_an_engine_cannot_judge_it_declines(
+def test_an_engine_declines_histories_that_it_cannot_check(
     model: Model, rows: list[tuple[str, object]], why: str
 ) -> None:
     reads = ("read",)

@@ -112,7 +112,7 @@ def test_an_assertion_names_the_guarantee(tmp_path):
     )
 
 
-def test_what_the_model_cannot_do_is_refused_by_name(tmp_path, capsys):
+def test_features_that_the_model_does_not_support_are_rejected_by_name(tmp_path, capsys):
     path = saved(tmp_path, "a")
     for option, value, said in [
         (

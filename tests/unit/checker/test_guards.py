@@ -68,7 +68,7 @@ def test_a_tolerated_timeout_does_not_hide_a_lost_message(said):
     assert not words.startswith("refused")
 
 
-def test_a_string_that_is_written_late_is_no_mistake(said):
+def test_a_string_that_is_written_late_is_not_a_recording_error(said):
     values = [*range(LOOKED_AT), "7"]
     adds = [{"f": "add", "value": value} for value in values]
     assert said("eventual-set", [*adds, {"f": "read", "output": values[1:]}]) == ""

@@ -102,7 +102,7 @@ def test_no_engine_works_for_long_without_a_look_at_the_limits(
 
 
 @pytest.mark.parametrize("name", list(HISTORIES))
-def test_wherever_the_time_ends_it_is_undecided(
+def test_a_timeout_at_any_point_gives_an_undecided_verdict(
     name: str, consistency: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     operations = history(HISTORIES[name])[:2_000]
@@ -133,7 +133,7 @@ def test_wherever_the_time_ends_it_is_undecided(
     assert undecided > 1
 
 
-def test_a_key_that_is_judged_just_as_its_share_ends_leaves_the_others_their_time(
+def test_a_key_decided_at_the_end_of_its_time_share_leaves_other_keys_their_time(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     now = 0.0
@@ -150,7 +150,7 @@ def test_a_key_that_is_judged_just_as_its_share_ends_leaves_the_others_their_tim
     assert verdict.kind is VerdictKind.LINEARIZABLE
 
 
-def test_what_grows_while_it_is_watched_is_watched_to_its_end() -> None:
+def test_watched_iterates_over_items_appended_during_iteration() -> None:
     todo = [0]
     with limited(Meter(Budget(time_limit_s=100))):
         for number in watched(todo):
@@ -177,7 +177,7 @@ def test_a_loop_ends_soon_after_its_limit_however_long_an_item_takes(
     assert clock.now <= limit_s + max(item_s, 0.04)
 
 
-def test_the_meter_inside_watches_instead_of_the_one_outside() -> None:
+def test_an_inner_meter_overrides_the_outer_meter() -> None:
     with limited(Meter(Budget(time_limit_s=1e-9))):
         with limited(Meter(Budget())):
             assert list(watched([1, 2])) == [1, 2]
@@ -186,7 +186,7 @@ def test_the_meter_inside_watches_instead_of_the_one_outside() -> None:
     assert list(watched([1, 2])) == [1, 2]
 
 
-def test_a_history_that_was_not_looked_at_is_counted_all_the_same() -> None:
+def test_an_unchecked_history_is_still_counted() -> None:
     operations = [
         operation(0, "write", 1, call=0, return_=None, outcome=Outcome.UNKNOWN),
         operation(1, "read", None, 1, call=1, return_=2),

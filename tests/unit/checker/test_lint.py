@@ -50,7 +50,7 @@ def test_a_timeout_recorded_as_a_failure_is_named_with_both_lines() -> None:
     )
 
 
-def test_a_value_that_failed_and_was_written_again_is_no_mistake() -> None:
+def test_a_failed_write_that_is_retried_gets_no_warning() -> None:
     assert not warnings(
         operation(0, "write", 7, call=0, return_=1, outcome=Outcome.FAILED),
         operation(1, "write", 7, call=2, return_=3),
@@ -82,13 +82,13 @@ def test_a_write_that_was_answered_with_another_value() -> None:
         ("kv", "delete", None, False),
     ],
 )
-def test_answers_to_writes_that_recorders_give(
+def test_common_write_responses_get_no_warning(
     model: str, f: str, value: object, output: object
 ) -> None:
     assert not warnings(operation(0, f, value, output, call=0, return_=1), model=model)
 
 
-def test_a_value_that_nobody_wrote() -> None:
+def test_a_value_that_was_never_written_gets_a_warning() -> None:
     (found,) = warnings(*timeline(("write", 1, None, 0, 1), ("read", None, 2, 2, 3)))
     assert "read returned 2 (operation 1), which was never written" in found
     (found,) = warnings(*timeline(("write", "2", None, 0, 1), ("read", None, 2, 2, 3)))
@@ -99,7 +99,7 @@ def test_a_value_that_nobody_wrote() -> None:
     assert "--initial" in found
 
 
-def test_the_initial_value_was_written_by_nobody() -> None:
+def test_the_initial_value_needs_no_write() -> None:
     model = REGISTER.with_initial(5)
     assert lint(Recorded(timeline(("read", None, 5, 0, 1))), model) == []
 
@@ -154,12 +154,12 @@ def test_a_wall_clock() -> None:
 
 
 @pytest.mark.parametrize("uptime", [0, DAY // 48, DAY // 24, 12 * DAY, 45 * DAY, 9_000 * DAY])
-def test_a_monotonic_clock_is_none(uptime: int) -> None:
+def test_a_monotonic_clock_gets_no_warning(uptime: int) -> None:
     """After half an hour it reads what a wall clock reads in ms, and after three weeks, in µs."""
     assert not warnings(at(uptime))
 
 
-def test_a_process_that_goes_on_at_once_does_one_thing_at_a_time() -> None:
+def test_back_to_back_operations_of_a_process_do_not_count_as_overlapping() -> None:
     """At equal times a call is ranked before a return."""
     first = operation(0, "write", 1, call=0, return_=2, process=4)
     second = operation(1, "write", 2, call=1, return_=3, process=4)
@@ -168,7 +168,7 @@ def test_a_process_that_goes_on_at_once_does_one_thing_at_a_time() -> None:
 
 
 @pytest.mark.parametrize(("name", "noun"), [("key", "object"), ("process", "client")])
-def test_a_number_and_its_text_are_two(name: str, noun: str) -> None:
+def test_a_number_and_its_string_form_are_different_values(name: str, noun: str) -> None:
     first = replace(operation(0, "write", 1, call=0, return_=1), **{"key": "a", name: 7})
     other = replace(operation(1, "write", 2, call=2, return_=3), **{"key": "a", name: "7"})
     assert not warnings(first)
@@ -218,7 +218,7 @@ class Numbers(Model):
         return None
 
 
-def test_of_a_model_of_ones_own_nothing_is_guessed() -> None:
+def test_lint_makes_no_guesses_about_a_custom_model() -> None:
     history = [
         operation(0, "read", None, 17, call=0, return_=1),
         operation(1, "write", 1, 18, call=2, return_=3, key="x"),
@@ -283,7 +283,7 @@ def test_of_columns_only_the_beginning_becomes_objects(monkeypatch: pytest.Monke
     assert made == [0, 1, 2]
 
 
-def test_a_value_that_was_there_before_is_told_with_the_option() -> None:
+def test_a_preexisting_value_is_reported_with_the_initial_option() -> None:
     zero = timeline(("read", None, 0, 0, 1), ("write", 1, None, 2, 3), ("read", None, 1, 4, 5))
     (warning,) = warnings(*zero)
     assert warning.endswith("pass --initial '0', which makes the history linearizable")

@@ -62,7 +62,7 @@ def test_the_element_is_named_and_the_certificate_holds(
     assert verify(part, certify(part, verdict, model="append-list"), LIST) is None
 
 
-def test_reads_that_disagree_are_told_with_the_two_elements() -> None:
+def test_reads_that_disagree_are_reported_with_the_two_elements() -> None:
     part = [
         operation(0, "append", 1, call=0, return_=10),
         operation(1, "append", 2, call=1, return_=11),
@@ -81,7 +81,7 @@ def test_reads_that_disagree_are_told_with_the_two_elements() -> None:
     )
 
 
-def test_an_element_that_was_appended_too_late_or_shown_before_is_told_so() -> None:
+def test_an_element_appended_too_late_or_seen_earlier_is_reported_as_such() -> None:
     late = [
         operation(0, "read", None, [1], call=0, return_=1),
         operation(1, "append", 1, call=2, return_=3),

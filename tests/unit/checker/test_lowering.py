@@ -43,7 +43,7 @@ def test_operations_arrive_at_the_first_return_after_their_call() -> None:
     assert low.arrivals == [0, 0, 2, 1, 3]
 
 
-def test_what_a_model_says_beforehand_becomes_kinds_states_and_targets() -> None:
+def test_model_declarations_are_lowered_to_kinds_states_and_targets() -> None:
     low = lowered(
         timeline(
             ("write", 1, None, 0, 1),
@@ -85,19 +85,19 @@ class Boaster(Model):
         return self._not_in
 
 
-def test_a_model_is_held_to_what_it_says_of_overwrites() -> None:
+def test_a_models_declared_overwrites_are_validated() -> None:
     with pytest.raises(ModelError, match="overwrites any state, but it does not"):
         lowered(timeline(("add", None, None, 0, 1)), Boaster(overwrites=True))
     with pytest.raises(ModelError, match="overwrites any state, but it does not"):
         lowered(timeline(("other", None, None, 0, 1)), Boaster(overwrites=True))
 
 
-def test_a_model_is_held_to_what_it_says_of_only_states() -> None:
+def test_a_models_declared_required_states_are_validated() -> None:
     with pytest.raises(ModelError, match="matters only in the state 7, but it also changes 0"):
         lowered(timeline(("add", None, None, 0, 1)), Boaster())
 
 
-def test_a_model_is_held_to_what_it_says_of_states_that_were_missed() -> None:
+def test_a_models_declared_missed_states_are_validated() -> None:
     table = prepare(timeline(("cas", [1, 2], False, 0, 1)), find_model("cas-register")).table
     assert table.states[missed_by(table, 0)] == 1
     found = prepare(timeline(("cas", [1, 2], True, 0, 1)), find_model("cas-register")).table

@@ -81,7 +81,7 @@ def test_a_cas_that_found_another_value_is_an_observation() -> None:
     assert not CAS.is_observer(Action("write", 1))
 
 
-def test_an_absent_key_is_null_and_append_makes_it() -> None:
+def test_an_absent_key_is_null_and_append_creates_it() -> None:
     assert KV.step(None, Action("get", None, None)) is None
     assert KV.step(None, Action("append", "ab")) == "ab"
     assert KV.step("ab", Action("append", "c")) == "abc"
@@ -119,7 +119,7 @@ def test_an_action_of_unknown_outcome_is_possible_in_every_state(model: Model) -
             assert model.step(state, action) is not ILLEGAL
 
 
-def test_what_prepares_nothing_can_come_later_in_any_state() -> None:
+def test_an_action_that_enables_no_other_action_can_be_postponed_in_any_state() -> None:
     model = find_model("set")
     states = [frozenset(state) for state in ((), (1,), (2,), (1, 2))]
     lost = [Action(f, value, UNKNOWN) for f in ("add", "remove") for value in (1, 2)]

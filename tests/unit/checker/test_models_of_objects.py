@@ -40,7 +40,7 @@ def play(model: Model, *actions: tuple[str, Any, Any]) -> State:
     return state
 
 
-def test_a_queue_gives_back_what_came_first() -> None:
+def test_a_queue_returns_the_oldest_item() -> None:
     two = (("enqueue", 1, None), ("enqueue", 2, None))
     assert play(QUEUE, *two, ("peek", None, 1), ("dequeue", None, 1)) == (2,)
     assert play(QUEUE, *two, ("dequeue", None, 2)) is ILLEGAL
@@ -50,7 +50,7 @@ def test_a_queue_gives_back_what_came_first() -> None:
     assert play(QUEUE, ("dequeue", None, UNKNOWN)) == ()
 
 
-def test_a_stack_gives_back_what_came_last() -> None:
+def test_a_stack_returns_the_newest_item() -> None:
     two = (("push", 1, None), ("push", 2, None))
     assert play(STACK, *two, ("peek", None, 2), ("pop", None, 2)) == (1,)
     assert play(STACK, *two, ("pop", None, 1)) is ILLEGAL
@@ -86,7 +86,7 @@ def test_a_set_says_whether_it_changed() -> None:
     assert play(SET, ("add", 1, UNKNOWN), ("add", 1, UNKNOWN), ("remove", 2, UNKNOWN)) == {1}
 
 
-def test_a_lock_is_held_by_one() -> None:
+def test_a_lock_has_only_one_holder() -> None:
     assert play(MUTEX, ("acquire", None, True), ("release", None, True)) == "free"
     assert play(MUTEX, ("acquire", None, True), ("acquire", None, True)) is ILLEGAL
     assert play(MUTEX, ("release", None, True)) is ILLEGAL
@@ -103,7 +103,9 @@ def test_a_lock_with_sessions_is_released_by_its_holder_only() -> None:
 
 
 @pytest.mark.parametrize(("value", "state"), [(True, "held"), ("held", "held"), (False, "free")])
-def test_the_initial_lock_is_told_by_a_word_or_a_boolean(value: object, state: str) -> None:
+def test_the_initial_lock_state_is_given_as_a_string_or_a_boolean(
+    value: object, state: str
+) -> None:
     assert MUTEX.with_initial(value).initial == state
 
 
@@ -132,7 +134,7 @@ def test_a_list_grows_at_its_end() -> None:
     [(QUEUE, 1), (PRIORITY, ["a"]), (SET, {}), (MUTEX, "open"), (COUNTER, "1"), (LIST, 5)],
     ids=lambda thing: getattr(thing, "name", ""),
 )
-def test_an_initial_state_that_is_none_is_refused(model: Model, value: object) -> None:
+def test_an_invalid_initial_state_is_rejected(model: Model, value: object) -> None:
     with pytest.raises(
         ModelError, match=f"^(the initial value of {model.name} must|{model.name} holds)"
     ):
@@ -153,7 +155,7 @@ def test_an_initial_state_that_is_none_is_refused(model: Model, value: object) -
         ("stack", "enqueue", 1, None, "enqueue"),
     ],
 )
-def test_what_does_not_fit_the_model_is_named(
+def test_an_operation_that_does_not_fit_the_model_is_named(
     name: str, f: str, value: object, output: object, message: str
 ) -> None:
     """Also where a polynomial engine is asked first."""
@@ -235,7 +237,7 @@ def test_the_models_of_the_page_are_short() -> None:
         ),
     ],
 )
-def test_the_models_of_the_page_judge(
+def test_the_documented_models_check_histories(
     name: str, legal: list[Operation], illegal: list[Operation]
 ) -> None:
     model = example(name)

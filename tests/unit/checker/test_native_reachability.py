@@ -48,7 +48,9 @@ def test_of_equal_appends_the_order_is_chosen_that_a_later_read_sees() -> None:
 
 
 @pytest.mark.parametrize("reset", [("put", "a", None), ("cas", ["b", "a"], True)], ids=str)
-def test_a_text_may_come_of_what_replaces_it_in_time(reset: tuple[str, object, object]) -> None:
+def test_a_string_is_reachable_through_a_timely_overwrite(
+    reset: tuple[str, object, object],
+) -> None:
     """The text is b, and a read of aa returns at 10; what may help is called after the b was put."""
     rows = [("put", "b", None, 0, 1), ("append", "b", None, 2, 20), ("get", None, "aa", 5, 10)]
     help_ = ("append", "a", None, 6, 12)
@@ -57,7 +59,7 @@ def test_a_text_may_come_of_what_replaces_it_in_time(reset: tuple[str, object, o
     assert kind(KV, *rows, (*reset, 7, 11)) is NO
 
 
-def test_a_text_may_come_of_a_crashed_put_that_was_called_in_time() -> None:
+def test_a_string_is_reachable_through_an_unknown_put_that_was_invoked_in_time() -> None:
     rows = [("append", "b", None, 0, 1), ("append", "b", None, 2, 3), ("get", None, "a", 5, 8)]
     assert kind(KV, *rows, ("put", "a", None, 4, None)) is YES
     assert kind(KV, *rows, ("put", "a", None, 9, None)) is NO
@@ -67,25 +69,25 @@ def test_a_text_may_come_of_a_crashed_put_that_was_called_in_time() -> None:
     assert kind(KV, *rows, *twice, *both) is YES
 
 
-def test_a_cas_that_has_taken_effect_wants_nothing_any_more() -> None:
+def test_a_cas_that_took_effect_no_longer_requires_its_expected_value() -> None:
     rows = [("append", "a", None, 0, 1), ("cas", ["a", "b"], True, 2, 9)]
     assert kind(KV, *rows, ("append", "b", None, 3, 4), ("get", None, "bb", 5, 6)) is YES
     assert kind(KV, *rows, ("append", "b", None, 3, 4), ("get", None, "ab", 5, 6)) is NO
 
 
-def test_a_crashed_cas_wants_nothing() -> None:
+def test_a_cas_with_unknown_outcome_does_not_require_its_expected_value() -> None:
     rows = [("append", "a", None, 0, 1), ("cas", ["x", "b"], None, 2, None)]
     assert kind(KV, *rows, ("append", "b", None, 3, 4), ("get", None, "ab", 5, 6)) is YES
 
 
-def test_a_sum_may_come_back_by_what_is_taken_from_it() -> None:
+def test_a_sum_can_be_reached_again_by_subtraction() -> None:
     rows = [("add", 5, None, 0, 1), ("add", 2, None, 2, 9), ("read", None, 4, 5, 8)]
     assert kind(COUNTER, *rows, ("add", -3, None, 6, 7)) is YES
     assert kind(COUNTER, *rows, ("add", -3, None, 10, 11)) is NO
     assert kind(COUNTER, *rows, ("add", -3, None, 6, None)) is YES
 
 
-def test_a_sum_may_come_back_by_what_was_called_already() -> None:
+def test_a_sum_can_be_reached_again_through_an_already_invoked_operation() -> None:
     rows = [("add", -3, None, 0, 20), ("add", 5, None, 1, 5), ("read", None, 5, 6, 7)]
     assert kind(COUNTER, *rows, ("read", None, 2, 8, 9)) is YES
     assert kind(COUNTER, *rows, ("read", None, 3, 8, 9)) is NO
@@ -191,12 +193,12 @@ ADDS: list[Operation] = timeline(
         ("never from one", "but it can grow into"),
     ],
 )
-def test_a_model_is_held_to_what_it_says_of_becoming(said: str, complaint: str) -> None:
+def test_a_models_declared_reachability_is_validated(said: str, complaint: str) -> None:
     with pytest.raises(ModelError, match=complaint):
         check(ADDS, Liar(said), engine="native")
 
 
-def test_a_model_is_held_to_what_it_says_of_growing() -> None:
+def test_a_models_declared_growth_is_validated() -> None:
     """To clear is not to grow."""
     rows = timeline(
         ("add", 1, None, 0, 1),
@@ -232,7 +234,7 @@ class Secretive(Model):
 
 
 @pytest.mark.parametrize("is_tried", [True, False])
-def test_a_lie_shows_at_last_in_a_search_that_does_not_listen(
+def test_a_false_growth_declaration_is_eventually_detected(
     is_tried: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """By a transition that contradicts it, or, with all trials used up, by an order that fits."""

@@ -287,7 +287,7 @@ def test_a_model_may_leave_a_choice(
     assert verdict.kind is expected
 
 
-def test_a_choice_may_be_made_again_and_turned() -> None:
+def test_a_nondeterministic_choice_can_be_repeated_and_its_state_transformed() -> None:
     rows = timeline(
         ("throw", None, None, 0, 1),
         ("look", None, 2, 2, 3),
@@ -355,7 +355,7 @@ def stale(history: list[Operation], rng: random.Random) -> Iterator[list[Operati
         yield altered(history, read, rng.choice(reads[: len(reads) // 2]).output)
 
 
-def test_a_lost_write_of_the_value_that_is_there_can_hide_another_one() -> None:
+def test_an_unknown_write_of_the_current_value_can_hide_another_write() -> None:
     """Once blamed: write 3, the lost write 0, the cas, the read."""
     history = timeline(
         ("cas", [0, 2], True, 1, 5),

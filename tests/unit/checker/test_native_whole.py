@@ -43,14 +43,14 @@ def keyed(*, broken: bool, keys: int = 6) -> list[Operation]:
 
 
 @pytest.mark.parametrize("engine", ["auto", "native", "reference"])
-def test_keys_may_be_judged_together_with_the_same_verdict(engine: str) -> None:
+def test_checking_keys_together_gives_the_same_verdict(engine: str) -> None:
     few = keyed(broken=False)[:60]
     verdict = check(few, KV, engine=engine, partitioned=False)
     assert isinstance(verdict, Linearizable)
     assert verdict.statistics.partitions == 1
 
 
-def test_a_violation_is_found_in_the_whole_and_told_with_its_key() -> None:
+def test_a_violation_in_the_whole_history_is_reported_with_its_key() -> None:
     verdict = check(keyed(broken=True), KV, partitioned=False)
     assert isinstance(verdict, NotLinearizable)
     assert verdict.counterexample.key == 2
@@ -81,7 +81,7 @@ class Accounts(Model):
 
 
 @pytest.mark.parametrize("engine", ["auto", "native", "reference"])
-def test_keys_that_depend_on_each_other_are_judged_as_a_whole(engine: str) -> None:
+def test_dependent_keys_are_checked_together(engine: str) -> None:
     """The balance of b alone is impossible; with the move under another key it is not."""
     history = [
         operation(0, "deposit", 5, None, call=0, return_=1, key="a"),

@@ -22,7 +22,7 @@ from tests.support.strategies import operation
 KV = find_model("kv")
 
 
-def test_what_was_lost_stands_before_the_first_who_saw_it_and_the_rest_nowhere() -> None:
+def test_unknown_operations_precede_their_first_observer_or_are_omitted() -> None:
     history = [
         put(0, "x", "1", session=1, seq=1, stamp=(0, 1)),
         put(1, "y", "2", session=1, seq=2, stamp=None, lost=True),
@@ -43,7 +43,7 @@ def test_what_was_lost_stands_before_the_first_who_saw_it_and_the_rest_nowhere()
 
 
 @pytest.mark.parametrize("model", ["kv", "set", "fifo-queue"])
-def test_an_operation_that_nothing_lost_explains_ends_the_claim(model: str) -> None:
+def test_no_order_is_proposed_if_no_unknown_operation_explains_a_result(model: str) -> None:
     ask, see, value = {
         "kv": ("put", "get", "2"),
         "set": ("add", "contains", True),
@@ -68,7 +68,7 @@ def test_an_operation_that_was_called_too_late_explains_nothing() -> None:
     assert claimed(history, KV, Order.MDL) is None
 
 
-def test_what_was_lost_and_nobody_saw_stands_where_it_is_overwritten() -> None:
+def test_an_unobserved_unknown_write_is_placed_where_it_is_overwritten() -> None:
     """The second write of session 1 was seen, so its first one happened: before another one hid it."""
     history = [
         put(0, "x", "lost", session=1, seq=1, stamp=None, lost=True),
@@ -83,7 +83,7 @@ def test_what_was_lost_and_nobody_saw_stands_where_it_is_overwritten() -> None:
     assert check(history, KV, consistency="mdl").statistics.engines == {"proposed": 1}
 
 
-def test_of_two_explanations_the_one_is_taken_with_which_it_goes_on() -> None:
+def test_the_explanation_that_fits_later_reads_is_chosen() -> None:
     """Either lost write explains that the swap missed; the next read saw the second one."""
     missed = told(
         in_session(operation(2, "cas", ["1", "9"], False, call=200, return_=201, key="x"), 3, 1),
@@ -101,7 +101,7 @@ def test_of_two_explanations_the_one_is_taken_with_which_it_goes_on() -> None:
 
 
 @pytest.mark.parametrize("times", [1, 2])
-def test_what_was_lost_happened_once(times: int) -> None:
+def test_an_unknown_operation_takes_effect_only_once(times: int) -> None:
     """The value is read, overwritten, and read again: for that it must have been lost twice."""
     lost = [operation(n, "put", "a", call=n, return_=None, key="x") for n in range(times)]
     history = [
@@ -116,7 +116,7 @@ def test_what_was_lost_happened_once(times: int) -> None:
     assert (claimed(history, KV, Order.MDL) is None) == (times == 1)
 
 
-def test_who_cannot_have_been_that_early_explains_nothing() -> None:
+def test_an_operation_that_session_order_places_too_late_explains_nothing() -> None:
     """Two lost the same write; the first issued it behind one that the reader has not seen yet."""
     early, late = operation(1, "put", "v", call=1, return_=None, key="x"), 2
     history = [
@@ -134,7 +134,7 @@ def test_who_cannot_have_been_that_early_explains_nothing() -> None:
     assert check(history, KV, consistency="mdl").statistics.engines == {"proposed": 1}
 
 
-def test_of_two_explanations_the_one_is_taken_that_needs_nothing_else() -> None:
+def test_the_explanation_without_further_dependencies_is_chosen() -> None:
     """The first write of session 1 cannot be hidden: z was read and found absent."""
     history = [
         put(0, "z", "1", session=1, seq=1, stamp=None, lost=True),
@@ -146,7 +146,7 @@ def test_of_two_explanations_the_one_is_taken_that_needs_nothing_else() -> None:
     assert claimed(history, KV, Order.MDL) == [2, 3, 4]
 
 
-def test_who_was_called_when_a_later_one_had_returned_explains_nothing() -> None:
+def test_an_operation_invoked_after_a_later_one_returned_explains_nothing() -> None:
     """The swap missed what a read saw that returned before the second write of "a" was called."""
     missed = told(operation(1, "cas", ["1", "9"], False, call=2, return_=100, key="x"), (0, 2))
     history = [
@@ -163,7 +163,7 @@ def test_who_was_called_when_a_later_one_had_returned_explains_nothing() -> None
     assert check(history, KV, consistency="mdl").statistics.engines == {"proposed": 1}
 
 
-def test_one_that_finds_its_place_late_holds_up_nobody_behind_it() -> None:
+def test_an_operation_that_is_placed_late_does_not_block_its_successors() -> None:
     """X is hidden by a write that comes late; y by one that follows who saw z."""
     first = [
         ("get", None, "3", "z", (2, 1)),
@@ -193,7 +193,9 @@ def test_one_that_finds_its_place_late_holds_up_nobody_behind_it() -> None:
 
 
 @pytest.mark.parametrize(("count", "is_claimed"), [(20, True), (60, False)])
-def test_what_was_seen_of_many_is_looked_for_in_bounded_work(count: int, is_claimed: bool) -> None:
+def test_finding_the_observed_ones_among_many_unknown_operations_takes_bounded_work(
+    count: int, is_claimed: bool
+) -> None:
     lost = [operation(n, "put", f"v{n}", call=n, return_=None, key="x") for n in range(count)]
     reads = [
         get(count + n, "x", f"v{count - 1 - n}", call=1000 + 2 * n, stamp=(0, n + 1))
@@ -202,7 +204,7 @@ def test_what_was_seen_of_many_is_looked_for_in_bounded_work(count: int, is_clai
     assert (claimed([*lost, *reads], KV, Order.MDL) is not None) is is_claimed
 
 
-def test_a_process_that_lost_an_operation_goes_on_as_somebody_new() -> None:
+def test_a_process_continues_under_a_new_identity_after_an_unknown_outcome() -> None:
     history = [
         operation(0, "put", "1", call=0, return_=None, key="x", process=7),
         told(operation(1, "get", None, None, call=1, return_=2, key="x", process=7), (0, 1)),
@@ -213,7 +215,7 @@ def test_a_process_that_lost_an_operation_goes_on_as_somebody_new() -> None:
         assert check(history, KV, consistency=order.value).statistics.engines == {"proposed": 1}
 
 
-def test_what_bears_no_stamp_may_move_when_the_lost_get_their_places() -> None:
+def test_unstamped_operations_may_move_when_unknown_operations_are_placed() -> None:
     """Sorted anew, the two reads of c change places with the addition, and the claim is none."""
     reads = [("c", 0, 1), ("z", 0, 2), ("c", 1, 3)]
     history = [
@@ -247,7 +249,9 @@ def hidden(count: int) -> list[Operation]:
     return [told(reader, (1, 1)), *writes, seen, *others]
 
 
-def test_many_that_nobody_saw_are_placed_in_bounded_work(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_many_unobserved_operations_are_placed_with_bounded_work(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     steps = 0
     step = type(KV).step
 

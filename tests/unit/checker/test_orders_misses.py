@@ -46,18 +46,18 @@ def refuted(operations: list[Operation]) -> str:
     return found.counterexample.explanation
 
 
-def test_a_miss_before_a_read_of_the_value_comes_before_its_maker() -> None:
+def test_a_failed_cas_before_a_read_of_its_value_must_precede_the_write() -> None:
     rows = (FIRST_X, THEN_Y, SEES_Y, MISSES_X, (0, "x", "read", None, 1))
     words = refuted(one_after_the_other(*rows))
     assert "it comes before step 5, which found a value that only step 1 can have written" in words
 
 
-def test_a_miss_that_nobody_made_room_for_comes_before_the_maker() -> None:
+def test_a_failed_cas_must_precede_the_write_if_nothing_overwrites_the_value() -> None:
     words = refuted(one_after_the_other(FIRST_X, THEN_Y, SEES_Y, MISSES_X))
     assert "only step 1 wrote, and nothing can have replaced that value in time" in words
 
 
-def test_a_miss_behind_the_maker_comes_when_all_have_read() -> None:
+def test_a_failed_cas_after_the_write_must_follow_all_reads_of_the_value() -> None:
     operations = one_after_the_other(
         FIRST_X,
         THEN_Y,
@@ -73,7 +73,7 @@ def test_a_miss_behind_the_maker_comes_when_all_have_read() -> None:
 
 
 @pytest.mark.parametrize("writes", [1, 2])
-def test_somebody_destroys_what_was_there_at_first(writes: int) -> None:
+def test_a_failed_cas_on_the_initial_value_requires_an_earlier_overwrite(writes: int) -> None:
     operations = one_after_the_other(
         (0, "x", "cas", [None, 9], False),
         (0, "y", "read", None, None),
@@ -88,13 +88,13 @@ def test_somebody_destroys_what_was_there_at_first(writes: int) -> None:
         assert "or a later operation can have replaced it" in words
 
 
-def test_a_miss_of_what_was_there_at_first_and_stays_is_told() -> None:
+def test_a_failed_cas_on_an_unchanged_initial_value_is_reported() -> None:
     rows = ((0, "x", "cas", [None, 9], False), (0, "x", "write", 1, None))
     words = refuted(one_after_the_other(*rows))
     assert words.endswith("nothing can have replaced that value before step 1.")
 
 
-def test_a_value_that_somebody_else_may_have_made_again_is_no_reason() -> None:
+def test_a_value_that_may_have_been_rewritten_is_not_used_as_evidence() -> None:
     """The read behind the miss may have found the second 1, of which nobody knows when."""
     rows = one_after_the_other(
         FIRST_X,
@@ -112,7 +112,7 @@ def test_a_value_that_somebody_else_may_have_made_again_is_no_reason() -> None:
         assert validate_order(operations, CAS, found.order, order) is None
 
 
-def test_misses_of_what_is_long_gone_take_no_room() -> None:
+def test_failed_cas_operations_on_long_overwritten_values_take_no_space() -> None:
     """Each of them is known to come after all the writes but the last ones: nothing to remember."""
     operations = one_after_the_other(
         *(

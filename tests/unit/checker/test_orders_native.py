@@ -83,7 +83,7 @@ def decided(operations: list[Operation], model: Model = REGISTER) -> bool:
     return verdicts[0]
 
 
-def test_a_hidden_write_is_wanted_back() -> None:
+def test_a_write_that_could_be_hidden_is_deferred_if_a_later_read_needs_it() -> None:
     """The write of 1 may hide behind that of 2 when it comes, but then nobody reads 1."""
     assert decided(
         processes(
@@ -110,7 +110,7 @@ def test_a_write_of_the_present_value_may_still_be_needed_later() -> None:
     )
 
 
-def test_what_is_hidden_together_is_seen_in_one_order_only() -> None:
+def test_overwritten_writes_cannot_be_observed_in_opposite_orders() -> None:
     """Two that see the writes of two others in opposite orders, before both are overwritten."""
     opposite = processes(
         [("write", "x", 1)],
@@ -121,7 +121,7 @@ def test_what_is_hidden_together_is_seen_in_one_order_only() -> None:
     assert not decided(opposite)
 
 
-def test_equal_issuers_are_told_apart_by_what_is_left_to_them() -> None:
+def test_equal_issuers_are_distinguished_by_their_remaining_operations() -> None:
     alike = [("write", "x", 1), ("read", "y", 0), ("write", "x", 2)]
     assert decided(processes(alike, alike, alike, [("write", "y", 0), ("read", "x", 2)]))
     assert not decided(processes(alike, alike, [("read", "x", 2), ("write", "y", 0)]))
@@ -137,7 +137,7 @@ def test_a_cas_of_unknown_outcome_is_possible_where_nothing_else_is() -> None:
     assert found.order == [0, 1]
 
 
-def test_distinct_values_in_a_circle_are_refuted_with_the_circle() -> None:
+def test_a_cycle_of_distinct_values_is_refuted_with_the_cycle() -> None:
     operations = processes(
         [("write", "x", 1), ("read", "y", None)],
         [("write", "y", 1), ("read", "x", None)],
@@ -153,7 +153,7 @@ def test_distinct_values_in_a_circle_are_refuted_with_the_circle() -> None:
     assert quick.counterexample.explanation == words
 
 
-def test_sixty_writers_are_judged_at_once() -> None:
+def test_sixty_writers_are_checked_quickly() -> None:
     verdict = check(load(SIXTY), REGISTER, consistency="sequential", budget=PLENTY)
     assert isinstance(verdict, NotLinearizable)
 

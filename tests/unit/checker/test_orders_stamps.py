@@ -64,7 +64,7 @@ def test_shards_that_contradict_the_order_of_issue_claim_nothing() -> None:
     assert "proposed" not in verdict.statistics.engines
 
 
-def test_real_time_counts_where_it_is_promised() -> None:
+def test_real_time_counts_where_it_is_guaranteed() -> None:
     history = [
         get(0, "x", None, call=0, stamp=(0, 2)),
         get(1, "x", None, call=2, stamp=(0, 1)),
@@ -73,7 +73,7 @@ def test_real_time_counts_where_it_is_promised() -> None:
     assert claimed(history, KV, Order.SEQUENTIAL) == [1, 0]
 
 
-def test_the_stamp_of_one_that_failed_is_nobodys() -> None:
+def test_the_stamp_of_a_failed_operation_is_ignored() -> None:
     history = [
         get(0, "x", None, call=0, stamp=(0, 2)),
         told(operation(1, "put", "1", call=3, return_=4, outcome=Outcome.FAILED, key="x"), (0, 1)),
@@ -82,7 +82,7 @@ def test_the_stamp_of_one_that_failed_is_nobodys() -> None:
     assert claimed(history, KV, Order.MDL) == [0, 2]
 
 
-def test_who_asks_for_an_engine_gets_it() -> None:
+def test_an_explicitly_requested_engine_is_used() -> None:
     history = [
         put(0, "x", "1", session=1, seq=1, stamp=(0, 1)),
         put(1, "y", "2", session=1, seq=2, stamp=(1, 1)),
@@ -91,7 +91,7 @@ def test_who_asks_for_an_engine_gets_it() -> None:
     assert "proposed" not in verdict.statistics.engines
 
 
-def test_the_limits_are_looked_at_while_all_is_sorted() -> None:
+def test_limits_are_checked_during_sorting() -> None:
     precedence: Precedence[int] = Precedence()
     precedence.add_chain(range(3))
     with limited(Meter(Budget(time_limit_s=0))), pytest.raises(LimitReached):
@@ -100,7 +100,7 @@ def test_the_limits_are_looked_at_while_all_is_sorted() -> None:
 
 
 @pytest.mark.parametrize("stamp", [None, (0, 1)])
-def test_what_is_wrong_is_said_as_without_stamps(stamp: Stamp | None) -> None:
+def test_a_violation_is_explained_the_same_with_and_without_stamps(stamp: Stamp | None) -> None:
     """The search ends at the first object that has no order, and need not know the other's operations."""
     history = [
         told(operation(0, "put", "1", call=0, return_=1, key="x"), stamp),

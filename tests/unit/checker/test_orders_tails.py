@@ -38,7 +38,7 @@ def lost(index: int, session: int, seq: int, value: object, f: str = "put") -> O
     return operation(index, session, seq, f, value, outcome=Outcome.UNKNOWN)
 
 
-def test_what_was_seen_and_all_before_it_in_its_session_stays() -> None:
+def test_an_observed_operation_and_its_session_predecessors_are_kept() -> None:
     history = [
         operation(0, 1, 1, "put", "a", output="a"),
         lost(1, 1, 2, "b"),
@@ -51,7 +51,7 @@ def test_what_was_seen_and_all_before_it_in_its_session_stays() -> None:
     assert check(history, KV, consistency="mdl").kind is VerdictKind.LINEARIZABLE
 
 
-def test_a_wrong_guess_about_what_was_seen_is_no_verdict() -> None:
+def test_a_wrong_guess_about_observed_operations_does_not_decide_the_verdict() -> None:
     """Nobody can tell a delete by its value: the get that found nothing did see it."""
     history = [
         operation(0, 1, 1, "put", "a", output="a"),
@@ -62,7 +62,7 @@ def test_a_wrong_guess_about_what_was_seen_is_no_verdict() -> None:
     assert check(history, KV, consistency="mdl").kind is VerdictKind.LINEARIZABLE
 
 
-def test_what_is_broken_stays_broken() -> None:
+def test_dropping_unobserved_tails_does_not_hide_a_violation() -> None:
     history = [
         operation(0, 1, 1, "put", "a", output="a"),
         lost(1, 1, 2, "b"),

@@ -60,7 +60,7 @@ def no_longer_than(seconds: float) -> Iterator[None]:
     assert time.monotonic() - begun < seconds
 
 
-def test_who_does_not_answer_in_time_is_not_waited_for() -> None:
+def test_a_worker_that_misses_the_deadline_is_not_awaited() -> None:
     executor = Busy()
     with no_longer_than(1):
         verdict = check(
@@ -71,7 +71,7 @@ def test_who_does_not_answer_in_time_is_not_waited_for() -> None:
     assert all(future.cancelled() for future in executor.given)
 
 
-def test_what_bytes_would_change_is_sent_as_it_is() -> None:
+def test_values_that_encoding_would_change_are_sent_unencoded() -> None:
     plain = operation(0, "put", [1, {"a": None}], call=0, return_=1)
     assert isinstance(pack([[plain]]), bytes)
     for value in ({1}, {1: 2}, [b"a"]):

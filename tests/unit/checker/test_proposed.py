@@ -40,7 +40,7 @@ def sequences(operations: Sequence[Operation]) -> Iterator[tuple[int, ...]]:
 
 @pytest.mark.parametrize("consistency", ["sequential", "mdl"])
 @pytest.mark.parametrize("path", FILES, ids=lambda path: f"{path.parent.name}/{path.stem}")
-def test_of_all_sequences_those_are_verified_that_satisfy_the_definition(
+def test_exactly_the_sequences_that_satisfy_the_definition_are_verified(
     path: Path, consistency: str
 ) -> None:
     operations = list(load(path).operations)
@@ -56,7 +56,7 @@ def test_of_all_sequences_those_are_verified_that_satisfy_the_definition(
 
 
 @pytest.mark.parametrize("consistency", CONSISTENCIES)
-def test_an_order_that_is_one_is_the_evidence_and_nothing_is_searched(consistency: str) -> None:
+def test_a_valid_proposed_order_becomes_the_witness_without_a_search(consistency: str) -> None:
     verdict = check(HISTORY, KV, consistency=consistency, proposed=[0, 1, 2, 3])
     assert isinstance(verdict, Linearizable)
     assert verdict.witness.order == (0, 1, 2, 3)
@@ -78,7 +78,7 @@ def test_an_order_that_is_one_is_the_evidence_and_nothing_is_searched(consistenc
         pytest.param([], id="empty"),
     ],
 )
-def test_any_other_is_ignored(consistency: str, wrong: list[int]) -> None:
+def test_an_invalid_proposed_order_is_ignored(consistency: str, wrong: list[int]) -> None:
     verdict = check(HISTORY, KV, consistency=consistency, proposed=wrong)
     without = check(HISTORY, KV, consistency=consistency)
     assert isinstance(verdict, Linearizable)
@@ -87,7 +87,7 @@ def test_any_other_is_ignored(consistency: str, wrong: list[int]) -> None:
 
 
 @pytest.mark.parametrize("consistency", ["linearizable", "mdl"])
-def test_a_guilty_history_is_blamed_as_without_it(consistency: str) -> None:
+def test_a_proposed_order_does_not_change_how_a_violation_is_reported(consistency: str) -> None:
     guilty = [*HISTORY, operation(5, "get", None, "a", call=11, return_=12)]
     verdict = check(guilty, KV, consistency=consistency, proposed=[0, 1, 5, 2, 3])
     assert isinstance(verdict, NotLinearizable)

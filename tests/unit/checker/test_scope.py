@@ -38,7 +38,7 @@ NOTHING: dict[str, list[Operation]] = {
 @pytest.mark.parametrize("reason", list(NOTHING))
 @pytest.mark.parametrize("consistency", CONSISTENCIES)
 @pytest.mark.parametrize("engine", ENGINES)
-def test_nothing_that_was_answered_proves_nothing(
+def test_a_history_without_responses_is_undecided(
     reason: str, consistency: str, engine: str
 ) -> None:
     operations = NOTHING[reason]
@@ -49,20 +49,20 @@ def test_nothing_that_was_answered_proves_nothing(
         assert verdict.statistics.operations == len(operations)
 
 
-def test_a_proposed_order_of_nothing_proves_nothing() -> None:
+def test_an_empty_proposed_order_is_undecided() -> None:
     assert isinstance(check([UNANSWERED], REGISTER, proposed=[1]), Undecided)
     assert isinstance(check([], REGISTER, proposed=[]), Undecided)
 
 
 @pytest.mark.parametrize("lines", [[], ["info"], ["fail"]])
-def test_a_file_without_answers_proves_nothing(tmp_path: Path, lines: list[str]) -> None:
+def test_a_file_without_responses_is_undecided(tmp_path: Path, lines: list[str]) -> None:
     file = tmp_path / "history.jsonl"
     events = [{"type": kind, "process": 1, "f": "write", "value": 1} for kind in ("invoke", *lines)]
     file.write_text("".join(f"{json.dumps(event)}\n" for event in events if lines))
     assert isinstance(check(load(file), REGISTER), Undecided)
 
 
-def test_a_stream_without_answers_proves_nothing() -> None:
+def test_a_stream_without_responses_is_undecided() -> None:
     checker = StreamingChecker(REGISTER)
     checker.feed(Invocation(process=1, f="write", value=1))
     verdict = checker.finish()
@@ -72,7 +72,7 @@ def test_a_stream_without_answers_proves_nothing() -> None:
     )
 
 
-def test_what_does_not_fit_is_refused_even_where_nothing_was_answered() -> None:
+def test_invalid_operations_are_rejected_even_without_responses() -> None:
     with pytest.raises(OperationError, match="the model register has no operation 'push'"):
         check([operation(0, "push", 1, call=0, return_=None)], REGISTER)
 
@@ -92,7 +92,7 @@ def test_a_client_may_have_a_name() -> None:
     assert isinstance(check(stale[:2], REGISTER), Linearizable)
 
 
-def test_who_does_nothing_that_the_model_knows_made_remarks() -> None:
+def test_a_named_process_with_no_model_operations_is_treated_as_annotations() -> None:
     remarks = _by("monitor", ("kill", "n1", None), ("restart", "n1", None))
     clients = _by(1, ("write", 1, None), ("read", None, 1), start=2)
     verdict = check([*remarks, *clients], REGISTER)
@@ -101,7 +101,7 @@ def test_who_does_nothing_that_the_model_knows_made_remarks() -> None:
     assert isinstance(check(remarks, REGISTER), Undecided)
 
 
-def test_who_is_taken_for_a_commentator_is_named() -> None:
+def test_a_process_treated_as_a_non_client_is_named() -> None:
     history = [*_by("monitor", ("kill", "n1", None)), *_by(1, ("write", 1, None), start=1)]
     (warning,) = lint(History(operations=history), REGISTER)
     assert warning.startswith(
@@ -110,7 +110,7 @@ def test_who_is_taken_for_a_commentator_is_named() -> None:
     )
 
 
-def test_remarks_stay_out_of_the_evidence() -> None:
+def test_annotations_stay_out_of_the_evidence() -> None:
     remarks = _by("monitor", ("kill", "n1", None))
     history = [*remarks, *_by(1, ("write", 1, None), ("read", None, 2), start=1)]
     verdict = check(history, REGISTER, shrink=False)
@@ -120,14 +120,14 @@ def test_remarks_stay_out_of_the_evidence() -> None:
     assert told.also == {"sequential": False}
 
 
-def test_a_client_is_refused_what_the_model_does_not_know() -> None:
+def test_a_client_operation_that_the_model_does_not_know_is_rejected() -> None:
     """Whatever it is called: to pass over what it did would clear or accuse somebody else."""
     for process in (1, "client-1"):
         with pytest.raises(OperationError, match="operation 1: the model register has no operat"):
             check(_by(process, ("write", 1, None), ("swap", 2, None)), REGISTER)
 
 
-def test_the_client_of_another_model_made_no_remarks() -> None:
+def test_operations_of_another_model_are_not_treated_as_annotations() -> None:
     history = [*_by(1, ("write", 1, None)), *_by("client-2", ("cas", [1, 2], True), start=1)]
     with pytest.raises(
         OperationError, match='if process "client-2" is not a client, name it "nemesis"'
@@ -136,14 +136,14 @@ def test_the_client_of_another_model_made_no_remarks() -> None:
 
 
 @pytest.mark.parametrize("f", ["PUT", "Put", "set", "send", "unlock"])
-def test_a_client_with_words_of_its_own_made_no_remarks(f: str) -> None:
+def test_a_client_with_custom_operation_names_is_not_treated_as_annotations(f: str) -> None:
     """The read would be accused of the write that was passed over."""
     history = [*_by("writer", (f, 1, None)), *_by("reader", ("read", None, 1), start=1)]
     with pytest.raises(OperationError, match=f"no operation '{f}', expected read, write; if proc"):
         check(history, REGISTER)
 
 
-def test_a_remark_that_looks_like_an_operation_is_refused() -> None:
+def test_an_annotation_that_looks_like_an_operation_is_rejected() -> None:
     clients = _by(1, ("write", 1, None))
     said = History(operations=clients, annotations=[Info(process="client-2", f="write", value=2)])
     with pytest.raises(
@@ -162,7 +162,7 @@ def _stream(*asked: tuple[str, str]) -> str:
     return checker.finish().kind
 
 
-def test_a_stream_tells_clients_from_commentators_too() -> None:
+def test_a_stream_also_distinguishes_clients_from_non_client_processes() -> None:
     assert (
         _stream(("monitor", "kill"), ("client-1", "write"), ("monitor", "restart"))
         == "linearizable"

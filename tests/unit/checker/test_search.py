@@ -145,7 +145,7 @@ def test_a_crashed_cas_can_succeed_or_miss() -> None:
     assert kind(cannot) is VerdictKind.NOT_LINEARIZABLE
 
 
-def test_a_way_that_failed_with_other_crashed_operations_used_is_tried_again() -> None:
+def test_a_failed_branch_is_retried_with_different_unknown_operations_used() -> None:
     """Either crashed operation makes the 1 for the first cas; only the write can do so again.
 
     So the same state with the same operations pending fails after the write, and not after the
@@ -160,7 +160,7 @@ def test_a_way_that_failed_with_other_crashed_operations_used_is_tried_again() -
     assert kind(operations) is VerdictKind.LINEARIZABLE
 
 
-def test_a_way_that_failed_with_more_crashed_operations_used_is_tried_with_fewer() -> None:
+def test_a_failed_branch_is_retried_with_fewer_unknown_operations_used() -> None:
     """The crashed write can serve the cas before the write of 5, or after it; only then 4 stays."""
     operations = timeline(
         ("write", 5, None, 0, 10),
@@ -187,7 +187,7 @@ def test_a_long_history_needs_no_recursion() -> None:
     assert verdict.kind is VerdictKind.LINEARIZABLE
 
 
-def test_a_search_that_never_turns_back_asks_the_model_once_a_pair() -> None:
+def test_a_search_without_backtracking_calls_the_model_once_per_pair() -> None:
     """3,000 operations, but few distinct states and actions: the table remembers the rest."""
     calls = 0
 

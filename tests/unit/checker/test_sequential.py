@@ -69,7 +69,7 @@ def test_sequential_consistency_is_not_local() -> None:
     assert verdict.statistics.engines == {"positions": 1}
 
 
-def test_a_lost_write_may_take_effect_after_what_its_process_did_next() -> None:
+def test_an_unknown_write_may_take_effect_after_the_next_operation_of_its_process() -> None:
     """Otherwise a linearizable history might not be sequential."""
     history = [
         operation(0, "write", 1, call=0, return_=None, process=0),
@@ -97,7 +97,7 @@ def test_the_limits_are_honoured() -> None:
     assert process_time() - started < 0.4 + SLACK_S
 
 
-def test_the_witness_is_judged_by_someone_else() -> None:
+def test_an_independent_validator_rejects_invalid_witnesses() -> None:
     history = store_buffering()
     wrong = validate_order(history, REGISTER, [2, 1, 0, 3], Order.SEQUENTIAL)
     assert wrong == "operation 2 is ordered before one that its process issued earlier"
@@ -109,7 +109,7 @@ def test_the_witness_is_judged_by_someone_else() -> None:
     assert wrong == "an operation appears twice in the order"
 
 
-def test_what_is_not_linearizable_may_still_be_sequential() -> None:
+def test_a_non_linearizable_history_may_still_be_sequentially_consistent() -> None:
     history = timeline(("write", 1, None, 0, 1), ("read", None, None, 2, 3))
     verdict = check(history, REGISTER)
     assert isinstance(verdict, NotLinearizable)
@@ -118,7 +118,9 @@ def test_what_is_not_linearizable_may_still_be_sequential() -> None:
     assert late.also == {"sequential": None}
 
 
-def test_the_command_says_so_too(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_command_also_reports_sequential_consistency(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     with pytest.raises(SystemExit) as left:
         main(["check", "--model", "register", "--json", STALE])
     assert left.value.code == ExitCode.NOT_VALID

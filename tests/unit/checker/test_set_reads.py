@@ -63,13 +63,13 @@ def test_the_element_that_was_lost_is_named_among_a_thousand() -> None:
     )
 
 
-def test_what_every_read_shows_rightly_is_linearizable() -> None:
+def test_a_history_with_only_correct_reads_is_linearizable() -> None:
     verdict = check(load(1000, lost=0.02, reads=1), SET)
     assert isinstance(verdict, Linearizable)
     assert verdict.statistics.engines == {"set": 1}
 
 
-def test_an_element_that_is_back_is_told_with_its_removal() -> None:
+def test_an_element_that_reappears_is_reported_with_its_removal() -> None:
     part = timeline(
         ("add", 7, True, 0, 1),
         ("add", 8, True, 2, 3),
@@ -99,7 +99,7 @@ def test_an_element_that_is_back_is_told_with_its_removal() -> None:
     ],
     ids=["nobody added it", "nobody removed it", "twice"],
 )
-def test_what_nobody_can_have_done_is_told(
+def test_a_read_that_no_operation_can_explain_is_reported(
     initial: list[int], seen: list[int], expected: str
 ) -> None:
     part = timeline(("add", 1, True, 0, 1), ("read", None, seen, 2, 3))
@@ -108,7 +108,7 @@ def test_what_nobody_can_have_done_is_told(
     assert words.startswith(expected)
 
 
-def test_an_element_that_a_read_showed_is_there_for_later_reads_though_its_add_was_lost() -> None:
+def test_an_observed_element_stays_present_although_its_add_has_an_unknown_outcome() -> None:
     part = timeline(
         ("add", 1, None, 0, None),
         ("read", None, [1], 1, 2),
@@ -155,7 +155,7 @@ def test_a_read_may_last_while_an_element_comes_and_goes_and_another_read_saw_it
     assert list(verdict.witness.order) == [1, 2, 3, 4, 0]
 
 
-def test_reads_that_disagree_on_the_order_of_two_adds_are_told_with_both_elements() -> None:
+def test_reads_that_disagree_on_the_order_of_two_adds_are_reported_with_both_elements() -> None:
     """Nothing is wrong with any one element."""
     part = timeline(
         ("add", 1, True, 0, 10),
@@ -170,7 +170,7 @@ def test_reads_that_disagree_on_the_order_of_two_adds_are_told_with_both_element
     assert "a result with 2 but without 1" in words
 
 
-def test_hundreds_of_reads_of_which_each_lets_the_next_one_go_first() -> None:
+def test_hundreds_of_reads_that_linearize_in_reverse_order_are_accepted() -> None:
     """Whoever asked last saw least. Another element comes and goes twice, so that an order has to be tried."""
     count = 600
     added = [2 * count - place for place in range(count)]

@@ -70,7 +70,7 @@ def test_a_stale_read_keeps_what_was_read_and_what_replaced_it() -> None:
     assert "write 9 started and completed (process 3, operation 3)" in found.explanation
 
 
-def test_a_value_that_nobody_wrote_needs_one_operation() -> None:
+def test_a_value_that_was_never_written_shrinks_to_one_operation() -> None:
     found = counterexample(
         timeline(
             ("write", 1, None, 0, 9),
@@ -107,7 +107,7 @@ def test_a_write_in_a_chain_of_cas_stays() -> None:
     assert found.core == (0, 1, 2, 3)
 
 
-def test_words_that_are_true_of_a_few_operations_only_are_not_kept() -> None:
+def test_shrinking_replaces_an_explanation_that_holds_only_for_an_excerpt() -> None:
     """On columns the few that contradict each other may lack what made the first value."""
     history = timeline(
         ("write", 1, None, 0, 1),
@@ -124,7 +124,7 @@ def test_words_that_are_true_of_a_few_operations_only_are_not_kept() -> None:
     assert found.core == (0, 1, 2, 3)
 
 
-def test_queue_values_that_have_nothing_to_do_with_it_go() -> None:
+def test_unrelated_queue_values_are_removed() -> None:
     found = counterexample(
         timeline(
             ("enqueue", 5, None, 0, 1),
@@ -142,7 +142,7 @@ def test_queue_values_that_have_nothing_to_do_with_it_go() -> None:
     assert found.is_minimal
 
 
-def test_a_removal_of_unknown_result_that_could_explain_it_stays_or_it_is_no_violation() -> None:
+def test_shrinking_drops_an_unknown_removal_only_if_it_cannot_explain_the_result() -> None:
     rows: list[tuple[str, Any, Any, int, int | None]] = [
         ("enqueue", 1, None, 0, 1),
         ("enqueue", 2, None, 2, 3),
@@ -263,7 +263,7 @@ class _LooksMeter(Meter):
         return None if self._looks >= 0 else "enough"
 
 
-def test_a_core_is_kept_when_time_runs_out_between_two_looks(
+def test_a_core_is_kept_when_time_runs_out_between_two_limit_checks(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def reduce(_: object) -> None:

@@ -56,7 +56,7 @@ def history(last: int) -> list[Operation]:
 @pytest.mark.parametrize("engine", ["native", "reference"])
 @pytest.mark.parametrize("consistency", ["linearizable", "sequential", "mdl"])
 @pytest.mark.parametrize("partitioned", [True, False])
-def test_nobody_asks_a_slow_model_when_the_time_is_up(
+def test_a_slow_model_is_not_called_after_the_time_limit(
     engine: str, consistency: str, partitioned: bool
 ) -> None:
     model = Slow()
@@ -89,7 +89,7 @@ def test_an_order_that_there_was_no_time_to_replay_proves_nothing() -> None:
 
 
 @pytest.mark.parametrize("engine", ["native", "reference"])
-def test_a_violation_stands_where_there_is_no_time_for_more_words(engine: str) -> None:
+def test_a_violation_stands_when_there_is_no_time_to_explain_it_further(engine: str) -> None:
     """What comes after the verdict keeps to the limit as well, and loses nothing."""
     broken = timeline(*(("write", n, None, 2 * n, 2 * n + 1) for n in range(4)),
                       ("read", None, 0, 8, 9))  # fmt: skip

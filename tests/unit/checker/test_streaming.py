@@ -27,7 +27,7 @@ def write(value: int) -> list[Event]:
     ]
 
 
-def test_a_stale_read_rings_as_it_returns() -> None:
+def test_a_stale_read_raises_an_alarm_when_it_returns() -> None:
     checker = StreamingChecker(REGISTER, has_ties=False)
     heard = fed(
         checker, *write(1), *write(2), Invocation(process=2, f="read"), Ok(process=2, value=1)
@@ -79,7 +79,7 @@ def test_a_lock_that_a_hanging_client_may_hold_refuses_others() -> None:
     assert checker.finish().kind is VerdictKind.LINEARIZABLE
 
 
-def test_keys_ring_one_by_one_and_an_object_rings_once() -> None:
+def test_each_key_raises_its_own_alarm_and_only_once() -> None:
     checker = StreamingChecker(find_model("kv"), has_ties=False)
     for key in ("x", "y", "x"):
         fed(checker, Invocation(process=1, f="get", key=key), Ok(process=1, key=key, value=5))
@@ -99,14 +99,16 @@ def test_equal_times_are_concurrent() -> None:
 
 
 @pytest.mark.parametrize(("how", "kind"), [(Info, "linearizable"), (Fail, "not-linearizable")])
-def test_a_lost_write_may_be_seen_and_a_failed_one_may_not(how: type[Event], kind: str) -> None:
+def test_an_unknown_write_may_be_observed_but_a_failed_write_may_not(
+    how: type[Event], kind: str
+) -> None:
     checker = StreamingChecker(REGISTER)
     fed(checker, Invocation(process=1, f="write", value=1), how(process=1))
     fed(checker, Invocation(process=2, f="read"), Ok(process=2, value=1))
     assert checker.finish().kind.value == kind
 
 
-def test_too_many_configurations_end_in_doubt_about_that_object_only() -> None:
+def test_too_many_configurations_leave_only_that_object_undecided() -> None:
     checker = StreamingChecker(find_model("kv"), has_ties=False, configurations_max=5)
     for process in range(6):
         fed(checker, Invocation(process=process, f="put", key="x", value=process))
@@ -130,7 +132,7 @@ def lost_writes_and_a_cas(checker: StreamingChecker) -> None:
     fed(checker, *write(0), Invocation(process=9, f="read"), Ok(process=9, value=2))
 
 
-def test_counts_that_are_merged_end_in_doubt_and_alarms_go_on() -> None:
+def test_merged_counts_give_an_undecided_verdict_but_alarms_continue() -> None:
     model = find_model("cas-register").with_initial(0)
     checker = StreamingChecker(model, has_ties=False, counts_max=1)
     lost_writes_and_a_cas(checker)
@@ -154,7 +156,7 @@ def test_counts_that_are_few_are_exact() -> None:
     assert checker.finish().kind is VerdictKind.NOT_LINEARIZABLE
 
 
-def test_many_lost_operations_over_few_values_do_not_hide_what_nobody_wrote() -> None:
+def test_many_unknown_operations_do_not_hide_a_value_that_was_never_written() -> None:
     rng, model = random.Random(2), find_model("cas-register").with_initial(0)
     checker = StreamingChecker(model, has_ties=False, counts_max=2)
     state, process = 0, 10
@@ -173,7 +175,7 @@ def test_many_lost_operations_over_few_values_do_not_hide_what_nobody_wrote() ->
     assert len(checker.alarms) == 1
 
 
-def test_lost_adds_to_a_set_cost_nothing_until_somebody_reads_them() -> None:
+def test_unknown_adds_to_a_set_cost_nothing_until_they_are_read() -> None:
     """Thirty of them could have taken effect in 2**30 ways."""
     checker = StreamingChecker(find_model("set"), has_ties=False)
     for element in range(60):
@@ -192,7 +194,7 @@ def test_lost_adds_to_a_set_cost_nothing_until_somebody_reads_them() -> None:
     assert checker.finish().kind is VerdictKind.NOT_LINEARIZABLE
 
 
-def test_a_result_that_does_not_come_ends_in_doubt() -> None:
+def test_a_missing_result_gives_an_undecided_verdict() -> None:
     checker = StreamingChecker(REGISTER, has_ties=False, lag_max=50)
     fed(checker, Invocation(process=9, f="read"))
     for value in range(50):
@@ -226,7 +228,7 @@ def test_memory_does_not_grow_with_the_history() -> None:
     assert sizes[-1] < 4096 + 100
 
 
-def test_events_that_are_no_history_are_refused() -> None:
+def test_events_that_do_not_form_a_history_are_rejected() -> None:
     checker = StreamingChecker(REGISTER)
     with pytest.raises(HistoryError, match="no invocation of process 1 is open"):
         checker.feed(Ok(process=1))

@@ -17,7 +17,7 @@ def increments(*answers: object, start: int = 0) -> list[Operation]:
 
 @pytest.mark.parametrize("engine", ["auto", "native", "reference"])
 @pytest.mark.parametrize("consistency", CONSISTENCIES)
-def test_sums_after_or_before_each_add_are_judged(engine: str, consistency: str) -> None:
+def test_adds_that_return_the_old_or_the_new_sum_are_checked(engine: str, consistency: str) -> None:
     def kind(*answers: object) -> str:
         verdict = check(
             increments(*answers), COUNTER, initial=6, engine=engine, consistency=consistency
@@ -43,7 +43,7 @@ def test_a_read_that_is_wrong_is_a_violation_whatever_adds_answer() -> None:
     assert check(history, COUNTER).kind == "not-linearizable"
 
 
-def test_answers_that_are_judged_are_not_called_unused() -> None:
+def test_checked_results_are_not_reported_as_unused() -> None:
     assert lint(History(operations=increments(1, 2, 3)), COUNTER) == []
     assert "it is not checked" in lint(History(operations=increments("OK", "OK")), COUNTER)[0]
 
@@ -70,7 +70,7 @@ def test_a_python_counter_that_returns_what_it_counted() -> None:
     assert isinstance(check(lost, COUNTER), Undecided)
 
 
-def test_many_clients_with_sums_are_judged_soon() -> None:
+def test_sums_from_many_clients_are_checked_quickly() -> None:
     """Each answer tells the state, so the search has no choice to make."""
     rng, at, history = random.Random(3), 0, []
     for index in range(2_000):

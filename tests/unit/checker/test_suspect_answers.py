@@ -53,7 +53,7 @@ def _both(*rows: tuple[str, Any, Any]) -> list[list[Any] | History]:
     ],
     ids=repr,
 )
-def test_words_for_nothing_are_no_values(nothing: object) -> None:
+def test_placeholders_for_a_missing_value_are_rejected(nothing: object) -> None:
     for history in _both(("get", None, nothing), ("put", 1, None), ("get", None, 1)):
         with pytest.raises(OperationError, match=r"never written\. Record a missing value as null"):
             check(history, KV)
@@ -63,7 +63,7 @@ def test_words_for_nothing_are_no_values(nothing: object) -> None:
 
 
 @pytest.mark.parametrize(("written", "found"), [(1, "1"), ("7", 7), (-5, "-5")])
-def test_a_number_that_became_a_text_is_named(written: object, found: object) -> None:
+def test_a_number_read_as_a_string_is_reported(written: object, found: object) -> None:
     for history in _both(("put", written, None), ("get", None, found)):
         with pytest.raises(OperationError, match="Record reads and writes with the same type"):
             check(history, KV)
@@ -107,7 +107,7 @@ def test_a_write_that_timed_out_did_not_fail() -> None:
     ],
     ids=["set", "contains", "list"],
 )
-def test_elements_that_became_texts_are_named(
+def test_elements_read_as_strings_are_reported(
     model: str, add: str, look: tuple[str, Any, Any]
 ) -> None:
     for history in _both((add, 1, None), look):
@@ -133,7 +133,7 @@ def test_elements_that_became_texts_are_named(
     ],
     ids=repr,
 )
-def test_what_a_client_made_of_a_value_is_named(written: object, found: object) -> None:
+def test_a_value_altered_by_the_client_is_reported(written: object, found: object) -> None:
     """Such as a payload without its priority, or a number that went through JavaScript."""
     stack = find_model("stack")
     for history in _both(("push", written, None), ("pop", None, found)):

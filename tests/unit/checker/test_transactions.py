@@ -61,6 +61,6 @@ class Transactions(Model):
         return state if action.value == [["r", 9, None]] else ILLEGAL
 
 
-def test_a_model_of_ones_own_may_know_them() -> None:
+def test_a_custom_model_may_accept_transactions() -> None:
     verdict = check([operation("txn", [["r", 9, None]])], Transactions())
     assert verdict.kind is VerdictKind.LINEARIZABLE

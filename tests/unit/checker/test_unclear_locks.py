@@ -9,7 +9,7 @@ from tests.support.strategies import operation, timeline
 MUTEX = find_model("mutex")
 
 
-def test_null_beside_yes_may_mean_that_it_was_held() -> None:
+def test_a_null_acquire_result_among_explicit_successes_is_ambiguous() -> None:
     for yes in (True, "OK", 33):
         history = timeline(("acquire", None, yes, 0, 1), ("acquire", None, None, 2, 3))
         with pytest.raises(OperationError, match=r"and null \(operation 1\), so null is ambiguous"):
@@ -27,13 +27,13 @@ def _taken(*names: tuple[int, str]) -> list[Operation]:
     ]  # fmt: skip
 
 
-def test_who_names_two_things_has_two_locks() -> None:
+def test_a_process_that_names_two_locks_without_keys_is_rejected() -> None:
     with pytest.raises(OperationError, match="Record the name of each lock as its key"):
         check(_taken((1, "a"), (1, "b")), MUTEX)
     assert isinstance(check(_taken((1, "ann"), (2, "bob"), (1, "ann")), MUTEX), Linearizable)
 
 
-def test_how_long_somebody_waits_is_no_name() -> None:
+def test_an_acquire_timeout_is_not_taken_for_a_lock_name() -> None:
     class Lock:
         """Always free."""
 

@@ -44,7 +44,7 @@ def test_a_dictionary_that_is_recorded_without_keys_is_refused_by_name() -> None
     assert isinstance(check(used(key), find_model("kv")), Linearizable)
 
 
-def test_a_model_of_ones_own_may_hold_all_objects() -> None:
+def test_a_custom_model_may_hold_all_objects() -> None:
     class Whole(Model):
         name = "whole"
         operations: ClassVar[tuple[str, ...]] = ("put", "get")
@@ -71,7 +71,7 @@ def test_a_file_without_keys_is_refused_too(asked: object, told: object) -> None
         check(from_file(("put", ["a", 1], None), ("get", asked, told)), find_model("kv"))
 
 
-def test_arguments_by_name_are_no_value() -> None:
+def test_keyword_arguments_are_not_taken_for_a_value() -> None:
     put = ("put", {"key": "a", "value": 1}, None)
     with pytest.raises(OperationError, match=r"the field key of a file$"):
         check(from_file(put, ("get", {"key": "a"}, 1)), find_model("kv"))
@@ -109,7 +109,7 @@ def test_a_read_may_repeat_its_answer_or_always_have_the_same_argument() -> None
         ([("put", 1, None), ("get", [["r", 9, None]], [["r", 9, 1]])], "is a transaction"),
     ],
 )
-def test_a_stream_refuses_them_instead_of_an_alarm(
+def test_a_stream_rejects_unkeyed_operations_instead_of_raising_an_alarm(
     calls: list[tuple[str, Any, Any]], why: str
 ) -> None:
     stream = StreamingChecker(find_model("kv"), has_ties=False)

@@ -58,7 +58,7 @@ def _streamed(history: list[Operation]) -> str:
 
 
 @pytest.mark.parametrize("rows", [*INNOCENT.values(), *GUILTY.values()], ids=[*INNOCENT, *GUILTY])
-def test_what_nobody_said_accuses_nobody_and_clears_nobody(rows: list[Row]) -> None:
+def test_unrecorded_results_neither_cause_nor_hide_a_violation(rows: list[Row]) -> None:
     history = timeline(*rows)
     expected = "linearizable" if rows in INNOCENT.values() else "not-linearizable"
     for engine in ("auto", "native", "reference"):
@@ -70,7 +70,7 @@ def test_what_nobody_said_accuses_nobody_and_clears_nobody(rows: list[Row]) -> N
     assert _streamed(history) == expected
 
 
-def test_a_violation_that_is_cut_down_later_leaves_the_answers_open_too() -> None:
+def test_later_shrinking_also_leaves_unrecorded_results_open() -> None:
     rows: list[Row] = [("remove", 2, True, 0, 2), ("remove", 1, True, 1, 4), ("add", 1, 1, 3, 5)]
     history = timeline(*rows)
     verdict = check(history, SET, shrink=False)
@@ -79,7 +79,7 @@ def test_a_violation_that_is_cut_down_later_leaves_the_answers_open_too() -> Non
     assert verify(history, certify(history, verdict, model="set"), SET) is None
 
 
-def test_a_weaker_order_leaves_the_answers_open_too() -> None:
+def test_weaker_consistency_models_also_leave_unrecorded_results_open() -> None:
     """Stale is the read, and no more: both adds are fine."""
     rows: list[Row] = [("add", 1, None, 0, 1), ("add", 1, None, 2, 3), ("read", None, [], 4, 5)]
     *adds, read = timeline(*rows)
@@ -89,7 +89,7 @@ def test_a_weaker_order_leaves_the_answers_open_too() -> None:
     assert with_weaker_orders(history, verdict, SET).also == {"sequential": True}
 
 
-def test_a_set_of_python_is_innocent() -> None:
+def test_a_python_set_is_linearizable() -> None:
     recording = record(set[int](), {"add": "add", "discard": "remove", "__contains__": "contains"})
     for element in (1, 1, 2):
         recording.object.add(element)

@@ -75,14 +75,14 @@ ALIKE = [(NAN, "NaN"), (float(2**53), 2**53 + 1), (b"ab", "ab")]
 
 @pytest.mark.parametrize("engine", ["auto", "native", "reference"])
 @pytest.mark.parametrize(("one", "other"), EQUAL, ids=repr)
-def test_equal_values_are_one(one: object, other: object, engine: str) -> None:
+def test_equal_values_are_treated_as_the_same(one: object, other: object, engine: str) -> None:
     assert token(one) == token(other)
     assert judged(read_back(one, other), engine) == "linearizable"
 
 
 @pytest.mark.parametrize("engine", ["auto", "native", "reference"])
 @pytest.mark.parametrize(("one", "other"), DIFFERENT, ids=repr)
-def test_different_values_are_two(one: object, other: object, engine: str) -> None:
+def test_different_values_are_treated_as_distinct(one: object, other: object, engine: str) -> None:
     assert token(one) != token(other)
     assert judged(read_back(one, other), engine) == "not-linearizable"
 
@@ -95,7 +95,7 @@ def test_values_that_look_alike_are_refused(one: object, other: object, engine: 
         judged(read_back(one, other), engine)
 
 
-def test_a_value_is_found_again_behind_its_token_and_in_words() -> None:
+def test_a_value_is_recovered_from_its_token_and_shown_in_explanations() -> None:
     for value in (value for pair in EQUAL for value in pair):
         is_list_now = isinstance(value, set | frozenset)
         assert token(value_of(token(value))) == token(value) or is_list_now
@@ -103,13 +103,13 @@ def test_a_value_is_found_again_behind_its_token_and_in_words() -> None:
         assert show(token(value))
 
 
-def test_what_nobody_can_compare_is_refused_by_name() -> None:
+def test_incomparable_values_are_rejected_by_name() -> None:
     for history in (read_back(Mutable(1), 1), read_back(1, Mutable(1)), read_back(1, [Mutable(1)])):
         with pytest.raises(OperationError, match=r"^operation \d: .*Mutable.* cannot be compared"):
             check(history, REGISTER)
 
 
-def test_a_whole_number_with_a_fraction_is_no_integer_whoever_asks() -> None:
+def test_a_whole_double_differs_from_an_integer_in_every_engine() -> None:
     """The search asks whether two values are equal, and who replays its order whether they are not."""
     assert Double(1.0) != 1
     assert not Double(1.0) == 1  # noqa: SIM201 - the other question
@@ -118,12 +118,12 @@ def test_a_whole_number_with_a_fraction_is_no_integer_whoever_asks() -> None:
         assert judged(history, engine, "fifo-queue") == "not-linearizable"
 
 
-def test_an_answer_may_have_names_of_any_kind() -> None:
+def test_a_result_may_be_a_dict_with_keys_of_any_type() -> None:
     for answer in ({1: "a"}, {(1, 2): b"a"}):
         assert check(timeline(("put", 1, answer, 0, 1)), find_model("kv"))
 
 
-def test_infinity_is_no_sum_and_what_is_no_number_has_no_priority() -> None:
+def test_non_finite_amounts_and_nan_priorities_are_rejected() -> None:
     for value in (NAN, math.inf):
         with pytest.raises(OperationError, match="add takes a finite number, not"):
             check(timeline(("add", value, None, 0, 1)), find_model("counter"))
@@ -141,7 +141,7 @@ def test_infinity_is_no_sum_and_what_is_no_number_has_no_priority() -> None:
     ("model", "insert", "take"),
     [("fifo-queue", "enqueue", "dequeue"), ("stack", "push", "pop"), ("set", "add", "contains")],
 )
-def test_what_is_no_number_goes_in_and_comes_out(model: str, insert: str, take: str) -> None:
+def test_nan_can_be_inserted_and_removed(model: str, insert: str, take: str) -> None:
     asked, answer = (float("nan"), True) if model == "set" else (None, float("nan"))
     history = timeline((insert, NAN, None, 0, 1), (take, asked, answer, 2, 3))
     for engine in ("auto", "native", "reference"):

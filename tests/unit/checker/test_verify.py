@@ -123,7 +123,7 @@ OVERLAP = timeline(("write", 1, None, 0, 3), ("write", 2, None, 1, 2), ("read", 
         (CHAIN, "cas-register", (0, 1, 2), until(9)),
     ],
 )
-def test_an_innocent_history_is_not_convicted(
+def test_a_violation_certificate_for_a_correct_history_is_rejected(
     history: list[Operation], model: str, core: tuple[int, ...], step: Step
 ) -> None:
     """Each step lacks its condition, or leaves too little."""
@@ -152,7 +152,7 @@ STALE = timeline(
         ((0, 1, 3), (Step(rule=Rule.OBSERVERS, keep=(3,)), Step(rule=Rule.VALUES, keep=(0, 1, 3)))),
     ],
 )
-def test_a_guilty_history_is_convicted_in_many_ways(
+def test_a_violation_can_be_proved_by_several_certificates(
     core: tuple[int, ...], steps: tuple[Step, ...]
 ) -> None:
     assert verify(STALE, claim(STALE, "register", core, *steps), find_model("register")) is None
@@ -231,7 +231,7 @@ class Lamp(Model):
         return not state if action.f == "write" else state
 
 
-def test_a_users_model_is_only_believed_about_observers() -> None:
+def test_only_observer_deletions_are_accepted_for_a_custom_model() -> None:
     history = timeline(("write", 1, None, 0, 1), ("read", None, None, 2, 3))
     for step in (values(0), unobserved(0), after(0)):
         flaw = verify(history, claim(history, "register", (1,), step), Lamp())

@@ -22,7 +22,7 @@ HISTORY = [
 ]
 
 
-def test_a_linearization_has_no_flaw() -> None:
+def test_a_linearization_passes_validation() -> None:
     assert validate_order(HISTORY, CAS, [0, 1, 2, 3]) is None
 
 

@@ -32,7 +32,7 @@ READ = mention(operation(1, "read", None, 7, call=2, return_=3), REGISTER)
 LEFT_OUT = "Other operations are left out, because the violation does not depend on them."
 
 
-def test_every_kind_of_finding_has_words() -> None:
+def test_every_kind_of_finding_has_an_explanation() -> None:
     assert {*get_args(Finding)} <= {*words_for.registry}
 
 

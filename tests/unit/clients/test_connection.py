@@ -71,7 +71,7 @@ async def connected(network: FakeNetwork) -> AsyncIterator[tuple[ReplicaConnecti
         nursery.cancel_scope.cancel()
 
 
-async def test_answers_find_whoever_asked_in_any_order(network: FakeNetwork) -> None:
+async def test_responses_reach_their_callers_in_any_order(network: FakeNetwork) -> None:
     answers: dict[int, Answer] = {}
     async with connected(network) as (connection, replica):
 
@@ -89,9 +89,7 @@ async def test_answers_find_whoever_asked_in_any_order(network: FakeNetwork) -> 
 
 
 @pytest.mark.parametrize("end", ["close", "goodbye", "garbage", "foreign message"])
-async def test_the_end_of_a_connection_wakes_everyone_who_waits(
-    network: FakeNetwork, end: str
-) -> None:
+async def test_closing_a_connection_wakes_all_waiters(network: FakeNetwork, end: str) -> None:
     async with connected(network) as (connection, replica):
 
         async def end_it() -> None:
@@ -119,7 +117,7 @@ async def test_the_end_of_a_connection_wakes_everyone_who_waits(
             await connection.ask(request(2))
 
 
-async def test_a_retired_connection_closes_when_its_last_question_is_answered(
+async def test_a_retired_connection_closes_after_its_last_response(
     network: FakeNetwork,
 ) -> None:
     async with connected(network) as (connection, replica):
@@ -186,7 +184,7 @@ async def say_nothing(_talker: Talker) -> None:
     ],
     ids=["hang up", "garbage", "goodbye", "silence"],
 )
-async def test_a_master_that_is_no_help_raises_cannot_connect(
+async def test_an_unusable_master_raises_cannot_connect(
     network: FakeNetwork, autojump_clock: MockClock, handle: object, reason: str
 ) -> None:
     assert callable(handle)

@@ -59,7 +59,7 @@ async def test_each_method_sends_its_operation_and_returns_its_result(
     assert [decode_operation(query.body) for query in queries] == [Get("k"), Get("absent")]
 
 
-async def test_a_get_takes_a_place_in_the_log_if_it_is_told_to(network: FakeNetwork) -> None:
+async def test_a_get_goes_through_the_log_on_request(network: FakeNetwork) -> None:
     replica = ScriptedReplica(*opening(answers(Done("v"))))
     async with client_of(network, a=replica) as client:
         assert await KvClient(client, reads_through_log=True).get("k") == "v"

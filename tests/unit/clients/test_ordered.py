@@ -193,7 +193,7 @@ async def test_a_failed_operation_fails_all_later_ones_and_none_before_it(
         assert zero.openings[0] != zero.openings[-1], "a session of its own"
 
 
-async def test_without_an_answer_all_that_was_sent_is_unknown_also_what_was_answered_later(
+async def test_a_missing_response_makes_all_sent_operations_unknown_even_if_answered_later(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     zero, one = Shard(), Shard(executes)
@@ -206,7 +206,9 @@ async def test_without_an_answer_all_that_was_sent_is_unknown_also_what_was_answ
         assert session.is_over
 
 
-async def test_what_never_left_is_rejected(network: FakeNetwork, autojump_clock: MockClock) -> None:
+async def test_an_operation_that_was_never_sent_is_rejected(
+    network: FakeNetwork, autojump_clock: MockClock
+) -> None:
     async with store_on(network) as store, store.session() as session:
         first, second = session.put(A, "1"), session.put(B, "2")
         for handle in (first, second):
@@ -223,7 +225,7 @@ async def test_a_forgotten_session_leaves_everything_unknown(
             await session.put(A, "1")
 
 
-async def test_another_leader_is_asked_for_all_that_is_open_under_the_same_numbers(
+async def test_pending_requests_are_resent_to_a_new_leader_with_the_same_numbers(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     def redirect(request: Request) -> Answer | None:
@@ -292,7 +294,7 @@ async def test_the_window_bounds_what_is_in_flight(
         await zero.execute(2)
 
 
-async def test_leaving_by_an_error_leaves_it_bare_and_what_is_in_flight_unknown(
+async def test_an_error_propagates_unwrapped_and_leaves_operations_in_flight_unknown(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     async with store_on(network, Shard()) as store:
@@ -329,7 +331,7 @@ async def test_single_operations_are_dispatched_in_a_session_of_the_clients_own(
         assert (zero.numbers, one.numbers) == ([1], [2])
 
 
-async def test_on_record_are_issues_and_results_in_the_order_of_issue(
+async def test_invocations_and_results_are_recorded_in_issue_order(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     times = iter(range(1_000_000))

@@ -94,7 +94,7 @@ async def test_requests_leave_together_and_each_has_its_own_number(
 
 
 @pytest.mark.parametrize("trouble", [refuse, interrupt, hang_up, no_space])
-async def test_what_one_replica_does_not_answer_the_next_is_asked_under_the_same_number(
+async def test_an_unanswered_request_goes_to_the_next_replica_with_the_same_number(
     network: FakeNetwork, autojump_clock: MockClock, trouble: Reaction
 ) -> None:
     first = ScriptedReplica(*opening(execute, trouble))
@@ -212,7 +212,7 @@ async def test_without_an_answer_in_time_the_outcome_is_unknown(
             await answered(pipeline)
 
 
-async def test_without_a_session_nothing_was_asked(
+async def test_no_request_is_sent_without_a_session(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     async with pipeline_of(network, ScriptedReplica(refuse)) as pipeline:

@@ -15,14 +15,18 @@ async def try_in_vain(reach: Reach, seconds: float) -> None:
     reach.note(LEADER, since=began, is_reached=False)
 
 
-async def test_one_attempt_without_an_answer_is_enough(autojump_clock: MockClock) -> None:
+async def test_one_unanswered_attempt_marks_a_replica_unreachable(
+    autojump_clock: MockClock,
+) -> None:
     reach = Reach()
     assert not reach.is_beyond(LEADER)
     await try_in_vain(reach, 1)
     assert reach.is_beyond(LEADER)
 
 
-async def test_who_refuses_for_a_moment_is_not_beyond_reach(autojump_clock: MockClock) -> None:
+async def test_a_replica_that_refuses_briefly_is_not_marked_unreachable(
+    autojump_clock: MockClock,
+) -> None:
     reach = Reach()
     while trio.current_time() < TRIED_S / 2:
         await try_in_vain(reach, 0.01)
@@ -33,7 +37,7 @@ async def test_who_refuses_for_a_moment_is_not_beyond_reach(autojump_clock: Mock
     assert not reach.is_beyond(LEADER)
 
 
-async def test_it_is_tried_again_after_a_while(autojump_clock: MockClock) -> None:
+async def test_an_unreachable_replica_is_retried_after_a_while(autojump_clock: MockClock) -> None:
     reach = Reach()
     await try_in_vain(reach, 1)
     await trio.sleep(LATELY_S)

@@ -73,7 +73,7 @@ async def record(
     ],
     ids=["get", "get absent", "put", "cas", "cas absent", "append", "delete"],
 )
-async def test_what_was_executed_is_ok_with_its_result(
+async def test_an_executed_operation_is_recorded_as_ok_with_its_result(
     network: FakeNetwork, operation: Operation, result: Result, recorded: tuple[object, ...]
 ) -> None:
     (invocation, ok), me = await record(network, operation, answers(result))
@@ -84,7 +84,7 @@ async def test_what_was_executed_is_ok_with_its_result(
     assert me.process == 3
 
 
-async def test_a_cas_that_did_not_match_took_place_as_an_observation(
+async def test_a_cas_mismatch_is_recorded_as_an_observation(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     events, me = await record(network, Cas("k", "a", "b"), answers(Mismatch()))
@@ -100,7 +100,7 @@ async def test_a_cas_that_did_not_match_took_place_as_an_observation(
     [(refuse, "refused: not-leader"), (answers(Invalid("no operation")), "no operation")],
     ids=["refused", "invalid"],
 )
-async def test_what_was_certainly_not_executed_is_fail_and_the_process_goes_on(
+async def test_a_definite_failure_is_recorded_as_fail_and_the_process_continues(
     network: FakeNetwork, autojump_clock: MockClock, reaction: Reaction, why: str
 ) -> None:
     events, me = await record(network, Put("k", "v"), reaction)

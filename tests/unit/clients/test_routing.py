@@ -86,7 +86,7 @@ async def test_a_redirect_to_a_replica_that_was_not_known_is_followed(
     assert b.numbers == [0, 1]
 
 
-async def test_a_replica_that_is_down_is_passed_over(
+async def test_a_replica_that_is_down_is_skipped(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     replica = ScriptedReplica(execute)
@@ -171,7 +171,7 @@ async def test_a_master_that_is_down_is_named_in_the_error(
             await client.execute(b"x")
 
 
-async def test_a_master_that_knows_nobody_yet_is_asked_again(
+async def test_a_master_that_knows_no_replicas_yet_is_queried_again(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     master = ScriptedMaster(Located((), None))
@@ -225,7 +225,7 @@ async def test_an_unknown_outcome_on_one_replica_is_not_hidden_by_the_next_one_b
             await client.execute(b"x")
 
 
-async def test_a_master_that_knows_only_of_an_earlier_leader_leads_nobody_astray(
+async def test_a_master_with_a_stale_leader_does_not_mislead_the_client(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     """A second master, or one that has lost its file: epochs say whose news is the latest."""

@@ -69,7 +69,7 @@ async def test_a_session_is_opened_once_and_each_request_has_its_own_number(
     assert client.retries == 0
 
 
-async def test_refused_by_all_until_time_is_up_is_rejected(
+async def test_a_request_refused_by_all_replicas_until_the_deadline_is_rejected(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     a = ScriptedReplica(*opening(refuse))
@@ -81,7 +81,7 @@ async def test_refused_by_all_until_time_is_up_is_rejected(
     assert len(b.requests) > PATIENT_ATTEMPTS
 
 
-async def test_nobody_to_connect_to_is_rejected(
+async def test_a_request_is_rejected_if_no_replica_is_reachable(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     assert network.listeners == {}
@@ -140,7 +140,7 @@ async def test_answers_that_take_longer_than_usual_are_waited_for(
 
 
 @pytest.mark.parametrize("protocol", ["multipaxos", "mdl"])
-async def test_time_in_which_nobody_led_is_not_what_an_answer_takes(
+async def test_time_without_a_leader_does_not_count_as_response_time(
     network: FakeNetwork, autojump_clock: MockClock, protocol: str
 ) -> None:
     """Or the client would wait as long for the next replica that falls silent."""
@@ -284,7 +284,7 @@ async def test_a_command_that_is_too_long_is_rejected_before_anything_is_sent(
 @pytest.mark.parametrize(
     ("reaction", "error"), [(refuse, Rejected), (interrupt, Indeterminate)], ids=["no", "unknown"]
 )
-async def test_errors_leave_the_block_of_a_client_bare(
+async def test_errors_propagate_unwrapped_from_a_client_block(
     network: FakeNetwork, autojump_clock: MockClock, reaction: Reaction, error: type[Exception]
 ) -> None:
     """`except Rejected` would miss a group of one, which is what leaves a nursery."""
@@ -298,7 +298,7 @@ async def test_errors_leave_the_block_of_a_client_bare(
     assert type(caught) is error
 
 
-async def test_a_cluster_with_too_much_to_do_is_asked_again_ever_more_seldom(
+async def test_an_overloaded_cluster_is_retried_with_increasing_backoff(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     """Mostly at the same replica, which probably is the one that could."""
@@ -312,7 +312,7 @@ async def test_a_cluster_with_too_much_to_do_is_asked_again_ever_more_seldom(
         assert len(a.hellos) + len(b.hellos) <= asked / 4 + 1
 
 
-async def test_too_much_to_do_for_a_while_is_only_a_delay(
+async def test_temporary_overload_only_delays_a_request(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     replica = ScriptedReplica(*opening(overloaded, overloaded, execute))
@@ -329,7 +329,7 @@ async def test_a_cluster_that_cannot_even_open_a_session_is_overloaded_too(
             await client.execute(b"x")
 
 
-async def test_that_a_leader_has_no_space_is_the_reason_also_when_another_one_is_asked_last(
+async def test_a_leaders_full_disk_stays_the_reason_when_another_replica_is_tried_last(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     """Who does not lead only says so."""

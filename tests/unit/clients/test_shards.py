@@ -11,7 +11,7 @@ from gong.clients import shard_of
     ("key", "of_two", "of_three", "of_nine"),
     [("x", 1, 0, 6), ("y", 1, 0, 0), ("k0", 1, 2, 2), ("k1", 0, 2, 8), ("ключ", 0, 2, 8)],
 )
-def test_a_key_stays_where_it_is(key: str, of_two: int, of_three: int, of_nine: int) -> None:
+def test_the_shard_of_a_key_is_stable(key: str, of_two: int, of_three: int, of_nine: int) -> None:
     assert (shard_of(key, 1), shard_of(key, 2)) == (0, of_two)
     assert (shard_of(key, 3), shard_of(key, 9)) == (of_three, of_nine)
 

@@ -44,7 +44,7 @@ def test_a_refused_write_does_not_count_as_done(status: int) -> None:
         client_of(status).put("x", 1)
 
 
-def test_what_is_absent_is_an_answer() -> None:
+def test_a_get_of_an_absent_key_returns_none() -> None:
     assert client_of(404).get("x") is None
 
 

@@ -25,7 +25,7 @@ def write(path: Path, *, overwrites: bool = False) -> Path:
     return path
 
 
-def test_what_was_written_is_read_and_other_tools_can_check_it(tmp_path: Path) -> None:
+def test_a_backup_survives_a_round_trip_and_other_tools_can_check_it(tmp_path: Path) -> None:
     path = write(tmp_path / "b.gong")
     description = check(path)
     header, end = description.header, description.end
@@ -95,7 +95,7 @@ def test_a_foreign_file_is_refused_by_name(data: bytes, says: str, tmp_path: Pat
     assert f"{path}: {says}" in str(refused.value)
 
 
-def test_pairs_that_are_none_are_refused_before_any_is_used(tmp_path: Path) -> None:
+def test_invalid_pairs_are_rejected_before_any_is_used(tmp_path: Path) -> None:
     path = tmp_path / "b.gong"
     lines = (
         b'{"gong-backup":1,"cluster":"","protocol":"","shards":1,"made":""}\n["a","1"]\n["b",2]\n'
@@ -106,7 +106,7 @@ def test_pairs_that_are_none_are_refused_before_any_is_used(tmp_path: Path) -> N
         check(path)
 
 
-def test_what_can_be_read_once_is_refused(tmp_path: Path) -> None:
+def test_input_that_can_be_read_only_once_is_rejected(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
     with pytest.raises(AdminError, match="pipe: is not a regular file"):
         check(tmp_path / "pipe")
@@ -121,7 +121,7 @@ def test_a_link_stays_and_leads_to_the_new_backup(tmp_path: Path) -> None:
     check(tmp_path / "monday.gong")
 
 
-def test_what_exists_stays_unless_it_may_be_replaced(tmp_path: Path) -> None:
+def test_an_existing_file_is_kept_unless_overwriting_is_allowed(tmp_path: Path) -> None:
     path = tmp_path / "b.gong"
     path.write_text("precious")
     with pytest.raises(AdminError, match="already exists"):
@@ -130,7 +130,7 @@ def test_what_exists_stays_unless_it_may_be_replaced(tmp_path: Path) -> None:
     check(write(path, overwrites=True))
 
 
-def test_one_that_breaks_off_leaves_nothing(tmp_path: Path) -> None:
+def test_an_interrupted_backup_leaves_no_file(tmp_path: Path) -> None:
     writer = Writer(tmp_path / "b.gong")
     writer.begin(cluster="test", protocol="multipaxos", shards=1)
     assert not (tmp_path / "b.gong").exists()

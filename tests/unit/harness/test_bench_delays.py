@@ -68,7 +68,7 @@ def test_links_are_named_by_what_they_join(tmp_path: Path) -> None:
     assert config.has_delays
 
 
-def test_what_comes_later_counts_and_processes_are_places(tmp_path: Path) -> None:
+def test_later_delay_entries_win_and_can_name_processes(tmp_path: Path) -> None:
     text = WIDE + '[[delay]]\nbetween = ["process 2", "process 1"]\nms = 7\n'
     of = configuration(tmp_path, text).delay_s
     assert of(1, 2) == of(1, 5) == of(4, 5) == of(4, 2) == 0.007
@@ -109,7 +109,7 @@ def test_without_delays_no_link_is_slow(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_a_bad_file_is_refused_in_a_sentence(tmp_path: Path, text: str, said: str) -> None:
+def test_a_bad_file_gets_a_clear_error(tmp_path: Path, text: str, said: str) -> None:
     path = tmp_path / "delays.toml"
     path.write_text(text)
     result = CliRunner().invoke(command, ["--delays", str(path)])

@@ -10,7 +10,7 @@ from gong.harness.own_store.bench.load import Keys, bodies, draw, keyed_bodies
 
 @pytest.mark.parametrize("put_fraction", [1.0, 0.5])
 @pytest.mark.parametrize(("conflict_fraction", "zipf"), [(0, 0), (0.3, 0), (0, 1.1)])
-def test_a_stream_has_the_operations_that_are_drawn(
+def test_a_stream_contains_the_generated_operations(
     put_fraction: float, conflict_fraction: float, zipf: float
 ) -> None:
     keys, random = Keys(conflict_fraction=conflict_fraction, zipf=zipf), Random(1)

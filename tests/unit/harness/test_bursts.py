@@ -36,7 +36,7 @@ def test_every_shape_comes_in_both_orders_of_its_keys() -> None:
     assert sum(burst[0].key < burst[1].key for burst in locks) > 0.9 * len(locks)  # a few are mixed
 
 
-def test_every_written_value_is_its_own() -> None:
+def test_every_written_value_is_unique() -> None:
     written = [
         operation.value if isinstance(operation, Put) else operation.new
         for burst in bursts(keys=5)

@@ -87,7 +87,7 @@ def test_the_order_in_which_seeds_are_finished_changes_nothing(seed: int, keep_g
     assert figures(tally_of(what)) == figures(tally_in_any_order(what, seed))
 
 
-def test_a_campaign_ends_at_its_lowest_failure() -> None:
+def test_a_batch_ends_at_its_lowest_failing_seed() -> None:
     every = tally_of(plan(60))
     lowest = every.failures[0].seed
     first = tally_in_any_order(plan(60, keep_going=False), 1)
@@ -104,14 +104,14 @@ def test_seeds_begin_where_the_plan_says() -> None:
     assert later.trace_hash != every.trace_hash
 
 
-def test_a_defect_of_the_simulator_says_which_seed() -> None:
+def test_a_simulator_bug_is_reported_with_its_seed() -> None:
     with pytest.raises(LookupError) as caught:
         tally_of(plan(3, mutant=MUTANT_DEFECT))
     assert caught.value.__notes__ == [f"in seed 0 of simulator {TOY}"]
 
 
 @pytest.mark.slow
-def test_processes_find_the_same_and_are_gone_at_the_end() -> None:
+def test_worker_processes_give_the_same_results_and_exit_at_the_end() -> None:
     with open_executor(2, floor=TOY) as executor:
         tally = tally_of(plan(96), executor, jobs=2)
     assert figures(tally) == figures(tally_of(plan(96)))
@@ -119,7 +119,7 @@ def test_processes_find_the_same_and_are_gone_at_the_end() -> None:
 
 
 @pytest.mark.slow
-def test_no_signal_comes_between_a_world_and_its_worker() -> None:
+def test_workers_have_no_interval_timer_that_could_disturb_a_simulation() -> None:
     """Each signal wakes Trio, and a world of whole replicas would go on another way."""
     before = signal.getitimer(signal.ITIMER_REAL)
     with open_executor(2, floor=TOY) as executor:
@@ -129,7 +129,7 @@ def test_no_signal_comes_between_a_world_and_its_worker() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGKILL], ids=["Ctrl-C", "SIGKILL"])
-def test_an_interrupted_campaign_leaves_no_process_behind(how: signal.Signals) -> None:
+def test_an_interrupted_batch_leaves_no_process_behind(how: signal.Signals) -> None:
     script = (
         "from gong.harness.simulation.campaigns.pool import open_executor\n"
         "from time import sleep\n"
@@ -158,7 +158,7 @@ def test_an_interrupted_campaign_leaves_no_process_behind(how: signal.Signals) -
         time.sleep(0.1)
 
 
-def test_ctrl_c_waits_while_the_pool_is_talked_with() -> None:
+def test_ctrl_c_is_deferred_during_calls_to_the_pool() -> None:
     """It came right behind a step that took a lock, and a campaign never ended."""
     steps = []
 
@@ -184,7 +184,7 @@ def is_running(pid: int) -> bool:
 # The file of finished seeds
 
 
-def test_a_resumed_campaign_ends_as_one_that_was_never_interrupted(tmp_path: Path) -> None:
+def test_a_resumed_batch_ends_like_an_uninterrupted_batch(tmp_path: Path) -> None:
     path = tmp_path / "seeds.jsonl"
     whole = figures(tally_of(plan(60), path=path))
     assert whole == figures(tally_of(plan(60)))
@@ -227,7 +227,7 @@ def test_a_torn_last_line_is_dropped(tmp_path: Path) -> None:
         (lambda about: about.clear(), "line 1: expected the header of a batch of seeds"),
     ],
 )
-def test_seeds_of_another_campaign_are_refused(
+def test_seeds_of_another_batch_are_rejected(
     tmp_path: Path, change: Callable[[dict[str, Any]], None], complaint: str
 ) -> None:
     path = tmp_path / "seeds.jsonl"
@@ -240,7 +240,7 @@ def test_seeds_of_another_campaign_are_refused(
         FinishedSeeds(path, TOY, Size())
 
 
-def test_a_line_that_is_no_seed_is_refused_with_its_number(tmp_path: Path) -> None:
+def test_an_invalid_seed_line_is_rejected_with_its_number(tmp_path: Path) -> None:
     path = tmp_path / "seeds.jsonl"
     tally_of(plan(3), path=path)
     path.write_text(path.read_text() + "{}\n")
@@ -248,7 +248,7 @@ def test_a_line_that_is_no_seed_is_refused_with_its_number(tmp_path: Path) -> No
         FinishedSeeds(path, TOY, Size())
 
 
-def test_a_file_has_one_campaign_at_a_time(tmp_path: Path) -> None:
+def test_a_file_is_used_by_one_batch_at_a_time(tmp_path: Path) -> None:
     path = tmp_path / "seeds.jsonl"
     with (
         FinishedSeeds(path, TOY, Size()),
@@ -269,7 +269,7 @@ def test_unknown_simulators_are_named() -> None:
 
 
 @pytest.mark.slow
-def test_a_campaign_of_cores_is_the_same_in_every_process_and_number_of_processes() -> None:
+def test_a_batch_of_core_simulations_is_the_same_for_any_number_of_processes() -> None:
     gong = str(Path(sys.executable).with_name("gong"))
     asked = ["simulate", "--seeds", "12", "--keep-going", "--no-shrink", "--json"]
     found = []

@@ -73,7 +73,7 @@ def status(replica: int, role: str, *, members: tuple[int, ...], slot: int) -> S
     )
 
 
-def test_who_knows_the_latest_change_says_who_the_members_are() -> None:
+def test_the_member_list_comes_from_the_replica_with_the_latest_change() -> None:
     view = View(
         tuple(info(replica) for replica in (1, 2, 3, 4)),
         {
@@ -97,7 +97,7 @@ def test_who_knows_the_latest_change_says_who_the_members_are() -> None:
     ]
 
 
-def test_slow_elections_are_told_of_whoever_does_not_lead() -> None:
+def test_slow_elections_are_reported_for_a_follower() -> None:
     slow = dataclasses.replace(
         status(2, "follower", members=(1, 2), slot=0), change="elections are slow"
     )
@@ -107,14 +107,14 @@ def test_slow_elections_are_told_of_whoever_does_not_lead() -> None:
     assert to_lines(view)[-1] == "replica 2: elections are slow"
 
 
-def test_who_is_not_heard_is_told_with_the_reason() -> None:
+def test_an_unreachable_replica_is_reported_with_the_reason() -> None:
     answers = dataclasses.replace(status(2, "follower", members=(1, 2), slot=0), change="")
     view = View((info(1), info(2)), {ReplicaId(2): answers}, {ReplicaId(1): "no route"})
     assert [each["not_heard"] for each in to_json(view)["replicas"]] == ["no route", ""]
     assert to_lines(view)[-1] == "replica 1 is unreachable: no route"
 
 
-def test_a_cluster_of_which_nobody_answers_is_shown_all_the_same() -> None:
+def test_a_cluster_is_shown_even_if_no_replica_responds() -> None:
     view = View((info(1),), {})
     told = to_json(view)
     assert (told["leader"], told["members"], told["is_settled"]) == (None, [], True)
@@ -234,7 +234,7 @@ async def test_a_master_that_goes_away_after_the_change_began_does_not_undo_it(
     assert await remove_two() is ExitCode.VALID
 
 
-async def test_a_master_that_is_away_before_that_is_told(
+async def test_a_master_that_is_down_before_the_change_is_reported(
     script: Callable[[list[Look], list[str | None]], None],
 ) -> None:
     script([AWAY], [])
@@ -255,7 +255,7 @@ async def test_a_refusal_counts_only_while_nothing_can_have_begun(
     assert await remove_two() is ExitCode.NOT_VALID
 
 
-async def test_whoever_does_not_lead_is_no_refusal(
+async def test_a_not_leader_response_is_retried(
     script: Callable[[list[Look], list[str | None]], None], autojump_clock: MockClock
 ) -> None:
     script(

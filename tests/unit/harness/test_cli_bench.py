@@ -34,7 +34,7 @@ from gong.node.settings import Timing
         ),
     ],
 )
-def test_what_does_not_go_is_refused_in_a_sentence(arguments: list[str], said: str) -> None:
+def test_invalid_options_get_a_clear_error(arguments: list[str], said: str) -> None:
     result = CliRunner().invoke(command, arguments)
     assert isinstance(result.exception, InputError)
     assert str(result.exception) == said
@@ -55,7 +55,9 @@ def test_a_data_directory_that_cannot_be_made_is_named(tmp_path: Path) -> None:
     assert str(result.exception).startswith(f"--data-dir: {tmp_path}/file")
 
 
-def test_without_a_real_disk_somebody_has_to_say_so(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_data_dir_is_required_if_the_default_directories_are_on_tmpfs(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr("gong.harness.cli.bench.filesystem", lambda _: "tmpfs")
     monkeypatch.setattr("gong.harness.cli.bench._DEFAULT_DIRECTORIES", (Path(), Path()))
     result = CliRunner().invoke(command, [])
@@ -63,7 +65,7 @@ def test_without_a_real_disk_somebody_has_to_say_so(monkeypatch: pytest.MonkeyPa
     assert "fsync costs nothing; pass --data-dir" in str(result.exception)
 
 
-def test_patience_grows_with_the_delay_and_stays_a_configuration() -> None:
+def test_timeouts_grow_with_the_delay_and_remain_valid() -> None:
     assert timing_of(replicas=3) == Timing()
     slow = timing_of(replicas=3, delay_ms=100)
     assert slow.delay_ms == 100
@@ -76,7 +78,7 @@ def test_patience_grows_with_the_delay_and_stays_a_configuration() -> None:
 
 @pytest.mark.parametrize("replicas", [6, 27])
 @pytest.mark.parametrize("delay_ms", [0, 2, 90])
-def test_where_it_is_crowded_ticks_are_longer_and_patience_is_not_shorter(
+def test_many_replicas_get_longer_ticks_and_no_shorter_election_timeout(
     replicas: int, delay_ms: float
 ) -> None:
     crowded, alone = timing_of(replicas=replicas, delay_ms=delay_ms), timing_of(replicas=3)
@@ -87,7 +89,7 @@ def test_where_it_is_crowded_ticks_are_longer_and_patience_is_not_shorter(
     assert silence_ms >= alone.tick_ms * alone.election_timeout_ticks + 4 * delay_ms
 
 
-def test_processor_time_and_memory_are_those_of_the_process() -> None:
+def test_cpu_time_and_memory_are_measured_for_the_process() -> None:
     before = meter.cpu_s(os.getpid())
     while meter.cpu_s(os.getpid()) < before + 0.02:
         pass

@@ -76,7 +76,7 @@ def test_a_linearizable_history_exits_with_0(gong_check: GongCheck) -> None:
     assert result.out.startswith("linearizable (3 operations: 3 ok, 0 failed, 0 unknown; ")
 
 
-def test_a_history_that_is_not_exits_with_1_and_says_why(gong_check: GongCheck) -> None:
+def test_a_non_linearizable_history_exits_with_1_and_says_why(gong_check: GongCheck) -> None:
     result = gong_check("--model", "register", BAD)
     assert result.code == ExitCode.NOT_VALID
     assert result.out.startswith("NOT linearizable (3 operations")
@@ -129,7 +129,7 @@ def test_json_of_a_linearizable_history_has_neither_reason_nor_counterexample(
 
 @pytest.mark.skipif(not columnar.IS_NATIVE, reason="no native engine in this build")
 @pytest.mark.parametrize("is_broken", [False, True])
-def test_a_large_history_is_judged_without_an_object_of_each_operation(
+def test_a_large_history_is_checked_without_an_object_per_operation(
     gong_check: GongCheck, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, is_broken: bool
 ) -> None:
     """The core comes from the engine; nobody cuts again, nor asks for weaker orders."""
@@ -263,7 +263,7 @@ def test_a_users_own_model_is_found_in_the_current_directory(
     assert result.code == ExitCode.NOT_VALID
 
 
-def test_the_help_shows_an_example_and_says_what_each_consistency_promises(
+def test_the_help_shows_an_example_and_each_consistency_models_guarantee(
     gong_check: GongCheck,
 ) -> None:
     result = gong_check("--help")

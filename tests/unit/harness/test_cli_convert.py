@@ -98,7 +98,7 @@ def test_a_round_trip_keeps_the_meaning(
         assert check(one, model).kind is check(two, model).kind
 
 
-def test_the_ending_of_the_name_tells_the_format(convert: GongConvert, tmp_path: Path) -> None:
+def test_the_file_extension_selects_the_format(convert: GongConvert, tmp_path: Path) -> None:
     for name, found in (
         ("a.jsonl", "gong"),
         ("a.operations.jsonl", "operations"),
@@ -114,7 +114,7 @@ def test_the_ending_of_the_name_tells_the_format(convert: GongConvert, tmp_path:
     assert convert("--to", "operations", BAD, tmp_path / "a.txt").code == ExitCode.VALID
 
 
-def test_a_loss_that_could_change_a_verdict_needs_a_word(
+def test_a_loss_that_could_change_a_verdict_requires_the_lossy_flag(
     convert: GongConvert, tmp_path: Path
 ) -> None:
     begin = write_operations(
@@ -132,7 +132,9 @@ def test_a_loss_that_could_change_a_verdict_needs_a_word(
     assert load(out).operations[0].outcome is Outcome.UNKNOWN
 
 
-def test_sessions_and_missing_keys_are_such_losses(convert: GongConvert, tmp_path: Path) -> None:
+def test_losing_sessions_or_missing_keys_requires_the_lossy_flag(
+    convert: GongConvert, tmp_path: Path
+) -> None:
     session = replace(operation(0, "write", 1, call=0, return_=3), session=1, seq=1, stamp=(0, 7))
     overlapping = replace(operation(1, "write", 2, call=1, return_=2), session=1, seq=2, process=0)
     begin = write_operations(tmp_path / "h.operations.jsonl", [session, overlapping])
@@ -149,7 +151,7 @@ def test_sessions_and_missing_keys_are_such_losses(convert: GongConvert, tmp_pat
     assert "a key on all operations or on none" in convert(begin, tmp_path / "h.edn").err
 
 
-def test_numbers_that_json_does_not_tell_apart_are_such_a_loss(
+def test_merging_numbers_that_json_cannot_distinguish_requires_the_lossy_flag(
     convert: GongConvert, tmp_path: Path
 ) -> None:
     begin, out = tmp_path / "h.edn", tmp_path / "h.jsonl"
@@ -181,7 +183,9 @@ def test_an_answer_to_a_write_is_not_written_as_its_argument(
     assert not history.warnings
 
 
-def test_other_losses_are_told_and_written(convert: GongConvert, tmp_path: Path) -> None:
+def test_other_losses_are_reported_and_the_file_is_written(
+    convert: GongConvert, tmp_path: Path
+) -> None:
     begin = tmp_path / "h.jsonl"
     begin.write_text(
         '{"history": 1, "model": "register", "seed": 4}\n'

@@ -179,13 +179,13 @@ def test_report_and_certificate_are_two_files(gong: Gong, tmp_path: Path) -> Non
     assert not one.exists()
 
 
-def test_a_dash_is_no_name_for_a_report(gong: Gong) -> None:
+def test_a_dash_is_rejected_as_a_report_name(gong: Gong) -> None:
     result = gong("check", "--model", "register", "--html", "-", BAD)
     assert result.code == ExitCode.WRONG_INPUT
     assert "such as /dev/stdout" in result.err
 
 
-def test_a_verdict_is_told_before_a_report_fails(gong: Gong) -> None:
+def test_the_verdict_is_printed_before_writing_the_report_fails(gong: Gong) -> None:
     result = gong("check", "--model", "register", "--html", "/proc/report.html", BAD)
     assert result.code == ExitCode.WRONG_INPUT
     assert result.out.startswith("NOT linearizable")

@@ -132,7 +132,7 @@ def test_a_stale_read_is_not_blamed_on_an_irrelevant_field(
         rows("rev", (0, "write", 1, 1), (0, "write", 2, 2), (1, "read", 2, 2), (1, "read", 1, 1)),
     ],
 )
-def test_a_field_that_is_probably_no_key_leaves_the_violation_standing(
+def test_a_field_that_is_probably_not_a_key_leaves_the_violation_standing(
     gong: Gong, tmp_path: Path, records: list[Row]
 ) -> None:
     result = gong("check", saved(tmp_path, records), *MODEL)

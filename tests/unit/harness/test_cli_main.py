@@ -98,7 +98,7 @@ def test_every_end_has_its_exit_code(
 
 
 @pytest.mark.parametrize("code", [ExitCode.VALID, ExitCode.NOT_VALID, ExitCode.UNDECIDED, None])
-def test_what_a_command_returns_is_the_exit_code(
+def test_the_return_value_of_a_command_is_the_exit_code(
     monkeypatch: pytest.MonkeyPatch, code: ExitCode | None
 ) -> None:
     monkeypatch.setattr(group, "invoke", lambda *_: code)
@@ -126,7 +126,7 @@ def test_the_help_lists_all_commands_and_costs_none_of_their_modules(
         assert line.split(maxsplit=1)[0] in text
 
 
-def test_the_version_is_told(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_version_is_printed(capsys: pytest.CaptureFixture[str]) -> None:
     assert exit_code("--version") == 0
     assert capsys.readouterr().out.startswith("gong, version ")
 

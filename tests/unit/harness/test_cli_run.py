@@ -119,7 +119,7 @@ def test_a_violation_exits_1_and_keeps_the_evidence(
     assert (tmp_path / "latest" / "report.html").exists()
 
 
-def test_a_quiet_run_exits_2(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_an_inconclusive_run_exits_2(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     fake = FakeRun(observed=Observed(load_s=1.0))
     result, code = run(monkeypatch, fake, "--out", tmp_path, "--nemesis", "kill-leader")
     assert code is ExitCode.UNDECIDED
@@ -154,7 +154,7 @@ def test_a_nemesis_that_does_not_exist_is_named_with_those_that_do(
         ),
     ],
 )
-def test_a_layout_that_does_not_go_is_refused_before_anything_starts(
+def test_an_invalid_layout_is_rejected_before_anything_starts(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, arguments: list[str], said: str
 ) -> None:
     with pytest.raises(InputError, match=said):
@@ -162,7 +162,7 @@ def test_a_layout_that_does_not_go_is_refused_before_anything_starts(
     assert list(tmp_path.iterdir()) == []
 
 
-def test_shards_and_sessions_are_options_and_the_promise_is_named(
+def test_shards_and_sessions_are_options_and_the_guarantee_is_named(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     fake = FakeRun()
@@ -185,7 +185,7 @@ def test_spaces_and_empty_names_between_commas_are_forgiven(
     assert fake.options.nemesis == ("kill-leader",)
 
 
-def test_a_seed_is_drawn_when_none_is_given_and_kept(
+def test_a_seed_is_generated_and_stored_if_none_is_given(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     fake = FakeRun()

@@ -44,7 +44,7 @@ def as_json(*arguments: object) -> tuple[dict[str, Any], ExitCode]:
     return found, code
 
 
-def test_a_campaign_without_failures_is_valid() -> None:
+def test_a_batch_without_failures_is_valid() -> None:
     found, code = as_json("--seeds", "0:2")
     assert code is ExitCode.VALID
     assert found["failures"] == []
@@ -54,7 +54,7 @@ def test_a_campaign_without_failures_is_valid() -> None:
     assert "a comet" in found["marks_never_passed"]
 
 
-def test_the_first_failure_is_told_with_the_command_that_repeats_it() -> None:
+def test_the_first_failure_is_reported_with_the_command_that_reproduces_it() -> None:
     found, code = as_json("--seeds", 50)
     assert code is ExitCode.NOT_VALID
     (failure,) = found["failures"]
@@ -77,7 +77,7 @@ def test_the_command_repeats_what_was_asked_for() -> None:
     assert as_json(*failure["repeat"].split()[2:], "--no-shrink")[0]["failures"] == [failure]
 
 
-def test_all_seeds_are_run_where_that_is_wanted_and_twice_the_same() -> None:
+def test_all_seeds_are_run_on_request_with_repeatable_results() -> None:
     found, _ = as_json("--seeds", 50, "--keep-going", "--no-shrink")
     assert found["seeds"] == 50
     assert len(found["failures"]) > 3
@@ -85,7 +85,7 @@ def test_all_seeds_are_run_where_that_is_wanted_and_twice_the_same() -> None:
     assert {**found, "seconds": 0} == {**again, "seconds": 0}
 
 
-def test_people_are_told_in_words() -> None:
+def test_the_default_output_is_human_readable() -> None:
     result, code = simulate("--seeds", 20, "--moment")
     assert code is ExitCode.NOT_VALID
     for words in (
@@ -101,13 +101,13 @@ def test_people_are_told_in_words() -> None:
     assert "never reached" in result.stdout
 
 
-def test_what_is_undecided_is_not_valid_either() -> None:
+def test_an_undecided_batch_is_not_valid() -> None:
     found, code = as_json("--seeds", 2, "--operations", 13)
     assert code is ExitCode.UNDECIDED
     assert found["undecided"][0]["reason"] == "the search took too long"
 
 
-def test_a_campaign_in_which_nothing_bit_proves_nothing() -> None:
+def test_a_batch_in_which_no_fault_took_effect_is_inconclusive() -> None:
     size = Size(operations=1)
     quiet = next(seed for seed in range(100) if not run(draw_world(seed, size)).effects)
     found, code = as_json("--seeds", f"{quiet}:{quiet + 1}", "--operations", 1)
@@ -115,7 +115,7 @@ def test_a_campaign_in_which_nothing_bit_proves_nothing() -> None:
     assert (found["quiet"], found["reason"]) == (1, "no fault took effect in any run")
 
 
-def test_the_world_that_is_left_can_be_run_by_itself(tmp_path: Path) -> None:
+def test_the_shrunk_scenario_can_be_run_by_itself(tmp_path: Path) -> None:
     file = tmp_path / "world.json"
     found, _ = as_json("--seeds", 50, "--shrunk", file)
     world = World.from_json(file.read_bytes())
@@ -135,7 +135,7 @@ def test_the_failing_seed_becomes_a_diagram(tmp_path: Path, name: str) -> None:
     assert f"diagram: {tmp_path / name}" in result.stdout
 
 
-def test_the_only_seed_becomes_one_too_and_many_good_ones_do_not(tmp_path: Path) -> None:
+def test_a_single_seed_gets_a_diagram_but_many_passing_seeds_do_not(tmp_path: Path) -> None:
     simulate("--seeds", "0:1", "--trace", tmp_path / "one.txt")
     assert "nothing failed" in (tmp_path / "one.txt").read_text()
     result, code = simulate("--seeds", "0:2", "--trace", tmp_path / "none.txt")
@@ -144,7 +144,7 @@ def test_the_only_seed_becomes_one_too_and_many_good_ones_do_not(tmp_path: Path)
     assert not (tmp_path / "none.txt").exists()
 
 
-def test_a_world_is_not_written_over(tmp_path: Path) -> None:
+def test_a_scenario_file_is_not_overwritten(tmp_path: Path) -> None:
     world = tmp_path / "world.json"
     world.write_text("{}")
     with pytest.raises(InputError, match="would overwrite"):
@@ -152,7 +152,7 @@ def test_a_world_is_not_written_over(tmp_path: Path) -> None:
     assert world.read_text() == "{}"
 
 
-def test_a_campaign_is_resumed(tmp_path: Path) -> None:
+def test_a_batch_is_resumed(tmp_path: Path) -> None:
     file = tmp_path / "seeds.jsonl"
     whole, _ = as_json("--seeds", 30, "--keep-going", "--no-shrink")
     as_json("--seeds", 10, "--keep-going", "--no-shrink", "--resume", file)
@@ -197,7 +197,7 @@ def test_wrong_files_are_refused(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_what_does_not_go_together_is_said(arguments: list[object], expected: str) -> None:
+def test_incompatible_options_are_reported(arguments: list[object], expected: str) -> None:
     with pytest.raises(InputError, match=f"^{expected}"):
         simulate(*arguments)
 
@@ -243,7 +243,9 @@ def test_a_mutant_that_no_seed_finds_survives(monkeypatch: pytest.MonkeyPatch) -
     assert (only["found"], only["seeds"], only["by"], only["repeat"]) == (False, 3, None, None)
 
 
-def test_what_fails_without_the_mutant_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_seed_that_fails_without_the_mutant_does_not_count(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     def draw_failing(seed: int, size: Any) -> World:  # noqa: ANN401
         del seed
         return draw_world(FIRST_FAILURE, size)

@@ -49,7 +49,7 @@ def pair(tmp_path: Path) -> tuple[Path, Path]:
     return one, two
 
 
-def test_files_are_judged_one_by_one_unless_they_belong_together(
+def test_files_are_checked_separately_unless_they_belong_together(
     gong: Gong, pair: tuple[Path, Path]
 ) -> None:
     apart = gong("check", "--model", "register", "--json", *pair)
@@ -160,7 +160,7 @@ class Cell:
         self.value = value
 
 
-def test_a_cbor_history_is_judged_shown_and_converted(gong: Gong, tmp_path: Path) -> None:
+def test_a_cbor_history_is_checked_shown_and_converted(gong: Gong, tmp_path: Path) -> None:
     path, page, text = tmp_path / "h.cbor", tmp_path / "page.html", tmp_path / "h.jsonl"
     recording = record(Cell(), {"get": "read", "put": "write"})
     recording.object.put(b"\x00old")
@@ -236,7 +236,9 @@ def test_evidence_names_keys_that_json_has_and_no_others(gong: Gong, tmp_path: P
             assert gong("verify", path, evidence).code == found
 
 
-def test_what_no_file_of_ours_can_hold_is_refused_by_its_place(gong: Gong, tmp_path: Path) -> None:
+def test_a_value_that_no_gong_format_can_store_is_rejected_with_its_position(
+    gong: Gong, tmp_path: Path
+) -> None:
     source, target = tmp_path / "h.edn", tmp_path / "h.cbor"
     source.write_text(
         "{:type :invoke, :process 0, :f :write, :value ##NaN}\n"

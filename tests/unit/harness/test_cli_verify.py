@@ -37,7 +37,7 @@ def test_a_certificate_verifies(gong: Gong, tmp_path: Path, history: str, words:
     assert result.out.startswith(words)
 
 
-def test_the_certificate_of_another_history_does_not(gong: Gong, tmp_path: Path) -> None:
+def test_the_certificate_of_another_history_fails_verification(gong: Gong, tmp_path: Path) -> None:
     path = certified(gong, GOOD, tmp_path / "c.json")
     result = gong("verify", BAD, path)
     assert result.code == ExitCode.NOT_VALID
@@ -46,7 +46,7 @@ def test_the_certificate_of_another_history_does_not(gong: Gong, tmp_path: Path)
     )
 
 
-def test_a_changed_certificate_does_not(gong: Gong, tmp_path: Path) -> None:
+def test_a_changed_certificate_fails_verification(gong: Gong, tmp_path: Path) -> None:
     path = certified(gong, BAD, tmp_path / "c.json")
     path.write_text(path.read_text().replace('"is_minimal": true', '"is_minimal": false'))
     result = gong("verify", BAD, path)
@@ -61,7 +61,7 @@ def test_a_core_that_is_too_big_for_the_limit_is_undecided(gong: Gong, tmp_path:
     assert result.out.startswith("undecided: the core has 3 operations")
 
 
-def test_the_initial_state_is_part_of_it(gong: Gong, tmp_path: Path) -> None:
+def test_the_certificate_includes_the_initial_state(gong: Gong, tmp_path: Path) -> None:
     history = tmp_path / "h.jsonl"
     history.write_text('{"process": 0, "f": "read", "call": 1, "return": 2, "output": 5}\n')
     path = certified(gong, history, tmp_path / "c.json", "--initial", "5")
@@ -70,7 +70,7 @@ def test_the_initial_state_is_part_of_it(gong: Gong, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("content", ["", "{}", "[1", '{"certificate": 2}'])
-def test_what_is_no_certificate_exits_with_254(gong: Gong, tmp_path: Path, content: str) -> None:
+def test_an_invalid_certificate_exits_with_254(gong: Gong, tmp_path: Path, content: str) -> None:
     path = tmp_path / "c.json"
     path.write_text(content)
     result = gong("verify", GOOD, path)

@@ -62,7 +62,7 @@ def test_a_host_that_is_down_has_a_dotted_lane(story: Story) -> None:
     assert [line[lane] for line in text] == ["┬", "┴", "·", "┬", "│"]
 
 
-def test_faults_are_told_in_words(story: Story) -> None:
+def test_faults_are_described_in_text(story: Story) -> None:
     assert any("both links between replicas 1 and 2 are cut" in line for line in lines(story))
 
 
@@ -88,7 +88,7 @@ def test_a_message_has_a_short_form(text: str, short: str) -> None:
     assert brief(text) == short
 
 
-def test_the_page_stands_by_itself(story: Story) -> None:
+def test_the_page_is_self_contained(story: Story) -> None:
     words = page(story)
     assert "two values in a slot" in words
     assert COMMAND in words
@@ -156,7 +156,7 @@ def test_nothing_in_a_trace_becomes_markup(story: Story) -> None:
     assert "\x1b" not in text
 
 
-def test_the_ending_decides(tmp_path: Path, story: Story) -> None:
+def test_the_file_extension_selects_the_diagram_format(tmp_path: Path, story: Story) -> None:
     write_diagram(tmp_path / "a.html", story)
     write_diagram(tmp_path / "a.trace", story)
     assert (tmp_path / "a.html").read_text().startswith("<!doctype html>")

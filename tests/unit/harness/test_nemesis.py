@@ -222,7 +222,7 @@ async def test_healing_starts_every_node_that_is_down(
     assert stage.annotations() == [("restart", {"replica": 2})]
 
 
-async def test_a_strike_that_is_cancelled_leaves_the_healing_to_heal(
+async def test_healing_undoes_a_cancelled_fault_injection(
     autojump_clock: MockClock,
 ) -> None:
     async with trio.open_nursery() as nursery:

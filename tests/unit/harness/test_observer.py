@@ -61,13 +61,13 @@ def test_the_leader_of_the_highest_ballot_counts_and_changes_are_counted() -> No
     assert seen == [(1, "1.1"), (2, "2.2")]
 
 
-def test_a_follower_that_promised_a_higher_ballot_is_no_leader() -> None:
+def test_a_follower_that_promised_a_higher_ballot_is_not_a_leader() -> None:
     observer = Observer(CONFIG)
     observer._on_status(status(ONE, leader=None, ballot=Ballot(9, TWO)))
     assert (observer.leader, observer.ballot) == (None, NO_BALLOT)
 
 
-def test_what_a_killed_replica_says_late_does_not_make_it_lead_again() -> None:
+def test_a_late_status_from_a_killed_replica_does_not_make_it_leader_again() -> None:
     observer = Observer(CONFIG)
     lead = status(ONE, leader=ONE, ballot=Ballot(1, ONE))
     observer._on_status(lead)
@@ -87,7 +87,7 @@ def test_what_a_killed_replica_says_late_does_not_make_it_lead_again() -> None:
     ],
     ids=["level", "ahead", "behind", "away"],
 )
-def test_all_serve_when_everyone_has_executed_what_the_leader_knows(
+def test_the_cluster_serves_once_all_replicas_have_caught_up_with_the_leader(
     one: int, two: int | None, *, serves: bool
 ) -> None:
     observer, ballot = Observer(CONFIG), Ballot(1, ONE)
@@ -97,7 +97,7 @@ def test_all_serve_when_everyone_has_executed_what_the_leader_knows(
     assert observer.all_serve() is serves
 
 
-def test_a_replica_that_follows_nobody_does_not_serve() -> None:
+def test_a_replica_without_a_leader_does_not_serve() -> None:
     observer, ballot = Observer(CONFIG), Ballot(1, ONE)
     assert not observer.all_serve()
     observer._on_status(status(ONE, leader=ONE, ballot=ballot))

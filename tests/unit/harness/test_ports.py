@@ -19,7 +19,7 @@ def test_ports_are_different_and_can_be_bound() -> None:
         pass
 
 
-def test_a_port_that_somebody_listens_on_is_passed_over() -> None:
+def test_a_port_in_use_is_skipped() -> None:
     taken = free_ports(1, Random(1))[0]
     with socket.create_server(("127.0.0.1", taken)):
         assert taken not in free_ports(5, Random(1))
@@ -40,7 +40,7 @@ def test_a_system_that_does_not_say_its_range_still_gives_ports(
     assert max(free_ports(5, Random(1))) < 1500
 
 
-def test_ports_that_another_process_was_given_are_not_given_again_while_nobody_listens() -> None:
+def test_ports_reserved_by_another_process_are_not_reused_while_still_unbound() -> None:
     program = """
 import sys
 from random import Random

@@ -61,7 +61,7 @@ def kept(suite: pytest.Pytester, test: str) -> list[str]:
     return sorted(path.name for path in folder.iterdir()) if folder.exists() else []
 
 
-def test_a_recording_is_judged_when_the_test_ends(suite: pytest.Pytester) -> None:
+def test_a_recording_is_checked_when_the_test_ends(suite: pytest.Pytester) -> None:
     suite.makepyfile(
         test_it="""
         from counter import Counter
@@ -159,7 +159,7 @@ def test_a_failure_that_was_expected_is_not_kept(suite: pytest.Pytester) -> None
     assert not (suite.path / "gong-failures").exists()
 
 
-def test_what_was_recorded_is_kept_when_the_test_fails_for_another_reason(
+def test_the_recording_is_kept_when_the_test_fails_for_another_reason(
     suite: pytest.Pytester,
 ) -> None:
     suite.makepyfile(
@@ -201,7 +201,7 @@ def test_what_was_recorded_is_kept_when_the_test_fails_for_another_reason(
     ],
     ids=["no-model", "no-methods", "no-such-methods", "two-models", "nothing-done"],
 )
-def test_what_cannot_be_judged_fails_in_a_sentence(
+def test_a_recording_that_cannot_be_checked_fails_with_a_clear_error(
     suite: pytest.Pytester, body: str, said: str
 ) -> None:
     suite.makepyfile(test_it=f"from counter import Counter\ndef test_it(recording):\n    {body}\n")

@@ -79,7 +79,7 @@ def test_a_report_in_parts_covers_what_its_parts_cover() -> None:
     assert may(reports, A, slot=70)
 
 
-def test_who_reports_twice_may_have_learned_in_between() -> None:
+def test_a_second_report_from_an_acceptor_may_contain_a_newly_learned_value() -> None:
     """Both reports are true of their time; what is learned was chosen, so either value is safe."""
     reports = after((ONE, part(Entry(5, OLD, A))), (THREE, part(Entry(5, NEWER, B))))
     reports.add(THREE, ONE, part(Entry(5, NEWER, B)))
@@ -93,7 +93,7 @@ def test_promises_of_another_ballot_or_to_another_do_not_count() -> None:
     assert reports.why_not(TWO, Accept(MINE, 5, A, 4), MEMBERS)
 
 
-def test_who_is_no_member_reports_in_vain() -> None:
+def test_reports_from_non_members_are_ignored() -> None:
     reports = after((ONE, part()), (ReplicaId(4), part()))
     assert not may(reports, A)
     assert not reports.why_not(THREE, Accept(MINE, 5, A, 4), (ONE, ReplicaId(4)))

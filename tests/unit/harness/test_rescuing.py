@@ -35,7 +35,7 @@ def accepted(slot: int) -> AcceptRecord:
     return AcceptRecord(Entry(slot, Ballot(1, ONE), Batch((command,))))
 
 
-def test_what_was_accepted_counts_up_to_a_hole(tmp_path: Path) -> None:
+def test_accepted_entries_count_up_to_the_first_gap(tmp_path: Path) -> None:
     config = load_config(write_config(tmp_path / "cluster.toml", replicas=3))
     with pytest.raises(AdminError, match="no such file or directory"):
         state_on_disk(config, ONE)

@@ -68,7 +68,7 @@ def test_journals_can_be_dropped(tmp_path: Path) -> None:
     assert not (run.path / "data").exists()
 
 
-def test_a_place_that_is_no_directory_is_an_error_of_the_caller(tmp_path: Path) -> None:
+def test_a_path_that_is_not_a_directory_is_a_caller_error(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(OSError, match="Not a directory"):
         RunDirectory.create(options(tmp_path / "file"))

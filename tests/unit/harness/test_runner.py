@@ -167,7 +167,7 @@ async def test_a_cluster_that_does_not_start_is_a_problem_at_once(
     assert load(directory.history).operations == []
 
 
-async def test_a_cluster_that_elects_nobody_is_not_loaded(
+async def test_a_cluster_that_elects_no_leader_gets_no_load(
     weather: Weather, autojump_clock: MockClock, tmp_path: Path
 ) -> None:
     weather.never_answers = True

@@ -29,7 +29,7 @@ def failing(*, skip: int = 0) -> Outcome:
 
 
 @pytest.mark.parametrize("which", range(4))
-def test_what_is_left_is_what_it_takes(which: int) -> None:
+def test_shrinking_keeps_only_what_the_failure_needs(which: int) -> None:
     outcome = failing(skip=which)
     shrunk = shrink(outcome, TOY, Inline())
     world = shrunk.world
@@ -45,7 +45,7 @@ def test_what_is_left_is_what_it_takes(which: int) -> None:
     assert (rates.duplicate, rates.late, rates.delay_mean) == (0, 0, 0)
 
 
-def test_nothing_single_can_go_any_more() -> None:
+def test_no_single_element_can_be_removed_after_shrinking() -> None:
     world = shrink(failing(), TOY, Inline()).world
     for fault in world.faults:
         left = tuple(each for each in world.faults if each is not fault)
@@ -87,7 +87,7 @@ def test_runs_are_bounded_and_the_best_so_far_is_kept() -> None:
     assert shrink(outcome, TOY, Inline(), time_limit_s=0).world == outcome.world
 
 
-def test_another_failure_is_no_smaller_one() -> None:
+def test_a_different_failure_is_not_accepted_as_a_smaller_case() -> None:
     failure = Failure(kind=FailureKind.INVARIANT, rule="two values", what="", at=3)
     assert is_same_class(structs.replace(failure, what="elsewhere", at=9), failure)
     assert not is_same_class(structs.replace(failure, rule="lost promise"), failure)
@@ -99,7 +99,7 @@ def test_another_failure_is_no_smaller_one() -> None:
 
 
 @pytest.mark.parametrize("which", range(3))
-def test_the_moment_is_when_the_dice_fell(which: int) -> None:
+def test_the_failure_onset_brackets_the_decisive_event(which: int) -> None:
     outcome = failing(skip=which)
     assert outcome.failure is not None
     fatal = next(fault.at for fault in outcome.world.faults if fault.number == 21) + FATAL_AT
@@ -112,7 +112,7 @@ def test_the_moment_is_when_the_dice_fell(which: int) -> None:
     assert "the failure became likely between" in moment_text(moment)
 
 
-def test_without_time_there_is_no_moment_and_little_time_gives_a_wide_one() -> None:
+def test_no_budget_gives_no_onset_and_a_small_budget_gives_a_wide_interval() -> None:
     outcome = failing()
     assert outcome.failure is not None
     world, failure = outcome.world, outcome.failure
@@ -126,7 +126,7 @@ def test_without_time_there_is_no_moment_and_little_time_gives_a_wide_one() -> N
 
 
 @pytest.mark.parametrize("kind", Kind)
-def test_every_fault_has_a_sentence(kind: Kind) -> None:
+def test_every_fault_has_a_description(kind: Kind) -> None:
     fault = Fault(
         number=1, kind=kind, at=MS, target=2, other=3, until=5 * MS, amount=7, where="before-save"
     )
@@ -140,7 +140,7 @@ def test_every_fault_has_a_sentence(kind: Kind) -> None:
     assert ("2" in words) or kind in nobody_in_particular
 
 
-def test_a_world_is_told_in_lines() -> None:
+def test_a_scenario_is_described_line_by_line() -> None:
     world: World = failing().world
     lines = world_text(world)
     assert len(lines) == 2 + len(world.faults)

@@ -31,18 +31,18 @@ def example(monkeypatch: pytest.MonkeyPatch) -> ModuleType:
 
 
 @pytest.mark.slow
-def test_some_world_shows_the_bug(example: ModuleType) -> None:
+def test_some_scenario_exposes_the_bug(example: ModuleType) -> None:
     verdicts = (example.judge(seed, example.Store) for seed in range(example.SEEDS))
     assert any(isinstance(verdict, NotLinearizable) for verdict in verdicts)
 
 
 @pytest.mark.slow
-def test_no_world_shows_it_when_it_is_fixed(example: ModuleType) -> None:
+def test_no_scenario_fails_after_the_bug_is_fixed(example: ModuleType) -> None:
     for seed in range(10):
         assert isinstance(example.judge(seed, example.FixedStore), Linearizable)
 
 
-def test_a_failing_world_names_its_seed_and_shows_its_last_events(
+def test_a_failing_scenario_names_its_seed_and_shows_its_last_events(
     pytester: pytest.Pytester,
 ) -> None:
     pytester.makepyfile(
@@ -101,7 +101,7 @@ def test_a_test_that_hangs_fails_and_shows_its_last_events(pytester: pytest.Pyte
     )
 
 
-def test_whoever_does_not_use_the_fixture_does_not_import_the_simulator() -> None:
+def test_tests_without_the_fixture_do_not_import_the_simulator() -> None:
     script = "import sys, gong.harness.simulation.pytest_plugin; print(sorted(sys.modules))"
     modules = subprocess.run(
         [sys.executable, "-c", script], cwd=ROOT, check=True, capture_output=True, text=True

@@ -70,7 +70,7 @@ def conclude(
     return result["verdict"], result["reason"], code
 
 
-def test_a_loud_and_clean_run_is_valid(run: RunDirectory) -> None:
+def test_a_run_with_effective_faults_and_no_violation_is_valid(run: RunDirectory) -> None:
     write(run, PUT, GET, CAS)
     assert conclude(run, observed()) == ("linearizable", None, ExitCode.VALID)
 
@@ -109,7 +109,7 @@ def test_a_replica_that_ended_by_itself_is_not_valid(run: RunDirectory) -> None:
     assert verdict == ("linearizable", "replica-1 ended; replica-2 ended", ExitCode.NOT_VALID)
 
 
-def test_a_run_that_broke_off_is_undecided_whatever_it_left_behind(run: RunDirectory) -> None:
+def test_an_aborted_run_is_undecided_regardless_of_its_history(run: RunDirectory) -> None:
     write(run, PUT, GET, CAS)
     seen = observed(
         problem="interrupted by SIGINT", stuck="x", unexpected_ends=["y"], fault_stats=FaultStats()
@@ -144,7 +144,7 @@ def test_kills_that_prove_nothing_leave_the_run_undecided(
     assert reason in why
 
 
-def test_every_nemesis_must_have_struck(run: RunDirectory) -> None:
+def test_every_nemesis_must_have_injected_a_fault(run: RunDirectory) -> None:
     write(run, PUT, GET, CAS)
     both = RunOptions(seed=1, nemesis=("kill-leader", "kill-all"))
     _, why, code = conclude(run, observed(), both)
@@ -153,7 +153,9 @@ def test_every_nemesis_must_have_struck(run: RunDirectory) -> None:
     assert why.startswith("too quiet: kill-all was never injected")
 
 
-def test_few_clients_make_a_small_crowd(run: RunDirectory) -> None:
+def test_a_run_with_few_clients_needs_fewer_operations_in_flight_at_a_kill(
+    run: RunDirectory,
+) -> None:
     write(run, PUT, GET, CAS)
     options = RunOptions(seed=1, clients=3, nemesis=("kill-leader",))
     fault_stats = FaultStats({"kill-leader": 1}, [Kill(1, "1.1", 3, 0.4)])
@@ -177,7 +179,7 @@ def test_every_kind_of_operation_must_have_succeeded(
     assert (why or "").startswith(f"too quiet: no {missing} succeeded, of ")
 
 
-def test_without_a_nemesis_nothing_has_to_strike(run: RunDirectory) -> None:
+def test_no_fault_is_required_without_a_nemesis(run: RunDirectory) -> None:
     write(run, PUT, GET, CAS)
     verdict = conclude(run, observed(fault_stats=FaultStats()), RunOptions(seed=1))
     assert verdict == ("linearizable", None, ExitCode.VALID)

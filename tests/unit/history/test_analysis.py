@@ -44,7 +44,7 @@ def test_a_percentile_is_the_smallest_value_that_enough_others_do_not_exceed(
     assert nearest_rank(range(1, count + 1), percent) == value
 
 
-def test_latency_is_measured_over_what_completed() -> None:
+def test_latency_is_measured_over_completed_operations() -> None:
     found = latency(
         [
             *(operation(0, ms / 1000) for ms in range(1, 101)),
@@ -57,7 +57,7 @@ def test_latency_is_measured_over_what_completed() -> None:
     assert (found.p50, found.p90, found.p99, found.max) == (50, 90, 99, 100)
 
 
-def test_nothing_completed_has_no_latency() -> None:
+def test_there_is_no_latency_without_completed_operations() -> None:
     assert latency([operation(0, 1, Outcome.FAILED)]) is None
     assert latency([]) is None
 
@@ -92,7 +92,7 @@ def windows(*some: Operation) -> list[tuple[float, float]]:
     return [(window.begin_s, window.end_s) for window in found]
 
 
-def test_a_window_lasts_from_one_completion_to_the_next_while_somebody_waits() -> None:
+def test_a_window_spans_consecutive_completions_while_a_client_waits() -> None:
     assert windows(operation(0, 1), operation(0.9, 3), operation(3, 3.1)) == [(0, 1), (1, 3)]
 
 
@@ -118,7 +118,7 @@ def test_a_client_that_gave_up_does_not_wait_any_more() -> None:
     assert windows(operation(0, 0.1, Outcome.UNKNOWN), operation(0, 0.15), operation(8, 8.2)) == []
 
 
-def test_a_gap_as_long_as_the_threshold_is_no_window() -> None:
+def test_a_gap_equal_to_the_threshold_is_not_a_window() -> None:
     assert windows(operation(0, 0.2)) == []
     assert len(unavailability([operation(0, 0.5)], threshold_s=0.4).windows) == 1
 

@@ -87,7 +87,7 @@ def is_kept(history: list[Operation]) -> bool:
     return False
 
 
-def test_each_value_is_itself_and_no_other(tmp_path: Path) -> None:
+def test_distinct_values_stay_distinct_after_a_round_trip(tmp_path: Path) -> None:
     path = tmp_path / "h.cbor"
     with Recorder(path) as recorder:
         for value in VALUES:
@@ -112,7 +112,7 @@ def test_a_tuple_is_a_list_and_an_object_keeps_its_parts(tmp_path: Path) -> None
         point.z  # noqa: B018
 
 
-def test_a_value_is_kept_as_it_was_and_a_strange_one_consumes_nothing(tmp_path: Path) -> None:
+def test_a_value_is_copied_and_an_unsupported_value_consumes_nothing(tmp_path: Path) -> None:
     path = tmp_path / "h.cbor"
     ring: list[object] = []
     ring.append(ring)
@@ -207,7 +207,7 @@ HOSTILE = {
 
 
 @pytest.mark.parametrize("name", HOSTILE)
-def test_hostile_data_get_one_quick_sentence(name: str) -> None:
+def test_hostile_data_is_rejected_quickly_with_a_short_error(name: str) -> None:
     data, words = HOSTILE[name]
     started = time.process_time()
     with pytest.raises(HistoryError, match=words) as caught:
@@ -216,7 +216,7 @@ def test_hostile_data_get_one_quick_sentence(name: str) -> None:
     assert len(str(caught.value)) < 500
 
 
-def test_any_byte_may_be_wrong() -> None:
+def test_a_corrupt_byte_at_any_position_does_not_crash_the_reader() -> None:
     """A reader says so, or reads something else; it does not break."""
     whole = CBOR_MAGIC + sequence({"history": 1}, {**INVOKE, "value": [b"a", 1.5, {"b": 2}]}, OK)
     for place, byte in product(range(len(whole)), (0, 0x1F, 0x5B, 0x9F, 0xD8, 0xFF)):
@@ -226,7 +226,7 @@ def test_any_byte_may_be_wrong() -> None:
             continue
 
 
-def test_the_ending_or_the_first_bytes_tell_cbor(tmp_path: Path) -> None:
+def test_cbor_is_detected_by_extension_or_first_bytes(tmp_path: Path) -> None:
     path = tmp_path / "h.cbor"
     path.write_bytes(sequence(INVOKE, OK))
     assert load(path).format == "cbor"

@@ -63,7 +63,7 @@ def test_an_absent_key_is_not_null() -> None:
     assert [operation.key for operation in history.operations] == [None, None]
 
 
-def test_columns_that_nobody_uses_are_not_there() -> None:
+def test_unused_columns_are_absent() -> None:
     columns = of_values(1)
     for column in ("key", "session", "seq", "node", "error"):
         assert getattr(columns.native, column) is None
@@ -82,12 +82,12 @@ def test_positions_stand_in_for_ranks_where_no_times_are_equal() -> None:
     assert list(tied.points[1]) == [2, -1]
 
 
-def test_views_outlive_what_they_were_taken_from() -> None:
+def test_views_outlive_their_source() -> None:
     values = of_values(*range(1000)).native.value
     assert [word >> 2 for word in values] == list(range(1000))
 
 
-def test_operations_are_made_when_asked_for() -> None:
+def test_operations_are_built_on_demand() -> None:
     view = of_events(INVOKE, OK, INVOKE).operations
     assert len(view) == 2
     assert view[0].output == 7
@@ -109,14 +109,14 @@ def test_operations_are_made_when_asked_for() -> None:
         INVOKE.replace("}", f',"value":{"[" * 40}{"]" * 40}}}'),
     ],
 )
-def test_what_is_rare_is_left_to_the_python_reader(line: str) -> None:
+def test_rare_input_is_left_to_the_python_reader(line: str) -> None:
     history = of_events(line)
     assert history.columns is None
     assert len(history.operations) == 1
 
 
 @pytest.mark.parametrize("value", ["1.5", "-3e-05", "0.1", "[1, 2]", '"a"', "12345678901234567890"])
-def test_what_is_passed_over_may_be_any_number(value: str) -> None:
+def test_an_ignored_field_may_hold_any_number(value: str) -> None:
     history = of_events(INVOKE.replace("}", f',"latency_ms":{value},"Host":"n1"}}'))
     assert history.columns is not None
 
@@ -130,7 +130,7 @@ def test_nanoseconds_since_1970_are_plain_numbers() -> None:
     assert columnar.columns_of([operation]) is not None
 
 
-def test_what_is_wrong_is_worded_by_the_python_reader() -> None:
+def test_error_messages_come_from_the_python_reader() -> None:
     with pytest.raises(
         HistoryError, match="line 3: this is a response, but no invocation of process 1"
     ):

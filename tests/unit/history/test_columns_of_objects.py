@@ -67,7 +67,7 @@ def test_columns_stand_for_the_same_operation(fields: dict[str, Any]) -> None:
         {"stamp": (1.5, 2)},
     ],
 )
-def test_what_has_no_words_has_no_columns(fields: dict[str, Any]) -> None:
+def test_values_that_cannot_be_encoded_get_no_columns(fields: dict[str, Any]) -> None:
     assert columns_of([operation(**fields)]) is None
 
 
@@ -119,7 +119,7 @@ def test_every_public_history_has_columns_of_its_own() -> None:
 @pytest.mark.parametrize(
     "fields", [{"call": 2, "return_": 3}, {"call": 4, "return_": 3}, {"outcome": "ok"}]
 )
-def test_what_check_has_to_rank_anew_or_refuse_has_no_columns(fields: dict[str, Any]) -> None:
+def test_a_history_that_check_must_rerank_or_reject_gets_no_columns(fields: dict[str, Any]) -> None:
     second = {"index": 1, "call": 3, "return_": 4}
     assert columns_of([operation(), operation(**second)]) is not None
     assert columns_of([operation(), operation(**second | fields)]) is None
@@ -137,7 +137,7 @@ def test_operations_are_made_one_by_one_and_kept_when_all_were_made() -> None:
     assert [first, *begun] == kept
 
 
-def test_lists_that_go_on_from_each_other_have_the_words_that_they_have_alone() -> None:
+def test_lists_with_shared_prefixes_are_encoded_as_they_would_be_alone() -> None:
     big = [-(2**63) + 1, 10**18, 2**40]
     lists: list[list[Any]] = [
         [], [7], [7], [7, 8, 9], [7, 8, 9, *big], [7, 8, 9], [7, 8, 0], [7, 8, 0, True],

@@ -115,7 +115,7 @@ def test_nan_is_a_number_that_is_not_itself() -> None:
     ],
     ids=repr,
 )
-def test_what_is_not_edn_is_refused_with_its_line(text: str, line: int, words: str) -> None:
+def test_invalid_edn_is_rejected_with_its_line(text: str, line: int, words: str) -> None:
     with pytest.raises(HistoryError) as caught:
         list(read_all(text))
     assert words in caught.value.message
@@ -123,7 +123,7 @@ def test_what_is_not_edn_is_refused_with_its_line(text: str, line: int, words: s
         assert caught.value.line == line
 
 
-def test_in_clojure_a_float_is_no_integer() -> None:
+def test_a_clojure_float_is_not_an_integer() -> None:
     """Also where both are whole; gong's own JSON has them equal, so that is asked for."""
     ((_, (one, half, zero)),) = read_all("[1.0 1.5 -0.0]", doubles=True)
     assert (one == 1.0, one == 1, one == 2.0, half, zero == 0.0) == (True, False, False, 1.5, True)
@@ -156,7 +156,7 @@ def test_a_last_value_that_was_cut_is_dropped_with_a_warning(
 
 
 @pytest.mark.parametrize("text", ["{:a 1\n{:a 2}\n{:a 3}", "{:a 1\n{:a 2}\n{:a", "{:a}\n{:a 1}\n"])
-def test_a_mistake_further_up_is_no_torn_end(text: str) -> None:
+def test_an_earlier_syntax_error_is_not_taken_for_a_torn_end(text: str) -> None:
     with pytest.raises(HistoryError) as caught:
         list(read_all(text, warnings=[]))
     assert caught.value.line == 1
@@ -185,7 +185,7 @@ def test_exactly_one_value_is_expected_of_a_column() -> None:
         read_one("1 2")
 
 
-def test_a_long_tail_of_blanks_costs_no_more_than_it_is_long() -> None:
+def test_trailing_whitespace_is_parsed_in_linear_time() -> None:
     assert list(read_all("1" + " \n" * 50_000)) == [(1, 1)]
     assert list(read_all("1 {" + "\n" * 50_000, warnings=[])) == [(1, 1)]
 

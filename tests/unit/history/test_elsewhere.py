@@ -87,7 +87,7 @@ def test_forked_processes_record_into_one_history(tmp_path: Path) -> None:
     assert len(load(tmp_path / "all.cbor").operations) == 160
 
 
-def test_a_killed_process_leaves_what_it_did_and_what_it_was_about(tmp_path: Path) -> None:
+def test_a_killed_process_leaves_its_completed_and_pending_operations(tmp_path: Path) -> None:
     recording = record(FileClient(tmp_path), METHODS)
 
     def put_and_hang() -> None:
@@ -132,7 +132,7 @@ def test_a_clock_of_one_process_is_refused_in_another(tmp_path: Path) -> None:
     assert (tmp_path / "refused").exists()
 
 
-def test_files_of_others_go_with_the_recording(tmp_path: Path) -> None:
+def test_files_of_other_processes_are_removed_with_the_recording(tmp_path: Path) -> None:
     recording = record(FileClient(tmp_path), METHODS)
     os.waitpid(forked(partial(work, recording.object, 1)), 0)
     directory = recording._directory

@@ -29,7 +29,7 @@ def refused(data: bytes) -> HistoryError:
     return caught.value
 
 
-def test_what_was_written_is_read_back() -> None:
+def test_a_history_survives_a_round_trip() -> None:
     file = io.BytesIO()
     write(file, EVENTS, header={"model": "register"})
     file.seek(0)
@@ -57,7 +57,7 @@ def test_lines_are_counted_with_the_header_and_blank_lines() -> None:
     assert history.operations[0].line == 3
 
 
-def test_a_first_event_that_mentions_a_history_is_no_header() -> None:
+def test_a_first_event_that_mentions_a_history_is_not_a_header() -> None:
     history = read(lines('{"type":"invoke","process":1,"f":"write","value":{"history":9}}\n'))
     assert len(history.operations) == 1
 
@@ -123,14 +123,14 @@ def test_two_values_under_one_name_are_refused() -> None:
     assert len(read(lines(twice % 1)).operations) == 1
 
 
-def test_whole_numbers_of_any_size_are_read_exactly() -> None:
+def test_integers_of_any_size_are_read_exactly() -> None:
     numbers = [2**53 + 1, 2**63, 2**64 + 1, -(10**40)]
     for number in numbers:
         history = read(lines(INVOKE, "\n", OK.replace("null", str(number)), "\n"))
         assert history.operations[0].output == number
 
 
-def test_a_complete_last_line_that_is_no_event_is_not_taken_for_torn() -> None:
+def test_a_complete_but_invalid_last_line_is_not_taken_for_torn() -> None:
     assert refused(INVOKE.encode() + b'\n{"type":"wrote"}').line == 2
 
 

@@ -53,7 +53,7 @@ def test_a_return_of_null_is_unknown() -> None:
     assert (operation.outcome, operation.return_) == (Outcome.UNKNOWN, None)
 
 
-def test_a_finished_cas_that_says_false_observed() -> None:
+def test_a_finished_cas_that_returns_false_is_an_observation() -> None:
     (operation,) = finished(
         '{"process": 1, "f": "cas", "value": [1, 2], "call": 1, "return": 2, "output": false}'
     ).operations
@@ -91,7 +91,7 @@ def test_operations_survive_writing_and_reading() -> None:
     assert operations.read(file).operations == history.operations
 
 
-def test_ranks_are_written_where_times_do_not_tell_the_order() -> None:
+def test_ranks_are_written_if_times_do_not_determine_the_order() -> None:
     """In Jepsen's files the order of the lines decides, also where the times go back."""
     history = edn(
         "{:process 1 :type :invoke :f :write :value 1 :time 9}"
@@ -144,7 +144,7 @@ def test_a_failed_cas_did_nothing_unless_it_says_mismatch() -> None:
         assert operation.is_mismatch is (outcome is Outcome.OK), said
 
 
-def test_a_write_has_the_value_that_its_answer_tells() -> None:
+def test_a_write_takes_its_value_from_its_response() -> None:
     """Some clients learn only from the system what they wrote."""
     edn_nan = read_one("##NaN")  # no other NaN is equal to it
     invoke, ok = "{:process 0 :type :invoke :f %s}", "{:process 0 :type :ok :f %s}"
@@ -171,7 +171,7 @@ def test_a_write_has_the_value_that_its_answer_tells() -> None:
         assert len(history.warnings) == warnings, (asked, told)
 
 
-def test_a_read_of_nil_after_a_write_is_told_in_a_warning() -> None:
+def test_a_read_of_nil_after_a_write_gets_a_warning() -> None:
     write = "{:process 0 :type :invoke :f :write :value 1}{:process 0 :type :ok :f :write :value 1}"
     nothing = f"{READ}{{:process 0 :type :ok :f :read :value nil}}"
     assert not edn(nothing + write).warnings
@@ -179,7 +179,7 @@ def test_a_read_of_nil_after_a_write_is_told_in_a_warning() -> None:
     assert "a read returned nil after a write (first in line 2, column 1)" in warning
 
 
-def test_a_number_that_is_written_in_two_ways_is_told_in_a_warning() -> None:
+def test_a_number_written_in_two_ways_gets_a_warning() -> None:
     """Some databases answer 3.0 to who wrote 3."""
     text = "{:process 0 :type :invoke :f :write :value %s}{:process 0 :type :ok :f :write}" * 2
     for one, other, count in [
@@ -223,7 +223,7 @@ def test_names_that_others_use_are_refused_where_they_may_matter() -> None:
         edn("{:process 0 :type :invoke :f :add}{:process 0 :type :ok :f :add :result true}")
 
 
-def test_a_member_that_parts_the_values_is_the_key() -> None:
+def test_a_field_that_partitions_the_values_is_rejected_as_an_undeclared_key() -> None:
     """Also where the native reader takes the file, and passes over it."""
     write = (
         "{:process 0 :type :invoke :f :write :value %d :path %s}{:process 0 :type :ok :f :write}"
@@ -283,7 +283,7 @@ def test_files_of_one_process_each_are_one_history_when_they_are_joined(number: 
     assert not same.warnings
 
 
-def test_times_are_for_people_and_the_order_is_that_of_the_file() -> None:
+def test_times_are_informational_and_file_order_determines_the_order() -> None:
     history = edn(
         f"{READ[:-1]} :time 5}}{{:process 0 :type :ok :f :read :value 1 :time 5}}"
         f"{READ[:-1]} :time 5}}"
@@ -397,7 +397,7 @@ def test_a_file_that_cannot_be_read_is_an_error_that_names_it(tmp_path: Path) ->
             load(path)
 
 
-def test_results_of_jepsen_are_no_history(tmp_path: Path) -> None:
+def test_a_jepsen_results_file_is_not_a_history(tmp_path: Path) -> None:
     path = tmp_path / "results.edn"
     for text in ("{:valid? true}", "{:stats {:valid? true,\n :count 7}}"):
         path.write_text(text)

@@ -20,7 +20,7 @@ def log(*columns: str, end: str = "\n") -> History:
     return read("\n".join(f"INFO  jepsen.util - {line}" for line in columns) + end)
 
 
-def test_columns_are_parted_by_tabs_or_by_runs_of_blanks() -> None:
+def test_columns_are_separated_by_tabs_or_runs_of_spaces() -> None:
     (operation,) = log("0\t:invoke\t:cas\t[1 2]", "0   :ok   :cas    [1 2]").operations
     assert (operation.value, operation.output) == ([1, 2], True)
 
@@ -44,7 +44,7 @@ def test_a_time_out_is_unknown_for_a_write_and_nothing_for_a_read() -> None:
     assert cas.outcome is Outcome.FAILED
 
 
-def test_other_loggers_are_passed_over_and_the_nemesis_annotates() -> None:
+def test_other_loggers_are_ignored_and_nemesis_lines_become_annotations() -> None:
     text = (
         "INFO  jepsen.core - Worker 0 starting\n"
         "INFO  jepsen.util - :nemesis\t:info\t:start\tnil\n"
@@ -85,7 +85,7 @@ PREFIXES = {
 
 @pytest.mark.parametrize("age", PREFIXES)
 @pytest.mark.parametrize("blanks", ["\t", "  "])
-def test_events_are_read_in_the_logs_of_every_age(age: str, blanks: str) -> None:
+def test_events_are_read_from_logs_of_every_jepsen_version(age: str, blanks: str) -> None:
     columns = [
         ["0", ":invoke", ":write", "3"],
         [":nemesis", ":info", ":start-partition", '[:isolated {"n1" #{"n2"}}]'],
@@ -108,7 +108,7 @@ def test_events_are_read_in_the_logs_of_every_age(age: str, blanks: str) -> None
 
 
 @pytest.mark.parametrize("age", list(PREFIXES)[1:])
-def test_later_logs_do_not_know_what_nil_means(age: str) -> None:
+def test_a_read_of_nil_in_a_newer_log_is_unknown_and_gets_a_warning(age: str) -> None:
     lines = [
         "0\t:invoke\t:write\t3",
         "0\t:ok\t:write\t3",
@@ -163,7 +163,7 @@ def test_a_number_at_the_very_end_may_have_been_longer() -> None:
     assert read(f"{text}\n").warnings == []
 
 
-def test_blanks_cost_no_more_than_they_are_long() -> None:
+def test_whitespace_is_parsed_in_linear_time() -> None:
     blanks = " " * 50_000
     (operation,) = read(f"0 :invoke :write {blanks}1{blanks}\n").operations
     assert operation.value == 1

@@ -78,7 +78,7 @@ def test_plain_events_of_a_document_are_read_natively(tmp_path: Path) -> None:
     assert [o.line for o in history.operations] == [4, 18]
 
 
-def test_what_an_event_or_a_header_holds_is_no_history(tmp_path: Path) -> None:
+def test_a_list_inside_an_event_or_header_is_not_taken_for_the_history(tmp_path: Path) -> None:
     event = {"value": EVENTS, "process": 1, "f": "write"}
     ends = [{"type": "invoke", **event}, {"type": "ok", **event}]
     header = {"nodes": [{"id": 1}], "history": 1}
@@ -113,7 +113,7 @@ def test_one_object_a_line_is_left_to_readers_that_need_not_hold_it_all() -> Non
         ('[{"type": "ok", "value":\n%s}]' % ("[" * 9999 + "]" * 9999), 1, "too deeply"),
     ],
 )
-def test_what_cannot_be_understood_is_refused_with_its_line(
+def test_invalid_input_is_rejected_with_its_line(
     text: str, line: int, words: str, tmp_path: Path
 ) -> None:
     with pytest.raises(HistoryError, match=words) as caught:
@@ -130,7 +130,7 @@ def test_a_torn_object_at_the_end_of_others_is_dropped_with_a_warning(tmp_path: 
 
 @pytest.mark.parametrize("count", [DEPTH_MAX - 1, DEPTH_MAX, 30_000])
 @pytest.mark.parametrize("form", ["%s\n%s\n", "[%s,%s]"])
-def test_depth_has_a_limit_that_is_told_with_the_line(
+def test_exceeding_the_depth_limit_is_reported_with_the_line(
     count: int, form: str, tmp_path: Path
 ) -> None:
     event = '{"type": "%s", "process": 1, "f": "write", "value": ' + "[" * count + "]" * count + "}"
@@ -158,14 +158,14 @@ def test_depth_has_a_limit_that_is_told_with_the_line(
         ("process 1 " * 99, "begins with 'process 1 "),
     ],
 )  # fmt: skip
-def test_what_is_no_history_is_named(text: str, words: str, tmp_path: Path) -> None:
+def test_json_that_is_not_a_history_is_named(text: str, words: str, tmp_path: Path) -> None:
     with pytest.raises(HistoryError, match=words) as caught:
         saved(tmp_path, text)
     assert len(str(caught.value)) < 400
 
 
 @pytest.mark.parametrize("text", [FORMS["array"], "type,process,f,value,time\n" + "\n" * 200])
-def test_what_is_held_in_memory_has_a_limit(
+def test_the_size_of_a_document_held_in_memory_is_limited(
     text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("gong.history.formats.text.WHOLE_BYTES_MAX", 100)

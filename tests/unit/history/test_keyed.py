@@ -46,14 +46,14 @@ def split(history: History) -> list[tuple[Any, Any, Any]]:
 SPLIT = [(1, 5, 5), ("x", 7, 7), (1, [5, 6], True), (1, None, 6), ("x", None, None)]
 
 
-def test_pairs_that_reads_are_asked_with_are_keys(tmp_path: Path) -> None:
+def test_pairs_in_read_invocations_are_detected_as_keyed_values(tmp_path: Path) -> None:
     history = lines(tmp_path, KEYED)
     assert split(history) == SPLIT
     (warning,) = history.warnings
     assert "--no-keyed" in warning
 
 
-def test_what_is_read_of_a_key_may_have_parts(tmp_path: Path) -> None:
+def test_the_value_read_from_a_key_may_be_compound(tmp_path: Path) -> None:
     """Jepsen's test of etcd reads a version, and a value."""
     history = lines(
         tmp_path, [("write", [1, [None, 5]], [1, [3, 5]]), ("read", [1, [None, None]], [1, [3, 5]])]
@@ -66,12 +66,12 @@ def test_a_key_may_be_any_number(tmp_path: Path) -> None:
     assert split(history) == [(1.5, 5, None), (1.5, None, 5)]
 
 
-def test_a_cas_may_stand_flat_behind_its_key(tmp_path: Path) -> None:
+def test_cas_arguments_may_follow_the_key_without_nesting(tmp_path: Path) -> None:
     history = lines(tmp_path, [*KEYED, ("cas", ["x", None, 5], ["x", None, 5])])
     assert split(history) == [*SPLIT, ("x", [None, 5], True)]
 
 
-def test_a_user_may_say_that_they_are_keys_or_not(tmp_path: Path) -> None:
+def test_the_user_can_specify_whether_pairs_are_keyed(tmp_path: Path) -> None:
     assert split(lines(tmp_path, KEYED, keyed=True)) == SPLIT
     assert lines(tmp_path, KEYED, keyed=True).warnings == []
     assert split(lines(tmp_path, PAIRS, keyed=True)) == [(1, 5, None), (2, 5, None), (1, None, 5)]
@@ -106,7 +106,7 @@ def test_pairs_that_may_be_values_are_left_alone_with_a_warning(
         [],
     ],
 )
-def test_values_that_are_no_keys_are_left_alone_without_a_word(
+def test_unkeyed_values_are_left_unchanged_without_a_warning(
     operations: list[Asked], tmp_path: Path
 ) -> None:
     history = lines(tmp_path, operations)
@@ -115,7 +115,7 @@ def test_values_that_are_no_keys_are_left_alone_without_a_word(
 
 
 @pytest.mark.parametrize("before", [3, LOOKED_AT + 3])
-def test_one_value_that_is_no_pair_keeps_all_as_they_are(before: int, tmp_path: Path) -> None:
+def test_one_value_that_is_not_a_pair_disables_key_splitting(before: int, tmp_path: Path) -> None:
     operations = [("read", [1, None], [1, 5])] * before + [("write", 5, 5)]
     history = lines(tmp_path, operations)
     assert {key for key, _, _ in split(history)} == {None}
@@ -128,7 +128,7 @@ def test_one_value_that_is_no_pair_keeps_all_as_they_are(before: int, tmp_path: 
 
 @pytest.mark.parametrize("asked", ["x", ["x"]])
 @pytest.mark.parametrize("told", [5, ["x", 5]])
-def test_a_read_may_be_asked_with_its_key_alone(
+def test_a_read_may_be_invoked_with_only_its_key(
     asked: object, told: object, tmp_path: Path
 ) -> None:
     operations = [("put", ["x", 5], None), ("put", ["y", 6], None), ("get", asked, told)]
@@ -136,12 +136,12 @@ def test_a_read_may_be_asked_with_its_key_alone(
     assert split(lines(tmp_path, operations))[2] == (None, asked, told)
 
 
-def test_an_answer_is_for_the_key_that_was_asked_for(tmp_path: Path) -> None:
+def test_a_response_must_have_the_key_of_its_request(tmp_path: Path) -> None:
     with pytest.raises(HistoryError, match="invocation has key 1, but the response has key 2"):
         lines(tmp_path, [("read", [1, None], [2, 5])], keyed=True)
 
 
-def test_in_edn_nil_is_unknown_also_behind_a_key() -> None:
+def test_in_edn_nil_is_also_unknown_after_a_key() -> None:
     text = (
         "{:process 0 :type :invoke :f :read :value [x nil]}"
         "{:process 0 :type :ok :f :read :value [x nil]}"

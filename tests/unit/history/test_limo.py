@@ -16,7 +16,7 @@ STACK = "# @object atomic-stack"
 QUEUE = "# @object atomic-queue"
 
 
-def test_a_value_stands_in_parentheses_or_behind_a_space() -> None:
+def test_a_value_is_in_parentheses_or_follows_a_space() -> None:
     history = read(STACK, "[1] call push(a)", "[1] return", "  [1] call push ?<0,1>", "[1] return")
     assert [(o.f, o.value) for o in history.operations] == [("push", "a"), ("push", "?<0,1>")]
     assert [o.line for o in history.operations] == [2, 4]
@@ -77,7 +77,7 @@ def test_operations_overlap_as_their_lines_do() -> None:
         ((STACK, "1: pop", ""), "h.hist:2: expected `"),
     ],
 )
-def test_what_is_no_history_is_refused_with_its_line(lines: tuple[str, ...], message: str) -> None:
+def test_invalid_input_is_rejected_with_its_line(lines: tuple[str, ...], message: str) -> None:
     with pytest.raises(HistoryError) as refusal:
         read(*lines)
     assert str(refusal.value).startswith(message)
@@ -89,12 +89,12 @@ def test_a_torn_last_line_is_dropped_with_a_warning() -> None:
     assert [o.outcome for o in history.operations] == [Outcome.UNKNOWN]
 
 
-def test_the_object_in_a_comment_tells_the_format() -> None:
+def test_the_object_in_a_comment_identifies_the_format() -> None:
     assert recognise(f"# after a figure\n{STACK}\n\n[1] call pop\n") == "limo-hist"
     assert recognise("# a comment\n") != "limo-hist"
 
 
-def test_blanks_cost_no_more_than_they_are_long() -> None:
+def test_whitespace_is_parsed_in_linear_time() -> None:
     many = 50_000
     history = read(
         STACK, *[""] * many, f"[1] call push{' ' * many}a{' ' * many}b", f"[1] return{' ' * many}"

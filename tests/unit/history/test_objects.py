@@ -105,7 +105,7 @@ def test_a_key_comes_from_the_arguments() -> None:
     assert recording.operations[0].key == "x"
 
 
-def test_a_key_may_be_named_and_is_no_part_of_the_value() -> None:
+def test_a_key_may_be_named_and_is_not_part_of_the_value() -> None:
     class Store:
         def put(self, key: str, value: int, timeout: float = 1) -> None:
             """Nothing."""
@@ -139,7 +139,7 @@ def test_arguments_without_names_are_values() -> None:
     assert recording.operations[0].value == {"a": 1}
 
 
-def test_an_exception_leaves_the_outcome_unknown_and_goes_on() -> None:
+def test_an_exception_leaves_the_outcome_unknown_and_propagates() -> None:
     recording = record(Cell(), {"fail": "write"})
     with pytest.raises(ValueError, match="no"):
         recording.object.fail()
@@ -195,7 +195,7 @@ async def test_a_cancelled_call_is_unknown(autojump_clock: trio.testing.MockCloc
     assert [o.outcome for o in recording.operations] == [Outcome.UNKNOWN]
 
 
-def test_a_call_that_is_under_way_is_unknown() -> None:
+def test_a_call_in_flight_has_an_unknown_outcome() -> None:
     inside, leave = threading.Event(), threading.Event()
 
     class Slow:
@@ -284,7 +284,7 @@ def test_objects_and_names_of_any_kind_are_kept_as_they_were() -> None:
     assert check(recording, find_model("register"))
 
 
-def test_how_a_method_waits_is_no_part_of_its_argument() -> None:
+def test_blocking_and_timeout_options_are_not_part_of_the_argument() -> None:
     recording = record(queue.Queue[int](), {"put": "enqueue", "get": "dequeue"})
     recording.object.put(1, timeout=5)
     recording.object.put(2, True, 5)
@@ -293,7 +293,7 @@ def test_how_a_method_waits_is_no_part_of_its_argument() -> None:
     assert check(recording, find_model("fifo-queue"))
 
 
-def test_a_promise_of_a_result_is_none() -> None:
+def test_a_future_or_generator_is_rejected_as_a_result() -> None:
     """The method has returned, and nobody knows yet what it did."""
 
     class Register:

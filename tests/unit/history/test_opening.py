@@ -48,7 +48,7 @@ def content(path: Path, warnings: list[str] | None = None) -> str:
         "xz", "gzip of utf-16", "carriage returns", "ctrl-z",
     ],
 )  # fmt: skip
-def test_however_a_text_was_saved_it_is_the_same(saved: bytes, tmp_path: Path) -> None:
+def test_text_is_read_the_same_however_it_was_saved(saved: bytes, tmp_path: Path) -> None:
     path = tmp_path / "h"
     path.write_bytes(saved)
     warnings: list[str] = []
@@ -74,7 +74,7 @@ def test_zeros_that_a_crash_left_at_the_end_are_dropped_with_a_warning(
     assert f"the last {count} bytes are zeros" in warning
 
 
-def test_what_cannot_be_sought_in_is_copied() -> None:
+def test_unseekable_input_is_copied() -> None:
     reading, writing = os.pipe()
     with os.fdopen(writing, "wb") as end:
         end.write(gzip.compress(PLAIN))
@@ -115,7 +115,7 @@ def test_an_open_file_is_read_from_where_it_stands_and_left_open() -> None:
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_what_is_no_text_is_refused_by_its_kind(data: bytes, words: str, tmp_path: Path) -> None:
+def test_a_binary_file_is_rejected_with_its_type(data: bytes, words: str, tmp_path: Path) -> None:
     path = tmp_path / "h"
     path.write_bytes(data)
     with pytest.raises(HistoryError, match=words) as caught:
@@ -134,7 +134,7 @@ def test_a_code_page_of_windows_is_refused_with_line_byte_and_remedy(tmp_path: P
     assert caught.value.line == 2
 
 
-def test_a_socket_is_no_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_socket_is_rejected_as_a_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)  # names of sockets are short
     with socket.socket(socket.AF_UNIX) as listening:
         listening.bind("s")

@@ -52,12 +52,12 @@ def test_operations_of_a_session_may_overlap_within_a_process() -> None:
     assert ordered(*calls) == [calls[1], calls[0]]
 
 
-def test_a_remark_without_a_time_stays_behind_what_it_was_written_behind() -> None:
+def test_an_annotation_without_a_time_stays_after_its_preceding_event() -> None:
     remark = Info(process="nemesis", f="kill")
     assert ordered(*SECOND, remark, *FIRST) == [FIRST[0], SECOND[0], FIRST[1], SECOND[1], remark]
 
 
-def test_a_remark_is_sorted_beside_a_single_operation() -> None:
+def test_an_annotation_is_sorted_along_with_a_single_operation() -> None:
     remark, call = (
         Info(process="nemesis", f="kill", time=8),
         Invocation(process=1, f="read", time=5),
@@ -83,7 +83,7 @@ def test_where_all_times_are_equal_the_order_of_the_lines_counts(time: int) -> N
     assert f"all events have the time {time}" in warnings[0]
 
 
-def test_minus_one_among_times_is_none() -> None:
+def test_a_time_of_minus_one_among_valid_times_is_rejected() -> None:
     error = refused(*FIRST, Invocation(process=2, f="read", time=-1))
     assert (error.line, error.message[:21]) == (3, "the event has time -1")
 
@@ -112,7 +112,7 @@ def test_an_index_with_holes_is_accepted_without_a_header() -> None:
         written(line(7, "invoke", 1, None), line(3, "ok", 1, None))
 
 
-def test_without_times_one_index_over_all_tells_the_order() -> None:
+def test_without_times_a_global_index_determines_the_order() -> None:
     """As where each process has a file, and all count together."""
     first = [line(0, "invoke", 1, None), line(3, "ok", 1, None)]
     second = [line(1, "invoke", 2, None), line(2, "ok", 2, None)]
@@ -131,6 +131,6 @@ def test_files_that_were_joined_are_one_history() -> None:
         written(*first, HEADER, {"history": 2})
 
 
-def test_an_event_of_nobody_is_refused_also_where_times_go_back() -> None:
+def test_an_event_without_a_process_is_rejected_even_if_times_go_backwards() -> None:
     with pytest.raises(HistoryError, match="line 2: the event has no process"):
         written(line(0, "invoke", 1, 40), {"type": "invoke", "f": "read", "time": 30, "index": 1})

@@ -55,7 +55,7 @@ def test_operations_with_a_session_and_seq_may_overlap_in_one_process() -> None:
     assert second.return_ < first.return_
 
 
-def test_a_stamp_belongs_to_what_happened() -> None:
+def test_only_an_operation_that_took_effect_has_a_stamp() -> None:
     operations = paired(
         Invocation(process=1, f="cas", value=[1, 2]),
         Fail(process=1, error=MISMATCH, stamp=(0, 7)),
@@ -70,7 +70,7 @@ def test_a_stamp_belongs_to_what_happened() -> None:
 
 
 @pytest.mark.parametrize("stamp", ["12:30", 7, [0], [0, 1, 2], [0, "7"], [0, True], [1.5, 7], {}])
-def test_what_others_call_a_stamp_is_passed_over(stamp: Value) -> None:
+def test_a_stamp_field_from_another_tool_is_ignored(stamp: Value) -> None:
     operations = paired(
         Invocation(process=1, f="write", value=1, stamp=stamp), Ok(process=1, stamp=stamp)
     )
@@ -168,7 +168,7 @@ def test_a_client_may_have_a_name() -> None:
     assert (second.output, third.outcome) == (4, Outcome.UNKNOWN)
 
 
-def test_who_only_informs_is_no_client() -> None:
+def test_a_process_with_only_info_events_is_not_a_client() -> None:
     result = pair(
         enumerate(
             [
@@ -193,7 +193,7 @@ def test_events_of_the_nemesis_are_kept_apart() -> None:
     assert result.has_times
 
 
-def test_a_key_of_null_is_no_key() -> None:
+def test_a_null_key_counts_as_absent() -> None:
     (operation,) = paired(EVENTS.decode(b'{"type":"invoke","process":1,"f":"get","key":null}'))
     assert operation.key is None
 
@@ -280,7 +280,7 @@ INVOKE = Invocation(process=1, f="read")
         ),
     ],
 )
-def test_what_is_not_a_history_is_refused_with_its_line(
+def test_an_invalid_history_is_rejected_with_its_line(
     events: list[Event], line: int, words: str
 ) -> None:
     error = refused(*events)
@@ -314,7 +314,7 @@ def test_a_session_goes_on_after_a_mismatch() -> None:
     assert len(operations) == 2
 
 
-def test_what_was_in_flight_when_a_session_ended_may_still_be_answered() -> None:
+def test_an_operation_in_flight_when_its_session_ended_may_still_complete() -> None:
     _, second = paired(
         in_session(0),
         in_session(1),

@@ -51,7 +51,7 @@ def test_words_name_operations(form: str, tmp_path: Path) -> None:
         ({"Kind": 1}, "also has Kind"),
     ],
 )
-def test_what_only_the_users_program_knows_is_refused(
+def test_input_that_only_the_users_program_can_interpret_is_rejected(
     change: dict[str, Any], words: str, tmp_path: Path
 ) -> None:
     path = tmp_path / "operations.json"

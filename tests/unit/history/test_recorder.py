@@ -17,7 +17,9 @@ def frozen() -> int:
     return 7
 
 
-def test_an_invocation_is_with_the_system_before_the_caller_sends_anything(tmp_path: Path) -> None:
+def test_an_invocation_is_written_to_the_os_before_the_caller_sends_anything(
+    tmp_path: Path,
+) -> None:
     path = tmp_path / "history.jsonl"
     with Recorder(path, frozen, header={"model": "kv"}) as recorder:
         recorder.invoke(3, "put", 5, key="x", node="n2")
@@ -35,7 +37,7 @@ def test_times_increase_where_the_clock_stands_still_or_goes_back() -> None:
     assert [event.index for event in recorder.events] == [0, 1, 2, 3, 4]
 
 
-def test_each_response_says_what_became_of_its_operation() -> None:
+def test_each_response_records_the_outcome_of_its_operation() -> None:
     file = io.BytesIO()
     recorder = Recorder(file, frozen)
     recorder.ok(recorder.invoke(1, "read"), None)
@@ -139,7 +141,7 @@ def test_a_killed_recorder_loses_nothing(tmp_path: Path) -> None:
     assert known == [*repeat(Outcome.OK, 100), Outcome.UNKNOWN]
 
 
-def test_clients_have_names_and_who_annotates_another() -> None:
+def test_clients_and_annotators_must_have_different_names() -> None:
     recorder = Recorder(None, frozen, keep_events=True)
     recorder.ok(recorder.invoke("client-1", "read"), 1)
     recorder.annotate("operator", "restart")

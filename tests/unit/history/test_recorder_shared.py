@@ -76,7 +76,7 @@ async def test_tasks_of_two_event_loops_have_clients_of_their_own() -> None:
     assert recorder.in_flight == 0
 
 
-def test_what_raises_or_says_nothing_is_unknown_and_the_client_goes_on(tmp_path: Path) -> None:
+def test_an_exception_or_missing_result_is_unknown_and_the_client_continues(tmp_path: Path) -> None:
     path = tmp_path / "load.jsonl"
     with Recorder(path) as recorder:
         client, named = recorder.client(), recorder.client("ann")
@@ -100,7 +100,7 @@ def test_what_raises_or_says_nothing_is_unknown_and_the_client_goes_on(tmp_path:
     ]
 
 
-def test_two_threads_under_one_number_are_told_so_at_once() -> None:
+def test_two_threads_that_share_a_process_number_get_an_immediate_error() -> None:
     """Else the file could not be read, which somebody finds out after the run."""
     recorder = Recorder(None, keep_events=True)
     first = recorder.invoke(1, "write", 1)
@@ -112,7 +112,7 @@ def test_two_threads_under_one_number_are_told_so_at_once() -> None:
     recorder.invoke(1, "read")
 
 
-def test_a_number_that_somebody_took_by_hand_is_given_to_no_client() -> None:
+def test_a_manually_chosen_process_number_is_not_assigned_to_a_client() -> None:
     recorder = Recorder(None, keep_events=True)
     recorder.ok(recorder.invoke(0, "read"), None)
     recorder.ok(recorder.invoke("ann", "read"), None)
@@ -172,7 +172,7 @@ for number in range(4):
 
 @pytest.mark.slow
 @pytest.mark.process
-def test_what_a_thread_was_told_is_recorded_survives_a_kill(tmp_path: Path) -> None:
+def test_events_confirmed_to_a_thread_survive_a_kill(tmp_path: Path) -> None:
     path, done = tmp_path / "load.jsonl", tmp_path / "done"
     done.write_bytes(bytes(4096))
     killed = subprocess.run([sys.executable, "-c", KILLED, str(path), str(done)], check=False)

@@ -50,7 +50,7 @@ def test_each_thread_may_have_a_client_of_its_own() -> None:
     assert not check(recording, find_model("register"))
 
 
-def test_a_saved_recording_is_judged_as_it_was(tmp_path: Path) -> None:
+def test_a_saved_recording_gets_the_same_verdict(tmp_path: Path) -> None:
     path = tmp_path / "cell.jsonl"
     recording = recording_of(Cell())
     recording.object.put(1)

@@ -52,16 +52,16 @@ def test_events_are_paired() -> None:
     assert (history.header["model"], history.format) == ("kv", "here")
 
 
-def test_finished_operations_are_ranked_behind_a_header_too() -> None:
+def test_finished_operations_are_also_ranked_after_a_header() -> None:
     history = read({"history": 1}, finished(3, 4), finished(1, None))
     assert [(o.call, o.return_, o.line) for o in history.operations] == [(1, 2, 2), (0, None, 3)]
 
 
-def test_nothing_is_a_history_without_operations() -> None:
+def test_empty_input_is_a_history_without_operations() -> None:
     assert read().operations == []
 
 
-def test_a_record_that_is_no_event_is_refused_with_its_line() -> None:
+def test_an_invalid_event_record_is_rejected_with_its_line() -> None:
     error = refused(event("invoke"), {"process": 1, "f": "read"})
     assert error.line == 2
     assert "`type`" in error.message
@@ -168,7 +168,7 @@ def test_an_answer_may_stand_apart_from_the_argument() -> None:
     assert one({"args": ["k"]}).output is None
 
 
-def test_what_was_written_may_stand_in_the_answer_only() -> None:
+def test_the_written_value_may_appear_only_in_the_response() -> None:
     (write, cas) = read(
         event("invoke"),
         event("ok", value=5),
@@ -277,7 +277,7 @@ def test_a_cas_that_answers_something_else_keeps_it() -> None:
         ([finished(1, 2, f="cas")], 1, "a cas that returned has no output, expected true or false"),
     ],
 )
-def test_what_may_mean_several_things_is_refused_by_name(
+def test_ambiguous_records_are_rejected_by_name(
     records: list[Record], line: int | None, words: str
 ) -> None:
     error = refused(*records)
@@ -300,7 +300,7 @@ def test_what_may_mean_several_things_is_refused_by_name(
         ({"status": "fail", "error": "full"}, Outcome.FAILED),
     ],
 )
-def test_a_finished_operation_may_say_what_became_of_it(fields: Record, outcome: Outcome) -> None:
+def test_a_finished_operation_may_state_its_outcome(fields: Record, outcome: Outcome) -> None:
     (operation,) = read(finished(1, 2, **fields)).operations
     assert operation.outcome is outcome
     assert (operation.return_ is None) == (outcome is Outcome.UNKNOWN)
@@ -328,13 +328,13 @@ def test_a_status_must_not_contradict_the_type(kind: str, fields: Record, is_ref
         assert read(*records).operations[0].outcome is Outcome(kind)
 
 
-def test_an_ok_with_an_error_is_one_and_is_told() -> None:
+def test_an_ok_with_an_error_stays_ok_and_gets_a_warning() -> None:
     warnings: list[str] = []
     read(event("invoke", value=1), event("ok", error="timeout"), warnings=warnings)
     assert warnings == ["line 2 has type ok but also error 'timeout'; it is treated as ok"]
 
 
-def test_numbers_of_processes_may_have_a_point() -> None:
+def test_process_numbers_may_have_a_decimal_point() -> None:
     (operation,) = read({**event("invoke", value=1), "process": 1.0}, event("ok")).operations
     assert (operation.process, operation.outcome) == (1, Outcome.OK)
 
@@ -348,7 +348,7 @@ def accessed(field: str, *calls: tuple[object, str, object]) -> list[Record]:
     ]
 
 
-def test_a_field_that_may_be_the_key_is_told() -> None:
+def test_a_field_that_may_be_the_key_is_reported() -> None:
     def warned(field: str, values: str) -> list[str]:
         warnings: list[str] = []
         read(*accessed(field, *((name, "write", 1) for name in values)), warnings=warnings)
@@ -369,7 +369,7 @@ def test_a_field_that_may_be_the_key_is_told() -> None:
         [("a", "acquire", None), ("b", "acquire", None)],
     ],
 )
-def test_of_a_few_operations_nobody_can_tell_whether_a_field_is_the_key(
+def test_a_short_history_with_an_ambiguous_key_field_is_rejected(
     calls: list[tuple[object, str, object]],
 ) -> None:
     """One object makes sense of them, or several do: the verdict would rest on a guess."""
@@ -381,7 +381,9 @@ def test_of_a_few_operations_nobody_can_tell_whether_a_field_is_the_key(
 
 @pytest.mark.parametrize("field", ["path", "url", "account", "filename"])
 @pytest.mark.parametrize("names", [("/a", "/b"), (1.5, 2.5), (["a"], ["b"])], ids=repr)
-def test_a_field_that_parts_the_values_is_the_key(field: str, names: tuple[object, object]) -> None:
+def test_a_field_that_partitions_the_values_is_rejected_as_an_undeclared_key(
+    field: str, names: tuple[object, object]
+) -> None:
     """Judged as one object, each read but the last seems to return something old."""
     one, other = names
     calls = [(one, "write", 1), (other, "write", 2), (one, "read", 1), (other, "read", 2)]
@@ -405,7 +407,7 @@ def test_operations_on_several_tables_need_a_key() -> None:
     [2**53 - 1, 2**63 - 1, 2**64 - 1, str(2**63 - 1), float(2**63), 1.7976931348623157e308],
     ids=repr,
 )
-def test_the_greatest_number_is_no_time_of_a_return(never: object) -> None:
+def test_the_maximum_integer_is_not_a_return_time(never: object) -> None:
     """Of an answer that never came, whatever stands in its place."""
     (operation,) = read({**finished(1, None, f="read", output="?"), "return": never}).operations
     assert (operation.outcome, operation.output) == (Outcome.UNKNOWN, None)
@@ -443,7 +445,7 @@ def test_a_field_that_orders_the_lines_differently_may_be_their_time() -> None:
     assert len(read(*counted).operations) == 2
 
 
-def test_what_the_nemesis_writes_down_costs_nobody_the_history() -> None:
+def test_irregular_nemesis_records_do_not_invalidate_the_history() -> None:
     remarks = [
         {
             "type": "info",

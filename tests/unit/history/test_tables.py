@@ -145,7 +145,7 @@ def test_arguments_and_answers_have_one_type(
     ],
     ids=lambda value: value if isinstance(value, str) and len(value) < 60 else "",
 )
-def test_what_cannot_be_known_is_refused_with_its_line(
+def test_ambiguous_input_is_rejected_with_its_line(
     text: str, line: int, words: str, tmp_path: Path
 ) -> None:
     error = refused(tmp_path, text)
@@ -191,7 +191,7 @@ def test_clocks_that_count_in_larger_steps_are_believed(
     assert saved(tmp_path, timed(*times)).operations[0].call_time == times[0]
 
 
-def test_a_table_without_a_header_is_told_what_one_is(tmp_path: Path) -> None:
+def test_a_table_without_a_header_gets_an_error_that_explains_headers(tmp_path: Path) -> None:
     path = tmp_path / "h.csv"
     path.write_text("10,20,1,write,x,blue,\n")
     with pytest.raises(HistoryError, match="no header row was found"):

@@ -81,6 +81,6 @@ def test_reads_and_writes_that_were_not_reached_may_differ(loaded, outcome):
 
 
 @pytest.mark.skipif(not columnar.IS_NATIVE, reason="no native reader in this build")
-def test_such_completions_do_not_need_the_slower_reader(loaded):
+def test_completions_that_differ_validly_do_not_need_the_slower_reader(loaded):
     for completed in HARMLESS:
         assert loaded("info", completed).columns is not None

@@ -44,7 +44,7 @@ def test_a_process_that_overlaps_itself_is_given_numbers_that_do_not() -> None:
     assert order(again(found)) == order(found)
 
 
-def test_ranks_stand_in_for_times_that_are_not_whole() -> None:
+def test_ranks_replace_non_integer_times() -> None:
     found = finished('{"process": 1, "f": "write", "value": 1, "call": 0.25, "return": 0.5}')
     assert [event.time for event in events_of(found)] == [0, 1]
 

@@ -12,7 +12,7 @@ from gong.history.values import check_value
 @pytest.mark.parametrize(
     "value", [None, True, 0, 2**80, -1.5, 0.0, "é", [], [1, (2, "a")], {"a": [None, {"b": 1e300}]}]
 )
-def test_json_is_held(value: Any) -> None:  # noqa: ANN401 - any JSON value
+def test_json_values_are_accepted(value: Any) -> None:  # noqa: ANN401 - any JSON value
     check_value(value)
 
 
@@ -29,7 +29,7 @@ def test_json_is_held(value: Any) -> None:  # noqa: ANN401 - any JSON value
         ({1: 2}, "{1: 2} has a key that is not a string: 1"),
     ],
 )
-def test_a_recorder_refuses_what_would_come_back_as_something_else(
+def test_a_recorder_rejects_values_that_would_not_survive_a_round_trip(
     value: Any,  # noqa: ANN401 - anything
     words: str,
 ) -> None:
@@ -45,7 +45,7 @@ def test_a_recorder_refuses_what_would_come_back_as_something_else(
     assert len(recorder.events) == 2
 
 
-def test_what_was_recorded_does_not_change() -> None:
+def test_a_recorded_value_does_not_change() -> None:
     recorder = Recorder(None, iter(range(9)).__next__, keep_events=True)
     items = [1]
     call = recorder.invoke(1, "write", items)

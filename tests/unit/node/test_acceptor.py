@@ -38,7 +38,7 @@ def test_a_promise_is_never_lowered() -> None:
         acceptor.accept(Entry(1, LOW, A))
 
 
-def test_to_accept_is_to_promise() -> None:
+def test_accepting_a_ballot_also_promises_it() -> None:
     acceptor = Acceptor()
     entry = Entry(1, MIDDLE, A)
     assert acceptor.accept(entry) == AcceptRecord(entry)
@@ -67,14 +67,14 @@ def test_another_value_for_a_chosen_slot_is_a_violation() -> None:
         acceptor.accept(Entry(1, HIGH, B))
 
 
-def test_what_is_learned_may_be_below_the_promise_and_leaves_it() -> None:
+def test_learning_below_the_promised_ballot_leaves_the_promise_unchanged() -> None:
     acceptor = Acceptor()
     acceptor.promise(HIGH)
     assert acceptor.learn(Entry(1, LOW, A)) == AcceptRecord(Entry(1, LOW, A))
     assert acceptor.promised == HIGH
 
 
-def test_what_is_learned_above_the_promise_raises_it() -> None:
+def test_learning_above_the_promised_ballot_raises_the_promise() -> None:
     """Else the late proposal of an older ballot could overwrite what was chosen.
 
     And after a restart it would be raised anyway, by the same record.
@@ -87,7 +87,7 @@ def test_what_is_learned_above_the_promise_raises_it() -> None:
     assert Acceptor.restored([record]).promised == HIGH
 
 
-def test_learning_what_is_held_already_needs_no_record() -> None:
+def test_learning_an_entry_that_is_already_held_needs_no_record() -> None:
     acceptor = Acceptor()
     acceptor.accept(Entry(1, MIDDLE, A))
     assert acceptor.learn(Entry(1, MIDDLE, A)) is None
@@ -95,7 +95,7 @@ def test_learning_what_is_held_already_needs_no_record() -> None:
     assert acceptor.log.get(1) == Entry(1, MIDDLE, A)
 
 
-def test_what_was_chosen_replaces_what_lost() -> None:
+def test_a_chosen_value_replaces_a_losing_value() -> None:
     acceptor = Acceptor()
     acceptor.accept(Entry(1, LOW, A))
     assert acceptor.learn(Entry(1, MIDDLE, B)) == AcceptRecord(Entry(1, MIDDLE, B))

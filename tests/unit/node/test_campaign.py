@@ -30,7 +30,7 @@ def test_a_majority_of_complete_promises_ends_a_campaign() -> None:
     assert it.promises.is_reached
 
 
-def test_a_promise_twice_is_no_news() -> None:
+def test_a_duplicate_promise_is_ignored() -> None:
     it = campaign()
     assert it.on_promise(ONE, promise())
     assert not it.on_promise(ONE, promise())

@@ -68,7 +68,7 @@ def test_a_snapshot_ahead_of_the_journal_has_the_journal_switched_at_once() -> N
     assert ready.chosen == ()
 
 
-def test_only_what_the_snapshot_does_not_have_is_executed_again() -> None:
+def test_only_slots_after_the_snapshot_are_executed_again() -> None:
     it = core(
         *(accepted(slot) for slot in (1, 2, 3)),
         snapshot=Snapshot(2, b"state"),
@@ -92,7 +92,7 @@ def test_a_snapshot_of_the_own_state_truncates_and_keeps_some_slots() -> None:
     assert [r.entry.slot for r in ready.journal if isinstance(r, AcceptRecord)] == [4, 5, 6]
 
 
-def test_bytes_bound_what_stays_too() -> None:
+def test_retained_slots_are_also_bounded_by_bytes() -> None:
     it = core(log_slots_kept=5, log_bytes_kept=0)
     learned(it, 6)
     it.step(SnapshotSaved(Snapshot(5, b"state")))
@@ -109,7 +109,7 @@ def test_an_older_snapshot_than_the_newest_changes_nothing() -> None:
     assert it.status().snapshot_slot == 5
 
 
-def test_what_the_log_has_overtaken_is_kept_and_not_restored() -> None:
+def test_a_snapshot_older_than_the_log_is_kept_but_not_restored() -> None:
     it = core(log_slots_kept=0)
     learned(it, 6)
     it.step(SnapshotSaved(Snapshot(5, b"state"), state=object()))
@@ -162,7 +162,7 @@ def test_a_damaged_download_is_begun_again() -> None:
     assert Fetch(1) in sent(it)
 
 
-def test_who_is_rejoining_promises_nothing_and_votes_for_nothing() -> None:
+def test_a_rejoining_replica_neither_promises_nor_votes() -> None:
     it = core(RejoinRecord())
     it.step(Received(TWO, Prepare(LEADER, 1)))
     it.step(Received(TWO, Accept(LEADER, 1, NOTHING, 0)))
@@ -172,7 +172,7 @@ def test_who_is_rejoining_promises_nothing_and_votes_for_nothing() -> None:
     assert it.status().is_rejoining
 
 
-def test_who_is_rejoining_never_campaigns() -> None:
+def test_a_rejoining_replica_never_campaigns() -> None:
     it = core(RejoinRecord())
     for _ in range(200):
         it.step(Tick())

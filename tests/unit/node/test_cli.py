@@ -40,7 +40,7 @@ def test_a_master_that_the_file_does_not_describe_is_not_started(path: Path) -> 
         run_master(path, until_stdin_closes=False)
 
 
-def test_a_failure_inside_the_tree_of_tasks_comes_out_bare(path: Path) -> None:
+def test_a_failure_inside_the_task_tree_propagates_unwrapped(path: Path) -> None:
     (path.parent / "data").write_text("no directory")
     with pytest.raises(StorageError, match="cannot be created: Not a directory"):
         run_process(path, 1, until_stdin_closes=False)

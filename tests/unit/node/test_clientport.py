@@ -102,7 +102,7 @@ async def test_while_the_disk_is_full_requests_are_refused_and_queries_answered(
 
 
 @pytest.mark.parametrize("role", ["follower", "candidate"])
-async def test_who_does_not_lead_has_the_core_say_who_does_also_when_its_disk_is_full(
+async def test_a_non_leader_redirects_to_the_leader_even_if_its_disk_is_full(
     role: str,
 ) -> None:
     async with open_port(status=dataclasses.replace(STATUS, role=role)) as port:
@@ -125,7 +125,7 @@ async def test_who_does_not_lead_has_the_core_say_who_does_also_when_its_disk_is
         ("candidate", None, ONE, "replica 1 does not lead: nobody does"),
     ],
 )
-async def test_a_leader_is_asked_to_let_another_lead(
+async def test_a_leader_receives_a_leadership_transfer_request(
     role: str, leader: ReplicaId | None, to: ReplicaId, problem: str
 ) -> None:
     status = dataclasses.replace(STATUS, role=role, leader=leader)
@@ -196,7 +196,7 @@ async def test_when_the_older_connection_closes_the_newer_one_still_gets_the_ans
         assert await new.hear() == executed(1)
 
 
-async def test_what_a_connection_asked_that_is_gone_is_withdrawn() -> None:
+async def test_requests_of_a_closed_connection_are_withdrawn() -> None:
     """But for what is waited for elsewhere by now."""
     async with open_port() as port:
         old, new = await port.connect(), await port.connect()
@@ -213,7 +213,7 @@ async def test_what_a_connection_asked_that_is_gone_is_withdrawn() -> None:
         assert len(port.replies) == 2, "4 may have a slot already"
 
 
-async def test_an_answer_that_nobody_waits_for_is_dropped() -> None:
+async def test_a_response_without_a_waiting_client_is_dropped() -> None:
     async with open_port() as port:
         gone, other = await port.connect(), await port.connect()
         await port.ask(gone, 1)
@@ -248,7 +248,7 @@ async def test_a_refusal_names_the_reason_and_the_leader() -> None:
         )
 
 
-async def test_when_leadership_is_lost_everyone_who_waits_is_interrupted_once() -> None:
+async def test_losing_leadership_interrupts_each_waiting_request_once() -> None:
     async with open_port() as port:
         first, second = await port.connect(), await port.connect()
         await port.ask(first, 1)
@@ -278,7 +278,7 @@ async def test_a_client_of_any_cluster_may_ask_for_the_status() -> None:
     ],
     ids=["an answer", "a second hello"],
 )
-async def test_a_client_that_breaks_the_rules_is_told_and_left(
+async def test_a_client_that_violates_the_protocol_gets_an_error_and_is_disconnected(
     message: object, reason: str
 ) -> None:
     async with open_port() as port:

@@ -53,7 +53,7 @@ async def test_a_client_at_its_credit_is_not_read_until_it_is_answered() -> None
         assert await take_all(port.inbox) == [Propose(command(credit + 1))]
 
 
-async def test_a_request_that_is_asked_twice_on_one_connection_is_answered_once() -> None:
+async def test_a_request_sent_twice_on_one_connection_is_answered_once() -> None:
     async with open_port() as port:
         client = await port.connect()
         await port.ask(client, 1)
@@ -84,7 +84,7 @@ async def test_a_request_that_waits_already_is_not_proposed_again() -> None:
         await port.ask(new, 1)
 
 
-async def test_a_command_that_is_too_long_is_answered_so_and_its_client_stays() -> None:
+async def test_an_oversized_command_gets_an_error_and_the_client_stays_connected() -> None:
     async with open_port(Limits(command_bytes_max=100)) as port:
         client = await port.connect()
         await client.say(request(1, bytes(101)))
@@ -97,7 +97,7 @@ async def test_a_command_that_is_too_long_is_answered_so_and_its_client_stays() 
 
 
 @at_each_limit
-async def test_what_is_asked_beyond_a_limit_is_certainly_not_proposed(
+async def test_a_request_beyond_a_limit_is_never_proposed(
     limits: Limits, size: int, reason: str
 ) -> None:
     """Each over a connection of its own, so that no limit of a connection holds it back."""
@@ -136,7 +136,7 @@ async def test_a_session_may_not_run_ahead_of_what_it_has_answered() -> None:
         assert len(await take_all(port.inbox)) == 1
 
 
-async def test_what_a_connection_has_asked_counts_until_it_is_done_with() -> None:
+async def test_a_request_counts_against_its_connection_until_it_finishes() -> None:
     """The connection is gone, the commands are not: asking and leaving must not make room."""
     async with open_port(Limits(requests_max=2)) as port:
         for number in (1, 2):
@@ -168,7 +168,7 @@ async def test_a_connection_with_many_bytes_in_flight_is_not_read_for_a_while() 
         assert [event.command.number for event in await take_all(port.inbox)] == [3]
 
 
-async def test_a_connection_too_many_is_told_so_and_silent_ones_make_room_first() -> None:
+async def test_an_excess_connection_gets_an_error_and_silent_ones_are_evicted_first() -> None:
     async with open_port(Limits(connections_max=2)) as port:
         client = await port.connect()
         await client.say(StatusRequest())
@@ -190,7 +190,7 @@ async def test_a_connection_too_many_is_told_so_and_silent_ones_make_room_first(
         await port.ask(client, 1)
 
 
-async def test_a_request_that_is_asked_again_elsewhere_gives_its_credit_back() -> None:
+async def test_a_request_resent_elsewhere_returns_its_credit() -> None:
     async with open_port(Limits(requests_per_connection_max=2)) as port:
         old, new = await port.connect(), await port.connect()
         await port.ask(old, 1)
@@ -207,7 +207,7 @@ def query(number: int, body: bytes = b"question", client: ClientId = CLIENT) -> 
     return Query(client, RequestNumber(number), body)
 
 
-async def test_a_query_that_is_too_long_is_answered_so_and_its_client_stays() -> None:
+async def test_an_oversized_query_gets_an_error_and_the_client_stays_connected() -> None:
     async with open_port(Limits(command_bytes_max=100)) as port:
         client = await port.connect()
         await client.say(query(1, bytes(101)))
@@ -291,7 +291,7 @@ async def test_a_query_that_is_redirected_gives_its_credit_back() -> None:
         assert read.query == query(2)
 
 
-async def test_who_floods_a_replica_that_does_not_lead_is_left_alone_for_a_while(
+async def test_a_client_that_floods_a_non_leader_is_paused(
     autojump_clock: MockClock,
 ) -> None:
     """To say so costs time, too, which a leader beside it needs, or the work of a follower."""
@@ -321,7 +321,7 @@ async def test_who_floods_a_replica_that_does_not_lead_is_left_alone_for_a_while
     assert took_s > 1
 
 
-async def test_who_was_refused_may_ask_for_more_and_more_once_it_is_answered() -> None:
+async def test_a_refused_client_regains_credit_as_it_receives_responses() -> None:
     async with open_port() as port:
         client = await port.connect()
         await port.ask(client, 1)

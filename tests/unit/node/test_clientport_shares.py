@@ -21,7 +21,7 @@ def requests(first: int, last: int) -> bytes:
     )
 
 
-async def test_who_asks_one_thing_has_a_turn_before_a_flood_is_read_to_its_end(
+async def test_a_single_request_is_served_before_a_flood_is_fully_read(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(replies, "FIRST_CREDIT", 1024)
@@ -37,7 +37,7 @@ async def test_who_asks_one_thing_has_a_turn_before_a_flood_is_read_to_its_end(
     assert proposed.index(Propose(command(1000))) <= 3 * SHARE
 
 
-async def test_who_has_read_no_answer_yet_may_not_ask_for_much() -> None:
+async def test_a_client_that_has_read_no_response_has_little_credit() -> None:
     """Each request may cost every replica a megabyte of work, whether or not somebody reads it."""
     async with open_port() as port:
         client = await port.connect()
@@ -51,7 +51,9 @@ async def test_who_has_read_no_answer_yet_may_not_ask_for_much() -> None:
         assert len(await take_all(port.inbox)) == 2 * FIRST_CREDIT, "it grows as answers leave"
 
 
-async def test_who_lets_answers_wait_may_not_ask_for_more(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_client_with_unread_responses_gets_no_more_credit(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(
         "gong.node.runtime.network.connection.sender", lambda _stream: lambda _data: 0
     )
@@ -81,7 +83,7 @@ async def test_a_large_answer_earns_no_credit_though_the_system_takes_it_at_once
         assert len(await take_all(port.inbox)) == FIRST_CREDIT
 
 
-async def test_who_was_refused_waits_also_with_a_request_that_comes_alone(
+async def test_a_refused_client_also_waits_with_a_single_request(
     mock_clock: MockClock,
 ) -> None:
     async with open_port() as port:

@@ -102,7 +102,7 @@ def test_the_longest_affiliation_and_refusal_fit_a_first_frame() -> None:
         assert HANDSHAKE_CODEC.decode(data) == message
 
 
-def test_a_log_that_lost_its_directory_is_not_told_to_use_gong_admin() -> None:
+def test_the_error_for_a_log_that_lost_its_directory_does_not_suggest_gong_admin() -> None:
     with pytest.raises(TurnedAway, match="propose them to a new log") as raised:
         check_may_rejoin(3, LOG_PARTS)
     assert "gong admin" not in str(raised.value)

@@ -96,7 +96,7 @@ def test_a_message_is_an_array_of_its_tag_and_its_fields() -> None:
 @pytest.mark.parametrize(
     "message", [ACCEPT, ASSORTED, Noop(), Even(2)], ids=lambda m: type(m).__name__
 )
-def test_every_kind_of_field_comes_back_as_it_was(message: object) -> None:
+def test_every_kind_of_field_survives_a_round_trip(message: object) -> None:
     decoded = CODEC.decode(CODEC.encode(message))
     assert decoded == message
     assert hash(decoded) == hash(message)
@@ -163,7 +163,7 @@ def test_bounds_enums_and_fixed_tuples_are_verified(field: int, value: object) -
         CODEC.decode(msgspec.msgpack.encode(raw))
 
 
-def test_a_tag_that_nobody_registered_is_told_apart() -> None:
+def test_an_unregistered_tag_gets_a_distinct_error() -> None:
     with pytest.raises(UnknownTag, match="tag 13 is not one of"):
         CODEC.decode(msgspec.msgpack.encode([13]))
 
@@ -224,7 +224,7 @@ STRUCTS: Codec[object] = Codec({50: Single, 51: Many})
     ],
     ids=str,
 )
-def test_structs_come_back_as_they_were_alone_and_inside_others(message: object) -> None:
+def test_structs_survive_a_round_trip_alone_and_nested(message: object) -> None:
     decoded = STRUCTS.decode(STRUCTS.encode(message))
     assert decoded == message
     assert type(decoded) is type(message)
@@ -279,7 +279,7 @@ def test_a_struct_has_one_tag_and_the_form_of_a_wire_struct() -> None:
         Codec({53: Loose})
 
 
-def test_a_complaint_does_not_repeat_a_strangers_megabyte() -> None:
+def test_an_error_does_not_echo_a_megabyte_of_untrusted_input() -> None:
     with pytest.raises(MalformedFrame) as caught:
         CODEC.decode(msgspec.msgpack.encode([12, [3, 1], "x" * 1_000_000, [20]]))
     assert len(str(caught.value)) < 200

@@ -53,7 +53,7 @@ class Group:
                 replica.on_tick()
 
 
-def test_who_differs_from_a_majority_stops_and_says_since_when() -> None:
+def test_a_replica_that_diverges_from_a_majority_stops_and_reports_since_when() -> None:
     group = Group(3)
     group.execute(25)
     assert [replica.equal_upto for replica in group.replicas.values()] == [20, 20, 20]
@@ -68,7 +68,7 @@ def test_who_differs_from_a_majority_stops_and_says_since_when() -> None:
     assert not group.doubts
 
 
-def test_who_came_first_hears_it_from_the_last_of_a_majority() -> None:
+def test_a_replica_that_is_ahead_detects_divergence_once_a_majority_catches_up() -> None:
     group = Group(3)
     group.execute(20)
     group.spoil(1)
@@ -77,7 +77,7 @@ def test_who_came_first_hears_it_from_the_last_of_a_majority() -> None:
         group.execute(30, 3)
 
 
-def test_two_that_differ_go_on_and_say_so_until_a_third_one_decides() -> None:
+def test_two_replicas_that_differ_report_it_and_continue_until_a_third_decides() -> None:
     group = Group(3)
     group.execute(10)
     group.silent = {3}
@@ -130,7 +130,7 @@ def test_a_copy_of_a_right_state_counts_when_the_others_have_agreed() -> None:
         group.execute(30)
 
 
-def test_who_has_nothing_to_do_is_compared_where_it_rests() -> None:
+def test_idle_replicas_are_compared_at_their_last_slot() -> None:
     group = Group(3)
     group.execute(17)
     group.rest()
@@ -159,7 +159,7 @@ def test_a_state_that_was_replaced_is_not_blamed_for_the_one_before() -> None:
     assert group.replicas[ReplicaId(2)].equal_upto == 20
 
 
-def test_strangers_do_not_count_and_what_is_kept_is_bounded() -> None:
+def test_non_members_are_ignored_and_retained_state_is_bounded() -> None:
     group = Group(3)
     one = group.replicas[ReplicaId(1)]
     group.silent = {1}

@@ -61,7 +61,7 @@ def test_a_data_directory_may_be_in_a_home_directory(
     assert load_config(path).data_dir == place / "~" / "gong", "a journal may be there"
 
 
-def test_where_to_listen_may_be_the_same_on_several_machines(tmp_path: Path) -> None:
+def test_the_listen_address_may_be_the_same_on_several_machines(tmp_path: Path) -> None:
     text = GOOD.replace("id = ", 'peer_listen = "0.0.0.0:7411"\nid = ')
     config = load_config(write(tmp_path, text.replace("7400", '7400"\nlisten = "[::]:7400')))
     assert [member.peer_listen for member in config.replicas] == [Address("0.0.0.0", 7411)] * 2
@@ -69,7 +69,7 @@ def test_where_to_listen_may_be_the_same_on_several_machines(tmp_path: Path) -> 
     assert config.master_listen == Address("::", 7400)
 
 
-def test_a_byte_order_mark_is_none_of_the_text(tmp_path: Path) -> None:
+def test_a_byte_order_mark_is_ignored(tmp_path: Path) -> None:
     path = tmp_path / "cluster.toml"
     path.write_bytes(GOOD.encode("utf-8-sig"))
     assert load_config(path) == load_config(write(tmp_path, GOOD))

@@ -124,7 +124,7 @@ async def test_an_empty_cluster_name_means_any() -> None:
         "cluster",
     ],
 )
-async def test_the_other_side_is_told_why_it_is_left(
+async def test_the_peer_receives_the_reason_for_a_disconnect(
     data: bytes, error: type[WireError], reason: str
 ) -> None:
     near, far = memory_stream_pair()
@@ -183,7 +183,7 @@ async def test_answers_that_come_while_a_goodbye_waits_for_room_do_not_get_in_be
 
 
 @pytest.mark.parametrize("taken", [0, 3, 1000])
-async def test_what_is_sent_arrives_whole_and_in_order_however_much_leaves_at_once(
+async def test_sent_data_arrives_whole_and_in_order_despite_partial_writes(
     taken: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     near, far = memory_stream_pair()
@@ -237,7 +237,7 @@ async def test_an_end_within_a_frame_is_not_a_clean_end() -> None:
             await connection.receive()
 
 
-async def test_who_does_not_say_who_it_is_is_left_after_a_while(
+async def test_a_peer_that_sends_no_hello_is_disconnected_after_a_timeout(
     autojump_clock: MockClock,
 ) -> None:
     _near, far = memory_stream_pair()
@@ -248,7 +248,7 @@ async def test_who_does_not_say_who_it_is_is_left_after_a_while(
     assert trio.current_time() == HELLO_TIMEOUT_S
 
 
-async def test_a_hello_that_drips_in_does_not_extend_the_patience(
+async def test_a_slowly_arriving_hello_does_not_extend_the_timeout(
     autojump_clock: MockClock,
 ) -> None:
     near, far = memory_stream_pair()
@@ -269,7 +269,7 @@ async def test_a_hello_that_drips_in_does_not_extend_the_patience(
         nursery.cancel_scope.cancel()
 
 
-async def test_who_does_not_read_is_left_though_the_writer_is_stuck(
+async def test_a_peer_that_does_not_read_is_disconnected_although_the_writer_is_blocked(
     autojump_clock: MockClock,
 ) -> None:
     """Nothing is read at the other end, so the first answer already blocks the writer for good."""
@@ -288,7 +288,7 @@ async def test_who_does_not_read_is_left_though_the_writer_is_stuck(
         await post_too_much()
 
 
-async def test_a_goodbye_that_nobody_reads_does_not_hold_the_connection_open(
+async def test_an_unread_goodbye_does_not_hold_the_connection_open(
     autojump_clock: MockClock,
 ) -> None:
     _near, far = lockstep_stream_pair()
@@ -346,7 +346,7 @@ async def test_a_frame_that_drips_in_ends_its_connection(autojump_clock: MockClo
     assert isinstance(await heard.hear(), Goodbye)
 
 
-async def test_who_reads_nothing_for_a_while_is_left_however_little_waits(
+async def test_a_peer_that_stops_reading_is_disconnected_however_little_is_queued(
     autojump_clock: MockClock,
 ) -> None:
     _near, far = lockstep_stream_pair()
@@ -366,7 +366,7 @@ async def test_who_reads_nothing_for_a_while_is_left_however_little_waits(
         nursery.cancel_scope.cancel()
 
 
-async def test_who_closes_without_a_word_is_no_intruder() -> None:
+async def test_a_peer_that_closes_without_sending_is_not_treated_as_an_intruder() -> None:
     """Somebody looked whether the port is open; that is not worth a warning."""
     near, far = memory_stream_pair()
     await near.send_eof()
@@ -376,7 +376,7 @@ async def test_who_closes_without_a_word_is_no_intruder() -> None:
             await expect_client(connection)
 
 
-async def test_what_is_being_sent_counts_as_unread(autojump_clock: MockClock) -> None:
+async def test_data_being_sent_counts_as_unread(autojump_clock: MockClock) -> None:
     """The writer has taken it, the other side has not."""
     _near, far = lockstep_stream_pair()
     connection = connection_over(far, greeted=True)

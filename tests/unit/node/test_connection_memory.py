@@ -38,7 +38,7 @@ def connection_over(stream: trio.abc.Stream, connections: Connections) -> Connec
     return connection
 
 
-async def test_a_large_frame_is_on_the_account_until_it_is_read() -> None:
+async def test_a_large_frame_counts_as_held_memory_until_it_is_read() -> None:
     """An honest client that sends large commands, one after the other, owes nothing in between."""
     near, far = memory_stream_pair()
     connections = Connections(Limits(), 3)
@@ -58,7 +58,7 @@ async def test_a_large_frame_is_on_the_account_until_it_is_read() -> None:
         assert not await connection.receive_more()
 
 
-async def test_an_answer_that_comes_during_a_goodbye_is_on_no_account(
+async def test_a_response_during_a_goodbye_does_not_count_as_held_memory(
     autojump_clock: MockClock,
 ) -> None:
     """Nobody would take it off again when the connection is gone."""
@@ -79,7 +79,7 @@ async def test_an_answer_that_comes_during_a_goodbye_is_on_no_account(
     assert connections.output.total == 0
 
 
-async def test_what_ended_holds_nothing() -> None:
+async def test_a_closed_connection_holds_no_memory() -> None:
     """Who still refers to it, as a traceback does until garbage is collected, keeps no large frame."""
     near, far = memory_stream_pair()
     connections = Connections(Limits(), 3)
@@ -127,7 +127,7 @@ class HalfTaken(trio.abc.SendStream):
         await trio.lowlevel.checkpoint()
 
 
-async def test_what_has_left_is_not_held_any_more(autojump_clock: MockClock) -> None:
+async def test_sent_data_no_longer_counts_as_held_memory(autojump_clock: MockClock) -> None:
     """A reader that stops in the middle: what he has taken must not wait with the rest."""
     _sender, receiver = trio.testing.memory_stream_one_way_pair()
     stream = trio.StapledStream(HalfTaken(4 * SEND_BYTES), receiver)

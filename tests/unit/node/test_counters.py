@@ -10,7 +10,7 @@ from gong.node.errors import TooManyFiles, WrongPeer
 from gong.node.runtime.counters import LINES_MAX, LINES_S, Counters
 
 
-async def test_equal_refusals_have_some_lines_and_then_a_number(
+async def test_repeated_refusals_are_logged_a_few_times_and_then_counted(
     autojump_clock: MockClock, caplog: pytest.LogCaptureFixture
 ) -> None:
     counters, log = Counters(), logging.getLogger("test")

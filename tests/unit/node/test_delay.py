@@ -46,7 +46,7 @@ async def test_bytes_are_held_in_both_directions(
         assert trio.current_time() - began == pytest.approx(0.5)
 
 
-async def test_messages_travel_beside_each_other(
+async def test_messages_are_delayed_concurrently(
     autojump_clock: MockClock, delayed: Delayed
 ) -> None:
     near, far = memory_stream_pair()
@@ -60,7 +60,7 @@ async def test_messages_travel_beside_each_other(
         assert trio.current_time() - began == pytest.approx(1)
 
 
-async def test_the_end_comes_late_too_and_stays(
+async def test_eof_is_delayed_too_and_is_permanent(
     autojump_clock: MockClock, delayed: Delayed
 ) -> None:
     near, far = memory_stream_pair()
@@ -89,7 +89,7 @@ async def test_leaving_closes_the_connection(autojump_clock: MockClock, delayed:
     assert await far.receive_some() == b""
 
 
-async def test_only_what_is_sent_is_late_on_a_link(autojump_clock: MockClock, later: Later) -> None:
+async def test_a_link_delays_only_outgoing_data(autojump_clock: MockClock, later: Later) -> None:
     near, far = memory_stream_pair()
     async with sent_late(near, 1, later) as slow:
         began = trio.current_time()
@@ -102,7 +102,7 @@ async def test_only_what_is_sent_is_late_on_a_link(autojump_clock: MockClock, la
 
 
 @pytest.mark.slow
-async def test_what_the_other_end_does_not_take_waits_in_order() -> None:
+async def test_data_that_the_receiver_does_not_read_is_queued_in_order() -> None:
     listeners = await trio.open_tcp_listeners(0, host="127.0.0.1")
     address = listeners[0].socket.getsockname()
     later, sent = Later(), [bytes([number]) * 1_000_000 for number in range(20)]
@@ -125,7 +125,7 @@ async def test_what_the_other_end_does_not_take_waits_in_order() -> None:
         nursery.cancel_scope.cancel()
 
 
-async def test_what_is_due_earlier_is_done_earlier_whenever_it_was_asked_for(
+async def test_callbacks_run_in_deadline_order_regardless_of_scheduling_order(
     autojump_clock: MockClock, later: Later
 ) -> None:
     done: list[tuple[str, float]] = []
@@ -143,7 +143,7 @@ async def test_what_is_due_earlier_is_done_earlier_whenever_it_was_asked_for(
 
 
 @pytest.mark.skipif(not HAS_TIMERFD, reason="needs timerfd, which this system does not have")
-async def test_exact_alarms_do_not_ring_early_and_can_be_set_anew() -> None:
+async def test_exact_alarms_do_not_fire_early_and_can_be_reset() -> None:
     later, done = Later(), trio.Event()
     rung: list[float] = []
     async with trio.open_nursery() as nursery:
@@ -159,7 +159,7 @@ async def test_exact_alarms_do_not_ring_early_and_can_be_set_anew() -> None:
     assert all(at >= due for at, due in zip(rung, (0.0102, 0.0205, 0.0301), strict=True))
 
 
-async def test_who_does_not_read_holds_the_sender_up_and_its_end_lets_it_go() -> None:
+async def test_a_receiver_that_does_not_read_blocks_the_sender_until_it_closes() -> None:
     """What piles up then is the sender's to bound, as on any connection."""
     listeners = await trio.open_tcp_listeners(0, host="127.0.0.1")
     later = Later()
@@ -182,7 +182,7 @@ async def test_who_does_not_read_holds_the_sender_up_and_its_end_lets_it_go() ->
         nursery.cancel_scope.cancel()
 
 
-async def test_what_is_asked_for_when_nobody_calls_any_more_is_not_done() -> None:
+async def test_a_callback_scheduled_after_the_runner_ends_is_not_called() -> None:
     """Whoever runs it may end before those who use it."""
     later, done = Later(), trio.Event()
     async with trio.open_nursery() as nursery:

@@ -54,7 +54,7 @@ async def ignore(talker: Talker) -> None:
 
 
 @pytest.mark.parametrize("answers_after_s", [0.0, QUICK_S / 2, 3.0, 0.9 * PATIENT_S])
-async def test_who_answers_late_is_reached(
+async def test_a_peer_that_responds_late_is_reached(
     answers_after_s: float,
     network: FakeNetwork,
     monkeypatch: pytest.MonkeyPatch,
@@ -70,7 +70,7 @@ async def test_who_answers_late_is_reached(
         await stream.aclose()
 
 
-async def test_who_never_answers_is_tried_at_most_twice_at_a_time_and_some_times_a_second(
+async def test_dialing_a_silent_peer_is_limited_to_two_at_a_time_and_a_few_per_second(
     network: FakeNetwork, monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
 ) -> None:
     far = Far(network, 1000)
@@ -114,7 +114,7 @@ class Socket:
 
 
 @pytest.mark.skipif(not hasattr(socket, "TCP_INFO"), reason="the system does not tell")
-async def test_a_link_is_looked_at_seldom_unless_something_is_not_acknowledged(
+async def test_a_link_is_rarely_checked_unless_data_is_unacknowledged(
     autojump_clock: MockClock,
 ) -> None:
     stream: Any = object.__new__(trio.SocketStream)
@@ -135,7 +135,7 @@ async def test_a_link_is_looked_at_seldom_unless_something_is_not_acknowledged(
 
 
 @pytest.mark.skipif(not hasattr(socket, "TCP_INFO"), reason="the system does not tell")
-async def test_a_link_is_not_looked_at_until_it_is_used(autojump_clock: MockClock) -> None:
+async def test_a_link_is_not_checked_until_it_is_used(autojump_clock: MockClock) -> None:
     stream: Any = object.__new__(trio.SocketStream)
     stream.socket = link = Socket()
     outbox = PeerOutbox()

@@ -34,7 +34,7 @@ async def test_bytes_leave_at_once_up_to_what_the_kernel_holds() -> None:
         assert await receive_all(far, sent) == bytes(sent)
 
 
-async def test_the_end_and_broken_connections_are_as_everywhere() -> None:
+async def test_eof_and_broken_connections_behave_as_on_other_streams() -> None:
     near, far = await socket_pair()
     async with far:
         await near.aclose()
@@ -46,7 +46,7 @@ async def test_the_end_and_broken_connections_are_as_everywhere() -> None:
         await receive_some(far, 10)
 
 
-async def test_whoever_waits_is_woken_when_the_stream_is_closed() -> None:
+async def test_closing_the_stream_wakes_a_waiting_task() -> None:
     near, far = await socket_pair()
     async with near, trio.open_nursery() as nursery:
 
@@ -59,7 +59,7 @@ async def test_whoever_waits_is_woken_when_the_stream_is_closed() -> None:
         await far.aclose()
 
 
-async def test_a_connection_finishes_by_its_writer_what_did_not_leave_at_once() -> None:
+async def test_the_writer_task_finishes_a_partial_direct_write() -> None:
     near, far = await socket_pair()
     async with far:
         connection = connection_over(near, greeted=True)
@@ -96,7 +96,7 @@ def test_a_frame_that_left_in_part_is_finished_first_whatever_is_dropped() -> No
     assert trio.run(outbox.take_all) == b"rstabcdefgh"
 
 
-def test_nobody_else_sends_while_the_link_does() -> None:
+def test_no_other_task_sends_while_the_link_is_sending() -> None:
     outbox = PeerOutbox()
     sent: list[bytes] = []
 
@@ -117,7 +117,7 @@ def test_nobody_else_sends_while_the_link_does() -> None:
     assert sent == [b"onetwo"]
 
 
-def test_what_was_begun_on_a_connection_that_broke_is_not_finished_on_the_next() -> None:
+def test_a_partial_frame_on_a_broken_connection_is_not_finished_on_the_next() -> None:
     outbox = PeerOutbox()
     with outbox.direct(lambda _: 2):
         outbox.put(b"first")

@@ -15,7 +15,7 @@ from tests.support.fake_disk import FakeDisk
 PATH = Path("/disk/file")
 
 
-def test_what_is_appended_is_read_back_by_the_next_who_opens(tmp_path: Path) -> None:
+def test_appended_data_is_read_back_after_reopening(tmp_path: Path) -> None:
     disk = OsDisk()
     file = disk.open(tmp_path / "file")
     file.append(b"one")
@@ -97,7 +97,9 @@ def test_a_write_that_accepts_nothing_does_not_loop_for_ever(
     file.close()
 
 
-def test_what_is_appended_after_a_sync_finds_room_that_no_reader_sees(tmp_path: Path) -> None:
+def test_appends_after_a_sync_use_preallocated_space_that_readers_do_not_see(
+    tmp_path: Path,
+) -> None:
     path = tmp_path / "file"
     file = OsDisk().open(path)
     file.append(b"one")
@@ -116,7 +118,7 @@ def test_what_is_appended_after_a_sync_finds_room_that_no_reader_sees(tmp_path: 
     assert path.read_bytes() == b"onet!"
 
 
-def test_room_grows_before_it_is_too_small(tmp_path: Path) -> None:
+def test_preallocated_space_grows_before_it_runs_out(tmp_path: Path) -> None:
     file = OsDisk().open(tmp_path / "file")
     written = b""
     for letter in b"abc":
@@ -179,7 +181,7 @@ def test_a_full_disk_counts_as_full_also_while_space_is_looked_for(
     file.close()
 
 
-def test_where_nothing_is_left_an_append_fails_and_the_next_one_goes_to_the_same_place(
+def test_an_append_to_a_full_disk_fails_and_the_next_uses_the_same_offset(
     tmp_path: Path, length_max: Callable[[int], None]
 ) -> None:
     file = OsDisk().open(tmp_path / "file")

@@ -227,7 +227,7 @@ async def test_events_are_stepped_in_order_before_the_core_is_asked_once() -> No
     assert stage.core.asked == 1
 
 
-async def test_what_would_fill_a_full_disk_is_as_good_as_lost_and_nobody_asks_for_it() -> None:
+async def test_a_full_disk_drops_and_stops_requesting_messages_that_would_fill_it() -> None:
     asks = ready(messages=(Envelope(TWO, Fetch(4)), Envelope(TWO, Accepted(BALLOT, 2))))
     for has_space in (False, True):
         stage = Stage(asks)
@@ -244,7 +244,7 @@ async def test_what_would_fill_a_full_disk_is_as_good_as_lost_and_nobody_asks_fo
 
 
 @pytest.mark.parametrize("cause", ["tick", "stop", "another message", "its size"])
-async def test_a_message_that_may_wait_leaves_in_its_turn_for(cause: str) -> None:
+async def test_a_deferred_message_is_sent_in_order_when_a_flush_is_triggered(cause: str) -> None:
     large = Accept(BALLOT, 1, Batch((replace(command(1), body=bytes(WAITING_BYTES_MAX)),)), 0, 0)
     second = {"another message": Envelope(TWO, Fetch(2)), "its size": Envelope(TWO, large, True)}
     stage = Stage(
@@ -278,7 +278,7 @@ async def test_a_message_that_may_wait_stays_for_as_long_as_each_tick_sees_somet
     assert sent.next_frame() == PEER_CODEC.encode(Fetch(1))
 
 
-async def test_a_tick_whose_time_has_come_is_stepped_behind_what_has_arrived() -> None:
+async def test_a_due_tick_is_stepped_after_the_events_that_have_arrived() -> None:
     stage = Stage()
     stage.ticks = [Tick(5)]
     stage.inbox.post(Received(TWO, Fetch(3)))
@@ -332,7 +332,7 @@ async def test_messages_for_itself_come_back_through_the_inbox() -> None:
     assert stage.outboxes[THREE].messages == [Fetch(1)]
 
 
-async def test_losing_the_lead_interrupts_those_who_wait_and_nothing_else_does() -> None:
+async def test_only_losing_leadership_interrupts_waiting_requests() -> None:
     follows = ready(leader_hint=LeaderHint(Role.FOLLOWER, BALLOT, TWO))
     leads = ready(leader_hint=LeaderHint(Role.LEADER, Ballot(2, ONE), ONE))
     lost = ready(leader_hint=LeaderHint(Role.FOLLOWER, Ballot(3, TWO), TWO))
@@ -428,7 +428,7 @@ async def test_a_batch_that_has_waited_long_waits_on_only_while_it_grows(
         assert stage.core.more_comes[-4:] == [True, True, True, False]
 
 
-async def test_whoever_does_not_wait_has_the_core_asked_though_nothing_has_come() -> None:
+async def test_taking_a_batch_without_waiting_polls_the_core_even_without_events() -> None:
     stage = Stage()
     stage.core.waits_for_batch = True
     stage.core.on_asked = lambda: setattr(stage.core, "waits_for_batch", False)
@@ -436,7 +436,7 @@ async def test_whoever_does_not_wait_has_the_core_asked_though_nothing_has_come(
     assert stage.core.more_comes == [False]
 
 
-async def test_what_came_with_the_stop_is_still_carried_out() -> None:
+async def test_events_that_arrive_with_the_stop_are_still_processed() -> None:
     stage = Stage(ready(records=(PromiseRecord(BALLOT),)))
     stage.inbox.post(Tick())
     await stage.run()
@@ -463,7 +463,7 @@ async def test_failpoints_stand_around_sending_and_around_each_slot() -> None:
     ]
 
 
-async def test_a_core_that_looks_again_is_asked_when_its_work_is_carried_out() -> None:
+async def test_a_core_that_sets_looks_again_is_polled_after_its_work_is_done() -> None:
     known = Executed(ClientId(7), RequestNumber(3), b"known")
     stage = Stage(
         ready(chosen=(Chosen(1, (command(0),)),), looks_again=True),

@@ -3,7 +3,7 @@
 from gong.node.core.multipaxos.election_backoff import FACTOR_MAX, ElectionBackoff
 
 
-def test_it_doubles_with_each_failed_campaign_up_to_a_bound() -> None:
+def test_the_backoff_doubles_with_each_failed_campaign_up_to_a_bound() -> None:
     backoff = ElectionBackoff(10)
     seen = []
     for now in range(0, 800, 100):
@@ -14,7 +14,7 @@ def test_it_doubles_with_each_failed_campaign_up_to_a_bound() -> None:
     assert backoff.factor == FACTOR_MAX
 
 
-def test_a_leader_that_is_missed_was_no_campaign() -> None:
+def test_a_leader_timeout_does_not_count_as_a_failed_campaign() -> None:
     backoff = ElectionBackoff(10)
     assert not backoff.fail()
     backoff.begin(5)
@@ -37,7 +37,7 @@ def test_a_campaign_that_ends_in_time_shows_how_much_is_needed() -> None:
     assert backoff.ticks == 10
 
 
-def test_it_shrinks_while_a_leader_is_there() -> None:
+def test_the_backoff_shrinks_while_there_is_a_leader() -> None:
     backoff = ElectionBackoff(10)
     for now in (0, 100):
         backoff.begin(now)

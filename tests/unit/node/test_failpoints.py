@@ -20,12 +20,12 @@ def nobody_listens() -> Iterator[None]:
     listen(None)
 
 
-def test_nothing_happens_while_nobody_listens() -> None:
+def test_failpoints_do_nothing_without_a_listener() -> None:
     for name in NAMES:
         failpoint(name)
 
 
-def test_a_listener_hears_every_place_until_it_is_sent_away() -> None:
+def test_a_listener_receives_every_failpoint_until_it_is_removed() -> None:
     heard: list[str] = []
     listen(heard.append)
     failpoint("before-save")
@@ -35,7 +35,7 @@ def test_a_listener_hears_every_place_until_it_is_sent_away() -> None:
     assert heard == ["before-save", "after-send"]
 
 
-def test_what_a_listener_raises_comes_out_where_the_code_is() -> None:
+def test_a_listeners_exception_propagates_from_the_failpoint() -> None:
     def raise_it(name: str) -> None:
         raise RuntimeError(name)
 
@@ -61,7 +61,7 @@ def test_the_environment_kills_at_the_pass_that_it_names(
 
 
 @pytest.mark.parametrize("wanted", ["nowhere", "after-save:0", "after-save:x", "after-save:-1"])
-def test_an_environment_that_names_no_place_is_an_error_that_says_which_there_are(
+def test_an_unknown_failpoint_in_the_environment_is_an_error_that_lists_valid_names(
     monkeypatch: pytest.MonkeyPatch, wanted: str
 ) -> None:
     monkeypatch.setenv(VARIABLE, wanted)
@@ -70,7 +70,7 @@ def test_an_environment_that_names_no_place_is_an_error_that_says_which_there_ar
 
 
 @pytest.mark.parametrize("wanted", [None, ""])
-def test_without_the_variable_nobody_listens(
+def test_no_listener_is_installed_without_the_variable(
     monkeypatch: pytest.MonkeyPatch, wanted: str | None
 ) -> None:
     monkeypatch.delenv(VARIABLE, raising=False)
@@ -80,7 +80,7 @@ def test_without_the_variable_nobody_listens(
     assert failpoints._listener is None
 
 
-def test_each_name_stands_once_in_the_code_and_no_other_does() -> None:
+def test_each_failpoint_name_appears_once_in_the_code_and_none_is_unlisted() -> None:
     """The list is what a simulation draws from: a name without a place would never happen."""
     places = [
         line.split('failpoint("')[1].split('"')[0]

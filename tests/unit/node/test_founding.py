@@ -124,7 +124,7 @@ async def test_a_member_of_a_cluster_that_has_served_lost_its_disk(network: Fake
         (who_has_begun(ONE, TWO), "a cluster of 2 cannot rejoin"),
     ],
 )
-async def test_who_cannot_come_back_is_told_what_to_do(
+async def test_a_replica_that_cannot_rejoin_reports_what_to_do(
     network: FakeNetwork, autojump_clock: MockClock, answer: Handler, reason: str
 ) -> None:
     async with network.serve(Address("peer", 1), answer, PEER_CODEC):
@@ -141,7 +141,7 @@ async def test_a_replica_that_runs_elsewhere_is_not_started_twice(network: FakeN
     await check_runs_nowhere_else(config(1, 2, 3), TWO, addresses, None)
 
 
-async def test_a_wrong_lost_disk_in_a_new_cluster_takes_nobody_with_it(
+async def test_a_wrong_lost_disk_flag_in_a_new_cluster_does_not_affect_other_replicas(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     """Else the others would believe to have lost theirs, and nobody could ever vote."""
@@ -183,7 +183,7 @@ async def test_an_older_version_is_asked_for_its_status(network: FakeNetwork) ->
         assert isinstance(await find(config(1, 2, 3), TWO), LostItsDisk)
 
 
-async def test_a_file_of_another_day_that_names_nobody_else_is_noticed(
+async def test_an_outdated_config_that_lists_no_peers_is_detected(
     network: FakeNetwork, autojump_clock: MockClock
 ) -> None:
     """The others want to speak with it."""
@@ -227,11 +227,13 @@ async def test_a_replica_of_another_shard_is_not_asked(
         replicas.cancel_scope.cancel()
 
 
-async def test_one_alone_begins_at_once(network: FakeNetwork, autojump_clock: MockClock) -> None:
+async def test_a_single_replica_bootstraps_at_once(
+    network: FakeNetwork, autojump_clock: MockClock
+) -> None:
     assert await find(config(1), ONE) == Founder()
 
 
-async def test_different_settings_are_no_answer(
+async def test_mismatched_settings_are_logged_during_bootstrap(
     network: FakeNetwork, autojump_clock: MockClock, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.WARNING)
@@ -258,7 +260,7 @@ async def test_the_log_says_once_what_differs(
     assert sum("replica 1 has no journal" in line for line in caplog.messages) <= 2
 
 
-async def test_who_has_a_journal_asks_nobody(network: FakeNetwork) -> None:
+async def test_a_replica_with_a_journal_queries_no_peers(network: FakeNetwork) -> None:
     settings, disk = config(1, 2, 3), FakeDisk()
     path = settings.journal_path(ONE)
     journal, frames = open_journal(disk, path, "test", ONE)
@@ -273,7 +275,7 @@ async def test_who_has_a_journal_asks_nobody(network: FakeNetwork) -> None:
     assert await find(settings, ONE, disk) is None
 
 
-async def test_one_alone_without_its_journal_is_refused(network: FakeNetwork) -> None:
+async def test_a_single_replica_without_its_journal_is_refused(network: FakeNetwork) -> None:
     settings, disk = config(1), FakeDisk()
     path = settings.journal_path(ONE)
     disk.make_directory(path.parent)

@@ -75,7 +75,7 @@ def test_a_chunk_that_is_one_frame_is_refused_like_any_other() -> None:
             list(decoder.frames(frame(payload, limit=9)))
 
 
-def test_a_chunk_within_a_frame_is_no_frame_however_it_looks() -> None:
+def test_a_chunk_within_a_frame_is_never_parsed_as_a_frame() -> None:
     inner = frame(b"inner", limit=99)
     decoder = FrameDecoder(99)
     assert not list(decoder.frames(frame(inner, limit=99)[:4]))

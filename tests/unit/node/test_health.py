@@ -28,13 +28,15 @@ OTHERS = Configuration(7, (ReplicaInfo(TWO, "peer:2", "client:2"),))
         ({"configuration": OTHERS}, "not a member"),
     ],
 )
-def test_who_may_serve(changes: dict[str, object], reason: str) -> None:
+def test_a_replica_that_cannot_serve_reports_the_reason(
+    changes: dict[str, object], reason: str
+) -> None:
     found = obstacle(dataclasses.replace(FOLLOWS, **changes), linked=0, group=3)  # type: ignore[arg-type]
     assert reason in found
     assert bool(found) == bool(reason)
 
 
-def test_where_nobody_leads_a_majority_has_to_be_reached() -> None:
+def test_a_leaderless_replica_must_reach_a_majority() -> None:
     equal = dataclasses.replace(FOLLOWS, role=Role.EQUAL, leader=None)
     assert obstacle(equal, linked=1, group=3) == ""
     assert (
@@ -42,7 +44,7 @@ def test_where_nobody_leads_a_majority_has_to_be_reached() -> None:
     )
 
 
-def test_only_the_question_whether_it_is_ready_can_be_denied() -> None:
+def test_only_the_readiness_check_can_fail() -> None:
     code, body = told(ONE, "nobody leads", asks_whether_ready=False)
     assert (code, json.loads(body)) == (200, {"replica": 1, "alive": True})
     code, body = told(ONE, "nobody leads", asks_whether_ready=True)

@@ -38,7 +38,7 @@ def test_a_vote_that_is_forgotten_is_noticed() -> None:
     )
 
 
-def test_who_proposes_says_for_what_it_has_voted_when_that_is_more() -> None:
+def test_a_proposer_announces_its_highest_vote_when_it_increases() -> None:
     told: list[Vouched] = []
     own = OwnVotes(ONE, MULTIPAXOS.vouches, told.append)
     for slot in (5, 7, 6):  # the newest is not always the highest
@@ -69,7 +69,7 @@ def test_a_promise_that_is_forgotten_is_noticed() -> None:
     assert heard_states.contradiction(introduction(HardState(2, TWO, (0,)))) == ""
 
 
-def test_a_ballot_that_is_forgotten_by_who_led_in_it_is_noticed() -> None:
+def test_a_leader_that_forgot_its_ballot_is_detected() -> None:
     heard_states = heard(Prepare(NEW, 1, None))
     assert "it has promised ballot 2.2" in heard_states.contradiction(
         introduction(HardState(1, ONE, (9,)))
@@ -89,7 +89,7 @@ def test_a_ballot_that_is_forgotten_by_who_led_in_it_is_noticed() -> None:
     ],
     ids=["spaxos votes", "spaxos proposes", "epaxos"],
 )
-def test_where_nobody_leads_each_place_counts(
+def test_forgotten_votes_are_detected_in_leaderless_protocols(
     protocol: ReplicaParts, message: object, forgotten: str
 ) -> None:
     heard_states = HeardStates(protocol.vouches)
@@ -100,11 +100,11 @@ def test_where_nobody_leads_each_place_counts(
     assert heard_states.contradiction(introduction(HardState(0, ReplicaId(0), held))) == ""
 
 
-def test_who_says_that_its_disk_was_lost_is_not_accused() -> None:
+def test_a_replica_that_declares_a_lost_disk_is_not_flagged() -> None:
     heard_states = heard(Accepted(OLD, 7))
     assert heard_states.contradiction(introduction(None)) == ""
     assert heard_states.contradiction(introduction(HardState(1, ONE, (1,)))) == ""
 
 
-def test_nobody_is_accused_who_was_never_heard() -> None:
+def test_a_replica_that_was_never_heard_from_is_not_flagged() -> None:
     assert heard().contradiction(introduction(HardState(0, ReplicaId(0), (0,)))) == ""

@@ -47,7 +47,7 @@ class Stage:
         await trio.sleep_forever()
 
 
-async def test_all_serve_inside_the_block_and_have_ended_behind_it() -> None:
+async def test_all_replicas_serve_inside_the_block_and_have_stopped_after_it() -> None:
     stage = Stage()
     async with open_process((ONE, TWO), stage.open_one):
         assert sorted(stage.said) == ["1 begins", "2 begins"]
@@ -55,7 +55,7 @@ async def test_all_serve_inside_the_block_and_have_ended_behind_it() -> None:
 
 
 @pytest.mark.parametrize("at_once", [True, False])
-async def test_one_failure_ends_them_all_with_its_sentence(at_once: bool) -> None:
+async def test_one_failure_stops_all_replicas_with_its_error(at_once: bool) -> None:
     stage = Stage()
     stage.failures[TWO] = StorageError("the disk of 2 failed")
     stage.fails_at_once = at_once
@@ -67,7 +67,7 @@ async def test_one_failure_ends_them_all_with_its_sentence(at_once: bool) -> Non
 
 @pytest.mark.parametrize("why", [Removed, TurnedAway, OldCopy])
 @pytest.mark.parametrize("at_once", [True, False])
-async def test_who_is_not_wanted_in_its_shard_ends_alone_unless_it_is_the_last(
+async def test_a_replica_removed_from_its_shard_stops_alone_unless_it_is_the_last(
     at_once: bool, why: type[NodeError]
 ) -> None:
     stage = Stage()

@@ -83,7 +83,7 @@ def test_arenas_go_back_to_the_system_also_those_from_before() -> None:
     ],
     ids=["another system", "turned off", "pages too large"],
 )
-def test_where_there_are_none_nothing_is_asked_for(files: dict[str, str], tmp_path: Path) -> None:
+def test_huge_pages_are_not_requested_if_unavailable(files: dict[str, str], tmp_path: Path) -> None:
     for name, text in files.items():
         (tmp_path / name).write_text(text)
     assert not ask_for_huge_pages(tmp_path)

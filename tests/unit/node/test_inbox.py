@@ -79,7 +79,7 @@ async def test_an_edge_that_finds_the_inbox_full_again_waits_again() -> None:
         await went_on.wait()
 
 
-async def test_who_holds_the_inbox_wakes_nobody_up_if_everything_is_taken_meanwhile() -> None:
+async def test_a_held_inbox_wakes_no_task_if_it_is_drained_before_release() -> None:
     inbox: Inbox[int] = Inbox()
     woken: list[list[int]] = []
 

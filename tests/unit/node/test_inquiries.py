@@ -61,7 +61,7 @@ async def test_an_empty_state_is_one_last_part() -> None:
     assert (only.slot, only.piece, only.digest) == (0, b"", sha256().digest())
 
 
-async def test_few_copies_at_a_time_and_who_stops_asking_makes_room(
+async def test_concurrent_copies_are_limited_and_an_idle_reader_frees_its_slot(
     autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     asked = object.__new__(inquiries.Inquiries)

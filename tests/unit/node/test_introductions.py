@@ -83,7 +83,7 @@ async def answers(port: PeerPort, *messages: object) -> list[object]:
     return heard
 
 
-async def test_a_replica_with_other_settings_is_told_both_values_and_not_heard() -> None:
+async def test_a_replica_with_different_settings_is_rejected_with_both_values() -> None:
     port, inbox = port_of_one()
     (goodbye,) = await answers(port, introduction(settings=OTHERS), Fetch(1))
     assert isinstance(goodbye, Goodbye)
@@ -91,7 +91,7 @@ async def test_a_replica_with_other_settings_is_told_both_values_and_not_heard()
     assert not inbox.take_all()
 
 
-async def test_a_stranger_with_other_settings_is_not_met_at_all() -> None:
+async def test_an_unknown_replica_with_different_settings_is_rejected_before_admission() -> None:
     met: list[ReplicaId] = []
 
     def admit(hello: PeerHello) -> str:
@@ -105,20 +105,20 @@ async def test_a_stranger_with_other_settings_is_not_met_at_all() -> None:
     assert met == []
 
 
-async def test_who_was_removed_hears_that_whatever_its_settings_are() -> None:
+async def test_a_removed_replica_learns_of_its_removal_regardless_of_its_settings() -> None:
     port, _inbox = port_of_one(admit=lambda _: "it was removed", removed=(TWO,))
     dismissed, _goodbye = await answers(port, introduction(settings=OTHERS))
     assert dismissed == Dismissed(TWO)
 
 
-async def test_what_only_one_side_names_is_no_difference() -> None:
+async def test_a_setting_that_only_one_side_names_is_not_a_mismatch() -> None:
     port, inbox = port_of_one()
     newer = (*SETTINGS, SharedSetting("of another version", "x"))
     assert await answers(port, introduction(settings=newer), Fetch(1)) == []
     assert await take_all(inbox) == [Received(TWO, Fetch(1))]
 
 
-async def test_who_comes_back_with_less_than_it_has_said_is_told_so() -> None:
+async def test_a_replica_that_returns_with_rolled_back_state_is_notified() -> None:
     port, _inbox = port_of_one()
     vote = Accepted(Ballot(1, ONE), 7)
     assert await answers(port, introduction(), vote) == []
@@ -129,7 +129,7 @@ async def test_who_comes_back_with_less_than_it_has_said_is_told_so() -> None:
     assert "old copy" in goodbye.reason
 
 
-async def test_whoever_was_removed_hears_that_and_not_how_to_mend_its_directory() -> None:
+async def test_a_removed_replica_gets_a_removal_notice_rather_than_repair_advice() -> None:
     """It is let in for as long as it may have to learn of that."""
     removed: list[ReplicaId] = []
     port, _inbox = port_of_one(removed=removed)

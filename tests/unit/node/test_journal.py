@@ -66,7 +66,7 @@ def test_a_path_that_cannot_be_opened_is_a_storage_error(tmp_path: Path) -> None
         has_records(OsDisk(), tmp_path / "journal")
 
 
-def test_what_was_synced_survives_a_crash_and_the_rest_was_promised_to_nobody() -> None:
+def test_only_synced_records_are_guaranteed_to_survive_a_crash() -> None:
     disk = FakeDisk()
     journal, _ = reopen(disk)
     journal.append([b"synced"])
@@ -158,7 +158,7 @@ def test_damage_to_the_very_last_durable_frame_looks_like_a_torn_tail() -> None:
     assert journal.dropped_bytes > 0
 
 
-def test_a_record_that_looks_like_a_frame_accuses_nobody() -> None:
+def test_a_record_that_looks_like_a_frame_causes_no_false_corruption_error() -> None:
     # A client may put the bytes of another journal's frame, vouching for anything, into a command.
     other = FakeDisk()
     other.salt()  # another file, another salt
@@ -173,7 +173,7 @@ def test_a_record_that_looks_like_a_frame_accuses_nobody() -> None:
 
 
 @pytest.mark.parametrize("cluster_and_replica", [("green", 1), ("blue", 2)])
-def test_the_journal_of_another_replica_is_refused_and_said_whose_it_is(
+def test_the_journal_of_another_replica_is_rejected_and_its_owner_is_named(
     cluster_and_replica: tuple[str, int],
 ) -> None:
     disk = FakeDisk()
@@ -221,7 +221,7 @@ def test_a_file_whose_creation_was_cut_short_is_started_anew(length: int) -> Non
     assert reopen(disk)[1] == [b"one"]
 
 
-def test_a_short_file_of_somebody_else_is_not_overwritten() -> None:
+def test_a_short_foreign_file_is_not_overwritten() -> None:
     disk = FakeDisk()
     disk.put(PATH, b"[cluster]\n")
     with pytest.raises(CorruptRecord, match="this file is not a journal"):
@@ -249,7 +249,7 @@ def test_after_a_failed_write_the_journal_is_of_no_use() -> None:
     assert reopen(disk)[1] == []
 
 
-def test_what_a_full_disk_did_not_take_may_be_tried_again_or_left() -> None:
+def test_a_write_rejected_by_a_full_disk_may_be_retried_or_abandoned() -> None:
     disk = FakeDisk()
     journal, _ = reopen(disk)
     journal.append([b"one"])
@@ -323,7 +323,7 @@ def test_a_failed_close_is_a_storage_error_once() -> None:
     journal.close()
 
 
-def test_what_a_failed_fsync_left_in_the_page_cache_is_written_again_at_opening() -> None:
+def test_data_left_in_the_page_cache_by_a_failed_fsync_is_rewritten_on_open() -> None:
     """The process is started again, not the machine: an fsync alone would have nothing to do."""
     disk = FakeDisk()
     write_groups(disk, [b"safe"])
@@ -342,7 +342,7 @@ def test_what_a_failed_fsync_left_in_the_page_cache_is_written_again_at_opening(
     assert records[0] == b"safe"
 
 
-def test_an_overwrite_of_the_real_disk_stands_where_it_was_told(tmp_path: Path) -> None:
+def test_an_overwrite_on_the_real_disk_lands_at_the_given_offset(tmp_path: Path) -> None:
     file = OsDisk().open(tmp_path / "file")
     file.append(b"abcdef")
     file.overwrite(2, b"XY")

@@ -33,7 +33,7 @@ def written(*records: bytes) -> tuple[SimulatedDisk, Journal]:
     return disk, journal
 
 
-def test_what_was_switched_to_is_all_that_there_is_and_is_durable() -> None:
+def test_a_switch_durably_replaces_all_records() -> None:
     disk, journal = written(b"one", b"two")
     journal.append([b"not synced, and said again by what follows"])
     journal.switch([b"both"])
@@ -70,7 +70,9 @@ def test_a_crash_leaves_the_old_or_the_new_one(place: str, survive: int) -> None
 
 
 @pytest.mark.parametrize("cuts", [False, True])
-def test_damage_to_what_was_switched_to_is_never_taken_for_a_torn_tail(*, cuts: bool) -> None:
+def test_damage_to_records_written_by_a_switch_is_never_taken_for_a_torn_tail(
+    *, cuts: bool
+) -> None:
     """No frame stands behind it to vouch for it; its header does."""
     disk, journal = written(b"one")
     journal.switch([b"promise"])
@@ -87,7 +89,7 @@ def test_damage_to_what_was_switched_to_is_never_taken_for_a_torn_tail(*, cuts: 
         reopen(disk)
 
 
-def test_what_comes_behind_a_switch_is_torn_as_ever() -> None:
+def test_a_torn_tail_after_a_switch_is_handled_as_usual() -> None:
     disk, journal = written(b"one")
     journal.switch([b"promise"])
     end = journal.length

@@ -42,7 +42,7 @@ def test_operations_one_after_the_other(operations: list[Operation], results: li
 
 
 @pytest.mark.parametrize("body", [b"", b"\xff", b"\x81\x18\x63", encode_operation(Get("x"))[:-1]])
-def test_bytes_that_are_no_operation_change_nothing_and_say_so(body: bytes) -> None:
+def test_an_undecodable_operation_changes_nothing_and_returns_an_error(body: bytes) -> None:
     store = KeyValueStore()
     store.apply(Put("x", "1"))
     assert isinstance(decode_result(store.execute(body)), Invalid)
@@ -65,7 +65,7 @@ def test_a_query_that_would_change_something_is_refused_and_changes_nothing(
     assert decode_result(store.query(encode_operation(Get("k")))) == Done("v")
 
 
-def test_a_query_of_bytes_that_are_no_operation_says_so() -> None:
+def test_an_undecodable_query_returns_an_error() -> None:
     assert isinstance(decode_result(KeyValueStore().query(b"?")), Invalid)
 
 

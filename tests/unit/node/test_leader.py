@@ -18,7 +18,7 @@ def followers(now: int = 0, members: tuple[ReplicaId, ...] = MEMBERS) -> Followe
     return Followers(MEMBERS[0], members, now)
 
 
-def test_a_leader_that_takes_office_counts_as_heard_by_all() -> None:
+def test_a_new_leader_starts_in_contact_with_all_followers() -> None:
     it = followers(100)
     assert it.are_quorum(109, 10)
     assert not it.are_quorum(110, 10)
@@ -39,13 +39,13 @@ def test_a_leader_that_hears_itself_only_hears_no_quorum() -> None:
     assert not it.are_quorum(100, 10)
 
 
-def test_who_is_no_member_is_not_heard() -> None:
+def test_a_non_member_does_not_count_as_heard() -> None:
     it = followers()
     it.hear(ReplicaId(4), 95)
     assert not it.are_quorum(100, 10)
 
 
-def test_when_the_members_change_who_stays_has_promised_and_was_heard() -> None:
+def test_remaining_members_keep_their_promises_and_contact_times_after_a_change() -> None:
     clock, acceptor = Clock(), Acceptor()
     membership = Membership(MEMBERS[0], acceptor.log, MEMBERS)
     campaign = Campaign(Ballot(1, MEMBERS[0]), 1, MEMBERS)

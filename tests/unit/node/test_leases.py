@@ -12,7 +12,7 @@ ONE, TWO, THREE = (ReplicaId(n) for n in (1, 2, 3))
 OLD, NEW = Ballot(1, ONE), Ballot(2, TWO)
 
 
-def test_a_grant_helps_nobody_but_the_leader_until_it_ends() -> None:
+def test_a_grant_blocks_all_but_the_leader_until_it_expires() -> None:
     grant = Grant(0)
     grant.renew(OLD, 10)
     grant.look(100)
@@ -22,7 +22,7 @@ def test_a_grant_helps_nobody_but_the_leader_until_it_ends() -> None:
     assert not grant.forbids(TWO, None, 110)
 
 
-def test_a_grant_begins_with_the_next_look_at_the_clock() -> None:
+def test_a_grant_begins_at_the_next_clock_reading() -> None:
     """What was shown before may be old: counted from there, the grant would be too short."""
     grant = Grant(0)
     grant.look(100)
@@ -47,7 +47,7 @@ def test_the_leader_may_release_its_own_ballot_only() -> None:
     assert not grant.forbids(THREE, NEW, 9)
 
 
-def test_after_a_start_nobody_is_helped_whoever_let_go() -> None:
+def test_after_startup_a_grant_blocks_all_candidates_even_after_a_release() -> None:
     grant = Grant(10)
     grant.look(5)
     assert all(grant.forbids(who, OLD, 14) for who in (ONE, TWO, THREE))

@@ -37,7 +37,7 @@ class Holder:
         self.closed_because = error
 
 
-def test_whoever_holds_most_is_closed_and_the_others_stay() -> None:
+def test_only_the_connection_that_holds_the_most_memory_is_closed() -> None:
     held = Held("bytes", 3 * LARGE)
     small, middle, large = Holder(), Holder(), Holder()
     held.update(small, FREE_BYTES)
@@ -51,7 +51,7 @@ def test_whoever_holds_most_is_closed_and_the_others_stay() -> None:
     assert held.total == LARGE + 1
 
 
-def test_what_is_given_back_makes_room() -> None:
+def test_released_memory_becomes_available() -> None:
     held = Held("bytes", LARGE)
     for _ in range(5):
         holder = Holder()
@@ -60,14 +60,14 @@ def test_what_is_given_back_makes_room() -> None:
         assert (holder.closed_because, held.total) == (None, 0)
 
 
-def test_one_who_alone_holds_too_much_is_closed() -> None:
+def test_a_single_connection_that_holds_too_much_is_closed() -> None:
     held, holder = Held("bytes", LARGE), Holder()
     held.update(holder, LARGE + 1)
     assert isinstance(holder.closed_because, TooMuchHeld)
     assert held.total == 0
 
 
-async def test_silent_strangers_make_room_oldest_first_and_guests_do_not() -> None:
+async def test_only_connections_without_a_hello_are_evicted_oldest_first() -> None:
     connections = Connections(Limits(), 3)
     guest, old, new, last = Holder(), Holder(is_greeted=False), Holder(is_greeted=False), Holder()
     with connections.admitted(guest), connections.admitted(old), connections.admitted(new):
@@ -81,7 +81,9 @@ async def test_silent_strangers_make_room_oldest_first_and_guests_do_not() -> No
     assert len(connections) == 0
 
 
-async def test_a_descriptor_that_is_for_others_is_given_back_and_a_stranger_makes_room() -> None:
+async def test_a_reserved_descriptor_is_refused_and_a_connection_without_a_hello_is_evicted() -> (
+    None
+):
     """Whatever the connections are: other things in this process take descriptors, too."""
     connections = Connections(Limits(), 100, descriptors_below=lambda: 50)
     guest, stranger = Holder(descriptor=48), Holder(descriptor=49, is_greeted=False)
@@ -102,7 +104,7 @@ async def test_a_descriptor_that_is_for_others_is_given_back_and_a_stranger_make
     ],
     ids=["half a frame", "reads nothing", "idle"],
 )
-async def test_who_does_not_move_for_a_while_is_closed_and_who_is_idle_is_not(
+async def test_a_stalled_connection_is_closed_but_an_idle_one_is_not(
     autojump_clock: MockClock,
     holder: Holder,
     error: type[WireError] | None,
@@ -119,7 +121,7 @@ async def test_who_does_not_move_for_a_while_is_closed_and_who_is_idle_is_not(
         nursery.cancel_scope.cancel()
 
 
-async def test_who_moves_slowly_is_left_alone(autojump_clock: MockClock) -> None:
+async def test_a_slow_connection_stays_open(autojump_clock: MockClock) -> None:
     """A frame in each period, or some bytes read: slow is not stuck."""
     connections = Connections(Limits(frame_timeout_s=5, read_timeout_s=5), 3)
     holder = Holder(half_frame_bytes=9, unsent_bytes=9)

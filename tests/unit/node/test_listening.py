@@ -46,7 +46,7 @@ async def heard_from(port: int) -> bytes:
         return bytes(await stream.receive_some())
 
 
-async def test_an_address_that_only_others_know_is_served_on_all_that_this_machine_has(
+async def test_a_non_local_address_is_served_on_all_interfaces(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     (port,) = free_ports(1, Random())
@@ -55,7 +55,7 @@ async def test_an_address_that_only_others_know_is_served_on_all_that_this_machi
     assert f"{ELSEWHERE}:{port} is not an address of this machine" in caplog.text
 
 
-async def test_who_says_where_to_listen_is_taken_at_his_word() -> None:
+async def test_an_explicit_listen_address_is_used_as_given() -> None:
     known, bound = free_ports(2, Random())
     async with listening(Address(ELSEWHERE, known), at=Address("127.0.0.1", bound)):
         assert await heard_from(bound) == b"hello"
@@ -66,7 +66,7 @@ async def test_who_says_where_to_listen_is_taken_at_his_word() -> None:
             pass
 
 
-async def test_a_name_that_nobody_knows_here_is_an_error_with_a_way_out(
+async def test_an_unresolvable_name_is_an_error_with_a_remedy(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     async def unknown(*_: object, **__: object) -> None:
@@ -81,7 +81,7 @@ async def test_a_name_that_nobody_knows_here_is_an_error_with_a_way_out(
 
 
 @pytest.mark.parametrize("number", [errno.EMFILE, errno.ENFILE])
-async def test_who_knocks_when_no_descriptor_is_left_is_turned_away_at_once(
+async def test_a_connection_is_rejected_at_once_when_no_descriptor_is_left(
     monkeypatch: pytest.MonkeyPatch, number: int, caplog: pytest.LogCaptureFixture
 ) -> None:
     accept, close = trio.SocketListener.accept, os.close
@@ -111,7 +111,7 @@ async def test_who_knocks_when_no_descriptor_is_left_is_turned_away_at_once(
     assert os.strerror(number) in caplog.text
 
 
-async def test_who_knocks_when_there_is_room_again_is_served(
+async def test_connections_are_served_when_descriptors_are_available_again(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Whatever the system said before anybody was there."""

@@ -77,7 +77,7 @@ def filled(*slots: int) -> Log:
     return log
 
 
-def test_what_was_truncated_is_not_there_and_the_rest_is() -> None:
+def test_truncation_removes_only_the_truncated_slots() -> None:
     log = filled(1, 2, 3, 5)
     for slot in (1, 2, 3):
         log.choose(slot)
@@ -89,14 +89,14 @@ def test_what_was_truncated_is_not_there_and_the_rest_is() -> None:
         log.get(2)
 
 
-def test_only_what_is_chosen_can_be_truncated() -> None:
+def test_only_chosen_slots_can_be_truncated() -> None:
     log = filled(1, 2)
     log.choose(1)
     with pytest.raises(AssertionError):
         log.truncate(2)
 
 
-def test_skipping_forgets_what_may_have_lost_and_keeps_what_is_behind() -> None:
+def test_skipping_drops_possibly_unchosen_entries_and_keeps_later_ones() -> None:
     log = filled(1, 2, 3, 6)
     log.choose(1)
     log.skip_to(4)

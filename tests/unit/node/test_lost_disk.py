@@ -34,7 +34,7 @@ def test_all_others_are_asked_until_they_have_answered() -> None:
     assert it.goal is None, "who led before the promise may have needed the lost votes"
 
 
-def test_only_a_leader_above_the_promise_says_how_far_to_learn() -> None:
+def test_only_a_leader_above_the_promised_ballot_sets_the_catch_up_target() -> None:
     it = with_floor()
     assert it.whom_to_ask(TWO, Ballot(4, TWO)) == ()
     assert it.whom_to_ask(TWO, Ballot(6, TWO)) == (TWO,)
@@ -46,7 +46,7 @@ def test_only_a_leader_above_the_promise_says_how_far_to_learn() -> None:
     assert it.has_caught_up(8)
 
 
-def test_who_becomes_a_member_is_asked_and_the_promise_made_anew() -> None:
+def test_a_new_member_is_queried_and_the_promise_is_renewed() -> None:
     it = with_floor()
     assert not it.turn_to((TWO,)), "who has left need not answer"
     assert it.floor == FLOOR
@@ -55,7 +55,7 @@ def test_who_becomes_a_member_is_asked_and_the_promise_made_anew() -> None:
     assert it.floor is None
 
 
-def test_it_says_for_whom_it_waits_and_who_can_never_answer() -> None:
+def test_the_status_names_awaited_replicas_and_those_that_can_never_respond() -> None:
     it = LostDisk(7, (TWO, THREE))
     it.hear(TWO, standing(Ballot(3, TWO)))
     assert it.in_words().endswith("all peers have responded; no response yet from 3")

@@ -24,7 +24,7 @@ def test_a_mark_is_counted_each_time_and_listed_when_it_never_was() -> None:
     assert list(counts()) == ["a", "b"], "sorted, so that reports do not depend on imports"
 
 
-def test_what_must_hold_is_counted_and_raises_its_name_when_it_does_not() -> None:
+def test_an_invariant_mark_is_counted_and_raises_with_its_name_when_violated() -> None:
     mark = always("up is above down")
     mark.check(True)
     with pytest.raises(AssertionError, match="up is above down"):
@@ -45,7 +45,7 @@ def test_two_marks_may_not_share_a_name() -> None:
         reachable("twice")
 
 
-def test_the_marks_of_a_replica_are_many_and_named_in_words(
+def test_a_replica_has_many_marks_with_descriptive_names(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.undo()

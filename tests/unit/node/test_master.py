@@ -75,7 +75,7 @@ def registry_in(directory: Path) -> Registry:
     return Registry(file, file.load())
 
 
-def test_nobody_has_registered_yet(tmp_path: Path) -> None:
+def test_a_new_master_has_no_registered_replicas(tmp_path: Path) -> None:
     assert registry_in(tmp_path).located() == Located((), None, 0)
 
 
@@ -86,7 +86,7 @@ async def test_replicas_are_listed_in_order_and_once(tmp_path: Path) -> None:
     assert registry.located() == Located((info(1), info(2), info(3)), None, 0)
 
 
-async def test_only_members_are_listed_whoever_told_of_them_last(tmp_path: Path) -> None:
+async def test_only_members_are_listed_whichever_replica_reported_last(tmp_path: Path) -> None:
     registry = registry_in(tmp_path)
     nobody_knows = replace(news(4, ballot=(0, 0), leader=None), members=())
     await registry.register(nobody_knows)
@@ -151,7 +151,7 @@ async def test_an_epoch_that_cannot_be_saved_is_not_handed_out(tmp_path: Path) -
     assert registry.located() == Located((info(1),), None, 0)
 
 
-async def test_a_full_disk_delays_an_epoch_and_ends_nobody(
+async def test_a_full_disk_delays_an_epoch_without_stopping_anything(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def refuse(_descriptor: int) -> None:
@@ -235,9 +235,7 @@ async def talker_to(
         yield talker
 
 
-async def test_what_replicas_register_clients_can_locate(
-    network: FakeNetwork, tmp_path: Path
-) -> None:
+async def test_clients_can_locate_registered_replicas(network: FakeNetwork, tmp_path: Path) -> None:
     async with (
         open_master(config(tmp_path)),
         talker_to(network, MemberHello("test", ONE)) as replica,
@@ -284,7 +282,7 @@ async def test_what_replicas_register_clients_can_locate(
         "shard",
     ],
 )
-async def test_a_visitor_who_breaks_the_rules_disturbs_nobody_else(
+async def test_a_protocol_violation_does_not_affect_other_connections(
     network: FakeNetwork,
     tmp_path: Path,
     hello: ClientHello | MemberHello,

@@ -41,7 +41,7 @@ def test_operations_of_a_session_are_executed_in_order(coordination: Coordinatio
     assert shards.sessions["a"].answered == 5
 
 
-def test_what_is_no_dispatch_is_refused_and_harms_nobody() -> None:
+def test_an_invalid_dispatch_is_rejected_without_harm() -> None:
     shards = _two()
     for number, body in enumerate([b"", b"\xff\xff", encode_dispatch(Dispatch(7, b"x"))], 1):
         _ask(shards, number, body)
@@ -62,7 +62,7 @@ def test_a_dispatch_of_a_session_that_is_not_open_has_expired() -> None:
     assert isinstance(shards.sessions["a"].told[1][-1], Expired)
 
 
-def test_a_result_is_told_again_without_the_log() -> None:
+def test_a_result_is_resent_without_using_the_log() -> None:
     shards = _two()
     shards.issue("a", 0, Put("x", "1"))
     shards.send("a", 1)
@@ -94,7 +94,7 @@ def test_operations_whose_predecessor_never_comes_are_given_up_while_nothing_is_
     assert shards.order(0) == ["a#1", "a#2"]
 
 
-def test_what_a_leader_has_decided_is_not_withdrawn() -> None:
+def test_an_operation_that_the_leader_has_decided_is_not_withdrawn() -> None:
     shards = _two()
     for _ in range(4):
         shards.issue("a", 0, Put("x", "1"))
@@ -147,7 +147,7 @@ def test_a_query_that_waited_is_not_answered_by_a_lease_that_had_ended_when_it_c
     assert len(core.leadership.reads) == 1, "it waits until a quorum has confirmed"
 
 
-def test_a_leader_takes_only_so_many_operations() -> None:
+def test_a_leader_accepts_a_limited_number_of_operations() -> None:
     shards = _two(limits=Limits(operations_max=2))
     for _ in range(4):
         shards.issue("a", 0, Put("x", "1"))
@@ -158,7 +158,7 @@ def test_a_leader_takes_only_so_many_operations() -> None:
     assert answer.reason == "overloaded"
 
 
-def test_those_that_wait_do_not_keep_out_whom_they_wait_for() -> None:
+def test_waiting_operations_do_not_lock_out_their_predecessors() -> None:
     """Otherwise nothing moves until they have waited too long, and then others take their places."""
     shards = _two(limits=Limits(operations_max=2))
     for _ in range(4):
@@ -174,7 +174,7 @@ def test_those_that_wait_do_not_keep_out_whom_they_wait_for() -> None:
     assert shards.order(0) == ["a#1", "a#2", "a#3", "a#4"]
 
 
-def test_a_leader_remembers_only_so_many_questions() -> None:
+def test_a_leader_remembers_a_limited_number_of_requests() -> None:
     shards = _two(limits=Limits(askers_max=3))
     tags = tuple(Tag(1, RequestNumber(seq)) for seq in range(1, 9))
     shards.core(1).step(Received(ReplicaId(4), Coordinate(1, tags)))
@@ -183,7 +183,7 @@ def test_a_leader_remembers_only_so_many_questions() -> None:
     assert len(pending.askers) == 3
 
 
-def test_questions_that_nobody_can_answer_are_forgotten() -> None:
+def test_unanswerable_requests_are_forgotten() -> None:
     shards = _two()
     tags = (Tag(1, RequestNumber(1)),)
     shards.core(1).step(Received(ReplicaId(4), Coordinate(1, tags)))
@@ -193,7 +193,7 @@ def test_questions_that_nobody_can_answer_are_forgotten() -> None:
     assert not pending.askers
 
 
-def test_who_is_of_another_shard_is_heard_as_that_only() -> None:
+def test_a_replica_of_another_shard_can_speak_only_for_that_shard() -> None:
     shards = _two()
     core = shards.core(1)
     core.step(Received(ReplicaId(4), Heartbeat(Ballot(9, ReplicaId(4)), 0, 1)))
@@ -228,7 +228,7 @@ def test_a_core_is_acquainted_with_all_shards() -> None:
     assert core.membership.peers == ()
 
 
-def test_a_core_that_starts_right_behind_a_change_still_knows_who_was_removed() -> None:
+def test_a_core_that_starts_right_after_a_change_knows_the_removed_members() -> None:
     """Until the change is settled, that one may be the only one who knows of it."""
     infos = [ReplicaInfo(ReplicaId(number), f"h:{number}", "") for number in (1, 2, 3)]
     shards = Shards(shards=1, replicas=1)

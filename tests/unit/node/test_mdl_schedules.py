@@ -12,5 +12,7 @@ _FAILED_ONCE = [1445]
 
 @pytest.mark.parametrize("coordination", list(Coordination))
 @pytest.mark.parametrize("seed", [*_SEEDS, *_FAILED_ONCE])
-def test_what_shards_execute_is_one_history(seed: int, coordination: Coordination) -> None:
+def test_the_executions_of_all_shards_form_one_history(
+    seed: int, coordination: Coordination
+) -> None:
     Play(seed, coordination).run()

@@ -27,7 +27,7 @@ def said(it: Shards, outbox: Outbox[Any, Any]) -> list[tuple[ReplicaId, Any]]:
     return envelopes
 
 
-def test_questions_leave_together_to_the_leader_if_it_is_known() -> None:
+def test_requests_are_batched_to_the_leader_if_it_is_known() -> None:
     outbox: Outbox[Any, Any] = Outbox()
     it = shards(outbox)
     it.note_leader(1, (1, 4))
@@ -40,7 +40,7 @@ def test_questions_leave_together_to_the_leader_if_it_is_known() -> None:
     assert said(it, outbox) == []
 
 
-def test_a_question_that_was_not_answered_goes_to_all() -> None:
+def test_an_unanswered_request_is_sent_to_all_replicas() -> None:
     outbox: Outbox[Any, Any] = Outbox()
     it = shards(outbox)
     it.note_leader(1, (1, 4))
@@ -50,7 +50,7 @@ def test_a_question_that_was_not_answered_goes_to_all() -> None:
     assert [to for to, _ in said(it, outbox)] == [4]
 
 
-def test_who_asked_is_answered_once_whatever_was_collected() -> None:
+def test_duplicate_responses_to_a_requester_are_sent_once() -> None:
     outbox: Outbox[Any, Any] = Outbox()
     it = shards(outbox)
     chain = Chain(*TAGS[0], (5,))

@@ -113,7 +113,7 @@ def status(*members: int, removed: tuple[int, ...] = (), **named: object) -> Sta
         ),
     ],
 )
-def test_what_is_not_possible_is_said_in_a_sentence(
+def test_an_impossible_change_gets_a_clear_error(
     at: Status, change: Add | Remove, problem: str
 ) -> None:
     said = obstacle(at, change)
@@ -144,7 +144,7 @@ def test_a_newcomer_that_does_not_catch_up_is_given_up_and_nothing_waited_for_it
     assert open_slots(it) == []
 
 
-def test_slots_behind_a_change_wait_for_a_quorum_of_the_new_members() -> None:
+def test_slots_after_a_change_wait_for_a_quorum_of_the_new_members() -> None:
     it = leader()
     it.step(Reconfigure(Add(info(4))))
     it.step(Received(FOUR, Heard(Ballot(1, ONE), 1, 1)))
@@ -189,7 +189,7 @@ def test_a_proposal_is_not_voted_for_before_its_members_are_known() -> None:
     assert it.membership.members == (ONE, TWO)
 
 
-def test_who_was_removed_is_only_told_that_it_lacks_something() -> None:
+def test_a_removed_replica_receives_only_an_outdated_response() -> None:
     records = (
         AcceptRecord(Entry(1, Ballot(1, ONE), Members((info(1), info(2)), (THREE,)))),
         ChosenRecord(1),
@@ -208,7 +208,7 @@ def test_who_was_removed_is_only_told_that_it_lacks_something() -> None:
     assert it.acceptor.promised == Ballot(1, ONE)
 
 
-def test_what_a_journal_began_with_counts_more_than_a_file_that_was_edited() -> None:
+def test_the_initial_members_in_the_journal_override_an_edited_config() -> None:
     it = MultiPaxos(
         replica=FOUR,
         members=(ONE, TWO, THREE, FOUR),

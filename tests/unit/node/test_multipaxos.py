@@ -32,7 +32,7 @@ from gong.node.types import ReplicaId
 from tests.support.cores import ONE, THREE, TWO, candidate, command, core, leader, take
 
 
-def test_a_replica_that_is_no_member_never_campaigns() -> None:
+def test_a_non_member_never_campaigns() -> None:
     it = MultiPaxos(replica=ONE, members=(TWO,), settings=Settings(), random=Random(0))
     for _ in range(1000):
         it.step(Tick())
@@ -47,7 +47,7 @@ def test_members_are_sorted_however_they_are_given() -> None:
     assert core().membership.peers == (TWO, THREE)
 
 
-def test_a_follower_without_a_leader_asks_around_after_one_to_two_timeouts() -> None:
+def test_a_follower_without_a_leader_starts_a_pre_vote_after_one_to_two_timeouts() -> None:
     timeouts = []
     for seed in range(40):
         it = core(seed=seed)
@@ -79,7 +79,7 @@ def test_a_campaign_says_nothing_before_its_ballot_is_durable() -> None:
     assert [e.to for e in ready.messages_after_persist] == [ONE, TWO, THREE]
 
 
-def test_commands_wait_for_those_who_were_answered_while_more_comes() -> None:
+def test_a_batch_waits_for_recently_answered_clients_while_more_input_arrives() -> None:
     it = leader()
     ballot = it.status().ballot
     for number in (1, 2):
@@ -124,7 +124,7 @@ def test_nothing_waits_while_members_change() -> None:
     assert not any(envelope.may_wait for envelope in accepts)
 
 
-def test_who_was_not_needed_for_the_last_slot_may_hear_of_the_next_one_later() -> None:
+def test_an_accept_may_be_deferred_for_a_follower_outside_the_last_quorum() -> None:
     it = leader(Settings())
     assert put_off(it, ONE, TWO, THREE) == []
     assert put_off(it, ONE, THREE) == [THREE]
@@ -133,7 +133,7 @@ def test_who_was_not_needed_for_the_last_slot_may_hear_of_the_next_one_later() -
     assert put_off(it, ONE, TWO) == [], "a single client"
 
 
-def test_all_hear_at_once_after_a_pause_a_heartbeat_or_where_nothing_is_to_wait() -> None:
+def test_accepts_are_not_deferred_after_a_pause_or_heartbeat_or_if_waiting_is_off() -> None:
     def after(ticks: int, settings: Settings) -> list[ReplicaId]:
         it = leader(settings)
         put_off(it, ONE, TWO)
@@ -172,7 +172,7 @@ def test_a_leader_whose_queue_is_full_refuses() -> None:
     assert [(r.number, r.why) for r in ready.refused] == [(3, Refusal.OVERLOADED)]
 
 
-def test_a_command_that_nobody_waits_for_any_more_is_dropped_unless_it_was_proposed() -> None:
+def test_an_abandoned_command_is_dropped_unless_it_was_proposed() -> None:
     it = leader(Settings(batch_wait_ticks=5))
     it.step(Propose(command(1)))
     take(it)
@@ -240,7 +240,7 @@ def test_a_campaign_after_a_restart_uses_a_new_ballot() -> None:
     assert it.status().ballot == Ballot(5, ONE)
 
 
-def test_a_lower_ballot_is_told_what_is_promised() -> None:
+def test_a_lower_ballot_is_answered_with_the_promised_ballot() -> None:
     it = core(PromiseRecord(Ballot(4, ONE)))
     take(it)
     it.step(Received(TWO, Prepare(Ballot(3, TWO), 1)))
@@ -250,7 +250,7 @@ def test_a_lower_ballot_is_told_what_is_promised() -> None:
     assert ready.records == ()
 
 
-def test_a_declined_leader_steps_down_once_somebody_promised_more() -> None:
+def test_a_declined_leader_steps_down_once_a_peer_promised_a_higher_ballot() -> None:
     it = leader()
     it.step(Received(TWO, Declined(Ballot(1, ONE))))
     assert it.status().role is Role.LEADER

@@ -21,7 +21,9 @@ def double(number: int) -> int:
     return 2 * number
 
 
-def test_the_twin_of_the_same_name_takes_the_place(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_native_implementation_replaces_its_python_counterpart(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(part, "import_module", lambda _: SimpleNamespace(double=str))
     twin: object = part.with_native_twin(double)
     assert twin is str
@@ -29,12 +31,14 @@ def test_the_twin_of_the_same_name_takes_the_place(monkeypatch: pytest.MonkeyPat
 
 
 @pytest.mark.filterwarnings("error")
-def test_where_nothing_was_built_nothing_is_said(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_native_module_that_was_not_built_causes_no_warning(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(part, "find_spec", lambda _: None)
     assert part.with_native_twin(double) is double
 
 
-def test_one_that_does_not_load_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_native_module_that_fails_to_load_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     def fail(_: str) -> None:
         raise ImportError("undefined symbol")
 
@@ -43,7 +47,9 @@ def test_one_that_does_not_load_is_named(monkeypatch: pytest.MonkeyPatch) -> Non
         assert part.with_native_twin(double) is double
 
 
-def test_one_of_older_sources_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_native_module_built_from_older_sources_is_reported(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(part, "import_module", lambda _: SimpleNamespace())
     with pytest.warns(RuntimeWarning, match="was built from older sources"):
         assert part.with_native_twin(double) is double

@@ -60,7 +60,7 @@ async def silent(talker: Talker) -> None:
         heard = await talker.hear()
 
 
-async def test_who_is_no_member_may_join(
+async def test_a_non_member_may_join(
     network: FakeNetwork, config: ClusterConfig, autojump_clock: MockClock
 ) -> None:
     async with (
@@ -71,7 +71,7 @@ async def test_who_is_no_member_may_join(
         await check_is_new(config, FOUR)
 
 
-async def test_a_member_without_a_disk_may_not_even_if_only_one_knows(
+async def test_a_member_without_a_disk_may_not_join_even_if_only_one_peer_knows_it(
     network: FakeNetwork, config: ClusterConfig
 ) -> None:
     async with (
@@ -84,7 +84,7 @@ async def test_a_member_without_a_disk_may_not_even_if_only_one_knows(
             await check_is_new(config, FOUR)
 
 
-async def test_who_knows_of_no_members_cannot_tell(
+async def test_a_peer_that_knows_no_members_cannot_approve_a_join(
     network: FakeNetwork, config: ClusterConfig, autojump_clock: MockClock
 ) -> None:
     """Replicas of a new cluster, which wait for the one that asks: it would never begin with them."""
@@ -95,7 +95,7 @@ async def test_who_knows_of_no_members_cannot_tell(
             await check_is_new(config, THREE)
 
 
-async def test_it_does_not_join_blindly(
+async def test_a_newcomer_does_not_join_without_confirmation(
     network: FakeNetwork, config: ClusterConfig, autojump_clock: MockClock
 ) -> None:
     async with network.serve(at(2), silent):

@@ -87,7 +87,7 @@ def _place(decision: int, *stamps: int, body: bytes | None = b"x", round_: int =
     return Place((round_, 1), decision, stamps, body)
 
 
-def test_what_was_announced_is_placed_without_its_body() -> None:
+def test_an_announced_operation_is_placed_without_its_body() -> None:
     it = It()
     a = it.open(7)
     it.begin()
@@ -114,7 +114,7 @@ def test_a_decision_that_does_not_follow_the_last_one_is_void() -> None:
     assert it.inner.bodies == [b"x", b"x"]
 
 
-def test_a_term_that_begins_late_takes_nothing_over() -> None:
+def test_an_older_term_does_not_replace_a_newer_term() -> None:
     it = It()
     it.begin(3)
     it.begin(2)
@@ -150,7 +150,7 @@ def test_a_failure_takes_all_later_operations_with_it() -> None:
     assert it.inner.bodies == [b"x"]
 
 
-def test_what_was_placed_does_not_fail_any_more() -> None:
+def test_a_placed_operation_can_no_longer_fail() -> None:
     it = It()
     a = it.open(7)
     it.begin()
@@ -219,7 +219,7 @@ def test_too_many_results_are_dropped_and_their_operations_stay_placed() -> None
     assert len(it.inner.bodies) == 2
 
 
-def test_a_snapshot_holds_all_of_it() -> None:
+def test_a_snapshot_holds_the_whole_ordering_state() -> None:
     it = It()
     it.begin()
     a, b = it.open(1), it.open(2)
@@ -264,7 +264,7 @@ _entries: st.SearchStrategy[Entry] = st.one_of(
         st.tuples(_numbers, _numbers, _numbers, st.binary(max_size=20) | _entries), max_size=30
     )
 )
-def test_whatever_stands_in_the_log_is_executed_somehow(
+def test_any_log_entry_can_be_executed(
     entries: list[tuple[int, int, int, bytes | Entry]],
 ) -> None:
     it = It(sessions_max=2, result_bytes_max=4)
@@ -279,14 +279,14 @@ def test_whatever_stands_in_the_log_is_executed_somehow(
 
 
 @given(st.binary(max_size=60))
-def test_bytes_that_are_no_dispatch_and_no_entry_say_so(body: bytes) -> None:
+def test_an_undecodable_dispatch_or_entry_is_reported(body: bytes) -> None:
     dispatch = read_dispatch(body)
     assert dispatch is None or read_dispatch(encode_dispatch(dispatch)) == dispatch
     entry = read_entry(body)
     assert entry is None or read_entry(encode_entry(entry)) == entry
 
 
-def test_a_dispatch_says_where_the_one_before_went() -> None:
+def test_a_dispatch_names_the_shard_of_its_predecessor() -> None:
     assert read_dispatch(encode_dispatch(Dispatch(-1, b"x"))) == Dispatch(-1, b"x")
     assert read_dispatch(encode_dispatch(Dispatch(-2, b"x"))) is None
     assert read_entry(encode_dispatch(Dispatch(1, b"x"))) is None

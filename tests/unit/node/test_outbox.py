@@ -28,7 +28,7 @@ def test_work_is_handed_out_once() -> None:
     assert outbox.take(NOBODY) is None
 
 
-def test_a_leader_hint_is_told_when_it_changed() -> None:
+def test_a_leader_hint_is_emitted_when_it_changes() -> None:
     outbox: Outbox[str, str] = Outbox()
     hints = []
     for hint in (NOBODY, NOBODY, SOMEBODY, SOMEBODY, NOBODY):
@@ -37,7 +37,7 @@ def test_a_leader_hint_is_told_when_it_changed() -> None:
     assert hints == [NOBODY, None, SOMEBODY, None, NOBODY]
 
 
-def test_a_hint_that_is_no_news_does_not_travel_with_other_work() -> None:
+def test_an_unchanged_hint_is_not_emitted_with_other_work() -> None:
     outbox: Outbox[str, str] = Outbox()
     outbox.take(NOBODY)
     outbox.notes.append("something")

@@ -31,7 +31,7 @@ def ask(client: ClientId, number: int, key: str = "k") -> Command:
     return Command(client, RequestNumber(number), RequestNumber(0), body)
 
 
-def test_a_checkpoint_forgets_who_was_silent_longest_whatever_the_order_before() -> None:
+def test_a_checkpoint_evicts_the_longest_idle_sessions_regardless_of_prior_order() -> None:
     one, other = Replica(), Replica()
     sessions = [[replica.open(number) for number in (1, 2, 3)] for replica in (one, other)]
     assert sessions[0] == sessions[1], "a session is named after its instance"
@@ -46,7 +46,7 @@ def test_a_checkpoint_forgets_who_was_silent_longest_whatever_the_order_before()
     assert one.machine.executed.upto == other.machine.executed.upto == [7]
 
 
-def test_more_sessions_than_allowed_are_kept_until_then() -> None:
+def test_excess_sessions_are_kept_until_a_checkpoint() -> None:
     replica = Replica()
     for number in (1, 2, 3):
         replica.open(number)
@@ -55,7 +55,7 @@ def test_more_sessions_than_allowed_are_kept_until_then() -> None:
     assert not replica.machine.is_crowded
 
 
-def test_a_no_op_has_a_name_and_no_place() -> None:
+def test_a_no_op_is_marked_executed_without_advancing_the_position() -> None:
     replica = Replica()
     replica.open(1)
     assert replica.execute(2) == []
@@ -63,7 +63,7 @@ def test_a_no_op_has_a_name_and_no_place() -> None:
     assert instance_at(0, 2) in replica.machine.executed
 
 
-def test_what_commands_touch() -> None:
+def test_commands_declare_the_state_that_they_touch() -> None:
     replica = Replica()
     read = Command(
         ClientId(9 << 20), RequestNumber(1), RequestNumber(0), encode_operation(Get("x"))
@@ -77,7 +77,7 @@ def test_what_commands_touch() -> None:
     assert replica.machine.asked_about(b"nonsense") is None, "it waits for all"
 
 
-def test_a_snapshot_has_what_was_executed_and_who_was_silent() -> None:
+def test_a_snapshot_holds_executed_instances_and_idle_sessions() -> None:
     replica, copy = Replica(), Replica()
     clients = [replica.open(number) for number in (1, 2)]
     replica.execute(3, CHECKPOINT)

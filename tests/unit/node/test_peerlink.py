@@ -69,7 +69,7 @@ async def test_the_newest_frame_is_kept_however_large_it_is() -> None:
     assert await outbox.take_all() == b"x" * 100
 
 
-async def test_what_was_dropped_or_taken_makes_room() -> None:
+async def test_dropped_or_taken_frames_free_their_space() -> None:
     outbox = PeerOutbox(bytes_max=10)
     for _ in range(3):
         outbox.put(b"12345678")
@@ -84,7 +84,7 @@ async def test_what_was_dropped_or_taken_makes_room() -> None:
     assert outbox.dropped_count == 1
 
 
-async def test_an_outbox_that_was_cleared_while_somebody_waits_hands_out_what_comes_next() -> None:
+async def test_an_outbox_cleared_during_a_wait_delivers_the_next_frame() -> None:
     outbox = PeerOutbox()
     taken: list[bytes] = []
 
@@ -258,7 +258,7 @@ async def test_messages_of_a_peer_reach_the_inbox_with_their_sender() -> None:
     ],
     ids=["stranger", "itself", "lost", "cluster", "any", "no hello", "not a core's message"],
 )
-async def test_who_is_no_peer_is_told_why_and_shut_out(
+async def test_a_non_peer_is_rejected_with_the_reason(
     messages: list[object], why: str, reason: str
 ) -> None:
     port = Port()
@@ -273,7 +273,7 @@ async def test_who_is_no_peer_is_told_why_and_shut_out(
     assert port.counters.ended == {f"peer: {why}": 1}
 
 
-async def test_who_was_removed_and_does_not_know_it_is_told() -> None:
+async def test_a_replica_unaware_of_its_removal_is_notified() -> None:
     port = Port()
     async with trio.open_nursery() as nursery:
         nursery.start_soon(port.serve)
@@ -282,7 +282,7 @@ async def test_who_was_removed_and_does_not_know_it_is_told() -> None:
         assert isinstance(await port.talker.hear(), Goodbye)
 
 
-async def test_a_link_that_never_says_who_it_is_is_closed(autojump_clock: MockClock) -> None:
+async def test_a_link_that_never_identifies_itself_is_closed(autojump_clock: MockClock) -> None:
     port = Port()
     await port.serve()
     assert trio.current_time() == HELLO_TIMEOUT_S

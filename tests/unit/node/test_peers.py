@@ -67,11 +67,11 @@ def test_members_come_and_go(stage: Stage) -> None:
     assert THREE not in stage.it.client_addresses
 
 
-def test_an_address_of_the_file_counts_more_than_one_of_the_log(stage: Stage) -> None:
+def test_an_address_in_the_config_overrides_the_address_in_the_log(stage: Stage) -> None:
     assert [each.info.peer_address for each in stage.it] == ["file:2", "file:3"]
 
 
-def test_a_stranger_that_says_where_it_is_can_be_answered_as_long_as_it_stays(stage: Stage) -> None:
+def test_a_non_member_that_gives_its_address_can_be_answered_while_connected(stage: Stage) -> None:
     assert stage.it.admit(hello(9)) == ""
     assert ReplicaId(9) in stage.it.outboxes
     stage.it.turn_to([info(1), info(2)])
@@ -80,14 +80,14 @@ def test_a_stranger_that_says_where_it_is_can_be_answered_as_long_as_it_stays(st
     assert list(stage.it.outboxes) == [TWO]
 
 
-def test_a_stranger_that_becomes_a_member_stays(stage: Stage) -> None:
+def test_a_non_member_that_becomes_a_member_is_kept(stage: Stage) -> None:
     assert stage.it.admit(hello(4)) == ""
     stage.it.turn_to([info(1), info(2), info(3), info(4)])
     stage.it.leave(FOUR)
     assert FOUR in stage.it.outboxes
 
 
-def test_who_was_removed_is_not_let_in(stage: Stage) -> None:
+def test_a_removed_replica_is_not_admitted(stage: Stage) -> None:
     assert stage.it.admit(hello(4)) == ""
     stage.removed = (THREE, FOUR)
     stage.it.turn_to([info(1), info(2)])
@@ -95,12 +95,12 @@ def test_who_was_removed_is_not_let_in(stage: Stage) -> None:
     assert stage.it.admit(hello(4)) == "replica 4 was removed from this cluster; shut it down"
 
 
-def test_who_does_not_say_where_it_is_is_not_let_in(stage: Stage) -> None:
+def test_a_replica_that_gives_no_address_is_not_admitted(stage: Stage) -> None:
     assert stage.it.admit(hello(9, "")) == "replica 9 is not a peer of this replica"
     assert stage.it.admit(hello(1)) == "replica 1 is not a peer of this replica"
 
 
-def test_strangers_are_few(stage: Stage) -> None:
+def test_the_number_of_non_members_is_limited(stage: Stage) -> None:
     for number in range(GUESTS_MAX):
         assert stage.it.admit(hello(10 + number)) == ""
     assert stage.it.admit(hello(9)) == "replica 9 is not a peer of this replica"

@@ -40,31 +40,31 @@ def ticked(it: MultiPaxos, count: int) -> MultiPaxos:
     return it
 
 
-def test_who_has_just_started_is_not_willing_and_later_is() -> None:
+def test_a_replica_denies_pre_votes_just_after_startup_and_grants_them_later() -> None:
     it = ticked(core(), 9)
     assert probed(it) == []
     assert probed(ticked(it, 1)) == [Willing(Ballot(9, TWO), 77)]
 
 
-def test_who_hears_a_leader_is_not_willing() -> None:
+def test_a_replica_that_hears_a_leader_denies_pre_votes() -> None:
     it = ticked(core(), 9)
     it.step(Received(THREE, Heartbeat(Ballot(1, THREE), 0, 1)))
     assert probed(ticked(it, 9)) == []
     assert probed(ticked(it, 1)) == [Willing(Ballot(9, TWO), 77)]
 
 
-def test_who_has_just_promised_is_not_willing_to_promise_another() -> None:
+def test_a_replica_that_has_just_promised_denies_pre_votes_to_others() -> None:
     it = ticked(core(), 10)
     it.step(Received(THREE, Prepare(Ballot(1, THREE), 1)))
     assert probed(it) == []
 
 
-def test_leaders_and_candidates_are_not_willing() -> None:
+def test_leaders_and_candidates_deny_pre_votes() -> None:
     assert probed(leader()) == []
     assert probed(candidate()) == []
 
 
-def test_being_willing_binds_nobody() -> None:
+def test_granting_a_pre_vote_is_not_binding() -> None:
     it = ticked(core(), 10)
     before = it.status()
     assert probed(it) == [Willing(Ballot(9, TWO), 77)]
@@ -73,12 +73,12 @@ def test_being_willing_binds_nobody() -> None:
     assert it.status().ballot == Ballot(1, THREE)
 
 
-def test_who_promised_more_says_so() -> None:
+def test_a_replica_that_promised_a_higher_ballot_reports_it() -> None:
     it = ticked(core(PromiseRecord(Ballot(4, ONE))), 10)
     assert probed(it, round_=3) == [Declined(Ballot(4, ONE))]
 
 
-def test_asking_around_takes_no_ballot_however_often() -> None:
+def test_repeated_pre_votes_consume_no_ballot() -> None:
     it = ticked(core(), 1000)
     ready = take(it)
     assert ready.records == ()
@@ -88,7 +88,7 @@ def test_asking_around_takes_no_ballot_however_often() -> None:
     assert it.status().ballot == Ballot(0, ReplicaId(0))
 
 
-def test_a_question_is_repeated_at_once_for_a_while_and_then_seldom() -> None:
+def test_a_pre_vote_is_retried_quickly_at_first_and_then_rarely() -> None:
     it = core(settings=Settings(election_timeout_ticks=30, heartbeat_ticks=5))
     while it.elections.pre_vote_round is None:
         it.step(Tick())
@@ -101,7 +101,7 @@ def test_a_question_is_repeated_at_once_for_a_while_and_then_seldom() -> None:
     assert asked == [1, 2, 3, 4, 5, 10, 15, 20, 25]
 
 
-def test_a_sign_of_life_ends_the_asking() -> None:
+def test_contact_from_the_leader_ends_the_pre_vote() -> None:
     it = core()
     while it.elections.pre_vote_round is None:
         it.step(Tick())
@@ -133,7 +133,7 @@ def test_a_leader_stays_while_a_quorum_answers(answer: Message) -> None:
     "noise",
     [Heard(Ballot(1, TWO), 1), Probe(Ballot(2, TWO), 1), Accepted(Ballot(1, TWO), 1), Fetch(1)],
 )
-def test_a_leader_that_nobody_follows_steps_down_whatever_else_it_hears(noise: Message) -> None:
+def test_a_leader_without_followers_steps_down_despite_other_messages(noise: Message) -> None:
     it = leader()
     it.step(Propose(command(1)))
     take(it)
@@ -146,7 +146,7 @@ def test_a_leader_that_nobody_follows_steps_down_whatever_else_it_hears(noise: M
     assert (hint.leader, hint.ballot) == (None, Ballot(1, ONE))
 
 
-def test_a_campaign_that_comes_to_nothing_is_given_up_and_asked_about_again() -> None:
+def test_a_failed_campaign_is_abandoned_for_a_new_pre_vote() -> None:
     it = ticked(candidate(), 25)
     assert it.role is Role.FOLLOWER
     assert it.status().ballot == Ballot(1, ONE)
@@ -162,7 +162,7 @@ def ticks_until(it: MultiPaxos, role: Role) -> int:
     return ticks
 
 
-def test_a_campaign_after_one_that_was_in_vain_has_twice_as_long() -> None:
+def test_the_campaign_timeout_doubles_after_a_failed_campaign() -> None:
     it = candidate()
     took = []
     for _ in range(3):
@@ -180,7 +180,7 @@ def test_a_campaign_after_one_that_was_in_vain_has_twice_as_long() -> None:
     assert it.status().change.endswith("a campaign may take 80 ticks (0.8 s)")
 
 
-def test_who_promised_something_in_vain_is_loyal_to_the_next_candidate_for_longer() -> None:
+def test_after_promising_a_failed_candidate_a_replica_waits_longer_for_the_next() -> None:
     it = ticked(core(), 10)
     for round_, loyal in ((1, 10), (2, 20), (3, 40)):
         it.step(Received(THREE, Prepare(Ballot(round_, THREE), 1)))
@@ -190,7 +190,7 @@ def test_who_promised_something_in_vain_is_loyal_to_the_next_candidate_for_longe
             it.step(Tick())
 
 
-def test_a_silent_leader_is_missed_as_soon_as_ever() -> None:
+def test_backoff_does_not_delay_detecting_a_silent_leader() -> None:
     """However long a campaign may take: heartbeats wait for no disk."""
     it = ticked(core(), 10)
     it.step(Received(THREE, Prepare(Ballot(1, THREE), 1)))

@@ -33,7 +33,7 @@ def test_a_slot_needs_a_majority() -> None:
     assert votes.is_reached
 
 
-def test_a_batch_takes_what_waits_in_its_order() -> None:
+def test_a_batch_takes_pending_commands_in_order() -> None:
     it = proposals()
     it.pending.extend(command(n) for n in (1, 2, 3))
     batch = it.next_batch(commands_max=2, bytes_max=100)
@@ -49,7 +49,7 @@ def test_a_batch_keeps_its_size_unless_one_command_is_larger() -> None:
     assert not it.pending
 
 
-def test_only_what_waits_for_a_slot_is_withdrawn() -> None:
+def test_only_commands_that_wait_for_a_slot_are_withdrawn() -> None:
     it = proposals()
     it.pending.extend(command(n) for n in (1, 2, 3, 4))
     batch = it.next_batch(commands_max=1, bytes_max=100)
@@ -77,7 +77,7 @@ def test_a_command_waits_for_others_while_a_slot_is_open_until_a_tick_has_passed
     assert not it.may_open(settings, 6), "as many slots as there may be"
 
 
-def test_who_waits_when_a_slot_is_chosen_may_wait_for_those_whom_it_has_answered() -> None:
+def test_pending_commands_may_wait_for_the_clients_that_the_last_slot_answered() -> None:
     settings = Settings(batch_wait_ticks=1)
     it = proposals()
     it.add(command(1), 5)
@@ -107,7 +107,7 @@ def test_proposals_without_an_answer_become_overdue_oldest_first() -> None:
     assert it.overdue(7, 8, 10) == []
 
 
-def test_a_vote_of_who_is_no_member_is_not_counted() -> None:
+def test_a_vote_from_a_non_member_is_not_counted() -> None:
     it = proposals()
     votes = it.open[it.open_slot(Noop(), 0)].votes
     votes.add(MEMBERS[0])

@@ -13,7 +13,7 @@ from gong.node.protocols.parts import parts_of
 from gong.node.protocols.spaxos import SPAXOS
 
 
-def test_those_of_gong_are_found_by_name() -> None:
+def test_built_in_protocols_are_found_by_name() -> None:
     assert [parts_of(find_protocol(name)) for name in PROTOCOLS] == [
         MULTIPAXOS, MDL, EPAXOS, SPAXOS,
     ]  # fmt: skip
@@ -30,7 +30,7 @@ def test_those_of_gong_are_found_by_name() -> None:
         ("gong.node.protocols:PROTOCOLS", "expected a Protocol, found {"),
     ],
 )  # fmt: skip
-def test_what_is_none_is_named(name: str, why: str) -> None:
+def test_an_invalid_protocol_is_named(name: str, why: str) -> None:
     with pytest.raises(UnknownProtocol) as caught:
         find_protocol(name)
     assert why in str(caught.value)

@@ -43,7 +43,7 @@ async def connected() -> AsyncIterator[tuple[trio.SocketStream, trio.SocketStrea
         yield one, other
 
 
-async def test_each_takes_what_arrives_for_it_until_it_has_enough_or_the_end(
+async def test_each_reader_takes_its_data_until_it_is_done_or_reaches_eof(
     has_epoll: bool,
 ) -> None:
     readers = Readers()
@@ -77,7 +77,7 @@ async def test_each_takes_what_arrives_for_it_until_it_has_enough_or_the_end(
     assert ends[1] is False
 
 
-async def test_what_arrives_together_is_taken_between_before_and_after() -> None:
+async def test_data_that_arrives_together_is_read_between_the_before_and_after_hooks() -> None:
     if not HAS_EPOLL:
         pytest.skip("this system has no epoll")
     readers = Readers()
@@ -127,7 +127,7 @@ async def read_three(is_welcome: Callable[[int], bool]) -> list[str]:
     return diary
 
 
-async def test_more_that_is_waited_for_is_read_in_rounds_until_nobody_comes(
+async def test_awaited_input_is_read_in_rounds_until_no_more_arrives(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     if not HAS_EPOLL:
@@ -140,7 +140,7 @@ async def test_more_that_is_waited_for_is_read_in_rounds_until_nobody_comes(
     assert "may not wait" not in diary[:5]
 
 
-async def test_driblets_that_are_waited_for_share_an_end_of_the_round_but_not_all_of_them() -> None:
+async def test_a_limited_number_of_small_reads_share_one_after_hook() -> None:
     if not HAS_EPOLL:
         pytest.skip("this system has no epoll")
     diary: list[str] = []
@@ -162,7 +162,7 @@ async def test_driblets_that_are_waited_for_share_an_end_of_the_round_but_not_al
     assert [len(each) for each in "".join(diary).split()[:3]] == [1, 1 + ROUNDS_MAX, 1 + ROUNDS_MAX]
 
 
-async def test_more_that_keeps_coming_is_not_waited_for_without_end(
+async def test_waiting_for_continuously_arriving_input_is_bounded(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     if not HAS_EPOLL:
@@ -171,7 +171,9 @@ async def test_more_that_keeps_coming_is_not_waited_for_without_end(
     assert (await read_three(lambda _: True))[:4] == ["1", "may not wait", "2", "may not wait"]
 
 
-async def test_an_error_in_taking_is_the_errors_of_whoever_reads_there(has_epoll: bool) -> None:
+async def test_a_callback_error_is_raised_in_the_task_that_reads_the_stream(
+    has_epoll: bool,
+) -> None:
     readers = Readers()
     heard: list[bytes] = []
 
@@ -209,7 +211,7 @@ async def test_a_cancellation_ends_the_reading_and_loses_nothing(has_epoll: bool
     assert taken == [b"later"]
 
 
-async def test_one_that_is_ended_by_another_is_not_read_any_more() -> None:
+async def test_a_reader_ended_by_another_reader_gets_no_more_data() -> None:
     """Both are ready, and whoever comes first cancels the other."""
     if not HAS_EPOLL:
         pytest.skip("this system has no epoll")
@@ -236,7 +238,7 @@ async def test_one_that_is_ended_by_another_is_not_read_any_more() -> None:
 
 
 @pytest.mark.parametrize("goes_on", [True, False])
-async def test_taking_may_cancel_its_own_reading(has_epoll: bool, goes_on: bool) -> None:
+async def test_a_callback_may_cancel_its_own_read(has_epoll: bool, goes_on: bool) -> None:
     readers = Readers()
     taken: list[bytes] = []
     async with readers.open(), connected() as (near, far):
@@ -255,7 +257,7 @@ async def test_taking_may_cancel_its_own_reading(has_epoll: bool, goes_on: bool)
     assert taken == [b"first", b"second"]
 
 
-async def test_an_error_after_a_cancellation_of_ones_own_is_not_lost(has_epoll: bool) -> None:
+async def test_an_error_after_self_cancellation_is_not_lost(has_epoll: bool) -> None:
     readers = Readers()
     async with readers.open(), connected() as (near, far):
         scope = trio.CancelScope()
@@ -269,7 +271,7 @@ async def test_an_error_after_a_cancellation_of_ones_own_is_not_lost(has_epoll: 
             await readers.read(near, take)
 
 
-async def test_taking_may_end_all_readers(has_epoll: bool) -> None:
+async def test_a_callback_may_end_all_readers(has_epoll: bool) -> None:
     """As a client does whose answer was the last that it wanted."""
     readers = Readers()
     taken: list[bytes] = []
@@ -290,7 +292,7 @@ async def test_taking_may_end_all_readers(has_epoll: bool) -> None:
 
 
 @pytest.mark.parametrize("goes_on", [True, False])
-async def test_taking_may_close_its_own_stream(has_epoll: bool, goes_on: bool) -> None:
+async def test_a_callback_may_close_its_own_stream(has_epoll: bool, goes_on: bool) -> None:
     readers = Readers()
     async with readers.open(), connected() as (near, far):
 
@@ -306,7 +308,7 @@ async def test_taking_may_close_its_own_stream(has_epoll: bool, goes_on: bool) -
             assert await readers.read(near, take)
 
 
-async def test_a_closed_streams_number_may_be_that_of_the_next_one() -> None:
+async def test_the_descriptor_of_a_closed_stream_may_be_reused() -> None:
     """Whoever was closed by another's taking must not read what comes for the new one."""
     if not HAS_EPOLL:
         pytest.skip("this system has no epoll")
@@ -373,7 +375,7 @@ async def test_a_broken_connection_and_a_closed_stream(has_epoll: bool) -> None:
             await readers.read(near, lambda _: True)
 
 
-async def test_a_chunk_at_a_time_so_that_nobody_waits_for_one_who_sends_without_end() -> None:
+async def test_reading_one_chunk_at_a_time_keeps_a_flood_from_starving_other_streams() -> None:
     readers = Readers()
     sizes: list[int] = []
 

@@ -88,7 +88,7 @@ def test_a_query_begins_a_round_unless_one_is_on_its_way(*, confirmed: bool) -> 
     assert not it.wants_round, "the query has its round"
 
 
-def test_what_waits_is_handed_out_once_to_be_refused() -> None:
+def test_waiting_queries_are_handed_out_once_to_be_refused() -> None:
     it = reads()
     it.add(query(1), 1)
     it.begin_round()

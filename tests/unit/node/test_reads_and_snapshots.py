@@ -59,7 +59,7 @@ def confirm(it: MultiPaxos) -> list[Query]:
     return [query for ready in settle(it) for query in ready.reads]
 
 
-def test_a_query_waits_for_what_is_chosen_behind_the_truncated_slots() -> None:
+def test_a_query_waits_for_chosen_slots_after_the_truncated_ones() -> None:
     """The acceptor knows slot 4 to be chosen, has truncated 3, and reports 4 and 5."""
     it = candidate()
     reported = (Entry(4, OLD, NOTHING), Entry(5, OLD, NOTHING))

@@ -31,7 +31,7 @@ def test_a_removal_waits_for_open_slots_and_for_one_of_this_leader() -> None:
     assert it.plan is None, "it is proposed once"
 
 
-def test_a_newcomer_has_to_be_nearly_there_first() -> None:
+def test_a_newcomer_must_be_nearly_caught_up_first() -> None:
     it, plan = planned(Add(INFOS[3]), Clock())
     assert it.newcomers == (INFOS[3],)
     it.hear(ReplicaId(4), 5)
@@ -53,7 +53,7 @@ def test_a_newcomer_that_takes_too_long_is_given_up() -> None:
     assert it.newcomers == ()
 
 
-def test_a_change_that_is_proposed_is_under_way_until_it_is_adopted() -> None:
+def test_a_proposed_change_is_in_progress_until_it_is_adopted() -> None:
     it = Reconfiguration(settings=SETTINGS, clock=Clock(), outbox=Outbox())
     it.note_proposal(7, Members(INFOS, ()))
     assert it.newcomers == INFOS

@@ -28,14 +28,14 @@ def started(disk: FakeDisk, members: tuple[ReplicaInfo, ...], *, lost_disk: bool
     return saved
 
 
-def test_a_file_that_is_edited_changes_nothing_that_was_written_down() -> None:
+def test_editing_the_config_does_not_change_the_persisted_members() -> None:
     disk = FakeDisk()
     assert started(disk, MEMBERS).records == (BeginRecord(MEMBERS),)
     disk.crash()
     assert started(disk, MEMBERS[:1]).records == (BeginRecord(MEMBERS),)
 
 
-def test_who_began_to_join_goes_on_joining_also_without_being_told() -> None:
+def test_a_joining_replica_keeps_joining_without_the_flag() -> None:
     disk = FakeDisk()
     check_joined(started(disk, ()))
     disk.crash()
@@ -44,11 +44,11 @@ def test_who_began_to_join_goes_on_joining_also_without_being_told() -> None:
     check_joined(saved)
 
 
-def test_who_began_as_a_member_cannot_join() -> None:
+def test_a_replica_that_started_as_a_member_cannot_join() -> None:
     disk = FakeDisk()
     with pytest.raises(StorageError, match="without --join"):
         check_joined(started(disk, MEMBERS))
 
 
-def test_who_lost_its_disk_has_not_begun() -> None:
+def test_a_replica_that_lost_its_disk_starts_with_only_a_rejoin_record() -> None:
     assert started(FakeDisk(), MEMBERS, lost_disk=True).records == (RejoinRecord(),)

@@ -73,7 +73,7 @@ async def test_an_old_copy_is_noticed_by_the_replica_itself(journal: Path) -> No
 
 
 @pytest.mark.parametrize("length", [87, 512, 700])
-async def test_what_stood_there_is_written_over_however_long_it_was(
+async def test_previous_contents_are_overwritten_regardless_of_length(
     journal: Path, length: int
 ) -> None:
     path = journal.parent.with_name("heard-1")
@@ -90,12 +90,12 @@ async def test_what_stood_there_is_written_over_however_long_it_was(
         life(journal, upto(8))
 
 
-async def test_a_lost_disk_is_no_old_copy(journal: Path) -> None:
+async def test_a_lost_disk_is_not_taken_for_a_rollback(journal: Path) -> None:
     await vote(journal, 7)
     life(journal, None)
 
 
-async def test_whoever_begins_a_journal_knows_of_nothing(journal: Path) -> None:
+async def test_starting_a_new_journal_removes_the_guard_file(journal: Path) -> None:
     """The cluster may be another one, in the same place."""
     await vote(journal, 7)
     wipe(journal)
@@ -103,13 +103,13 @@ async def test_whoever_begins_a_journal_knows_of_nothing(journal: Path) -> None:
 
 
 @pytest.mark.parametrize("damage", [b"", b"\0" * 99, b"00000000 {}"])
-async def test_a_damaged_file_accuses_nobody(journal: Path, damage: bytes) -> None:
+async def test_a_damaged_guard_file_reports_no_rollback(journal: Path, damage: bytes) -> None:
     await vote(journal, 7)
     path = journal.parent.with_name("heard-1")
     path.write_bytes(damage)
     life(journal, upto(6))
 
 
-async def test_another_cluster_is_none_of_its_business(journal: Path) -> None:
+async def test_a_guard_file_of_another_cluster_is_ignored(journal: Path) -> None:
     await vote(journal, 7)
     life(journal, upto(6), owner="other")

@@ -42,7 +42,7 @@ def reminders(proc: Path, *, ran: float, waited: float, idle: float) -> int:
 
 
 @pytest.mark.slow
-def test_who_waits_on_a_full_machine_is_reminded_of(tmp_path: Path) -> None:
+def test_a_starved_process_on_a_busy_machine_triggers_scheduler_wakeups(tmp_path: Path) -> None:
     assert reminders(tmp_path, ran=0.01, waited=0.9, idle=0) > 0
 
 
@@ -52,7 +52,9 @@ def test_who_waits_on_a_full_machine_is_reminded_of(tmp_path: Path) -> None:
     [(0.01, 0, 0), (0.01, 0.9, 50), (50, 0.9, 0)],
     ids=["does not wait", "a processor is free", "wants more than its share"],
 )
-def test_others_are_not(ran: float, waited: float, idle: float, tmp_path: Path) -> None:
+def test_no_wakeups_occur_unless_the_process_is_starved_on_a_busy_machine(
+    ran: float, waited: float, idle: float, tmp_path: Path
+) -> None:
     assert reminders(tmp_path, ran=ran, waited=waited, idle=idle) == 0
 
 

@@ -150,7 +150,7 @@ async def test_a_leader_that_stops_hands_over_first(
         replicas.cancel_scope.cancel()
 
 
-async def test_a_leader_that_nobody_can_replace_stops_after_an_election_timeout(
+async def test_a_leader_without_a_successor_stops_after_an_election_timeout(
     network: FakeNetwork, autojump_clock: MockClock, tmp_path: Path
 ) -> None:
     settings, disk = config(tmp_path), FakeDisk()
@@ -326,7 +326,7 @@ async def test_an_address_that_is_taken_is_a_configuration_error_and_frees_the_j
     disk.open(settings.journal_path(ONE)).close()
 
 
-async def test_an_error_in_the_block_stops_the_replica_and_comes_out_bare(
+async def test_an_error_in_the_block_stops_the_replica_and_propagates_unwrapped(
     network: FakeNetwork, tmp_path: Path
 ) -> None:
     with pytest.raises(ZeroDivisionError):
@@ -335,7 +335,7 @@ async def test_an_error_in_the_block_stops_the_replica_and_comes_out_bare(
     assert network.listeners == {}
 
 
-async def test_a_disk_that_fails_in_a_turn_of_the_reader_ends_the_replica_bare(
+async def test_a_disk_failure_in_a_reader_turn_stops_the_replica_with_an_unwrapped_error(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """On real sockets, with a disk so quick that the one task that reads also saves."""

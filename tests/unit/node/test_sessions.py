@@ -60,7 +60,7 @@ def test_a_request_is_executed_once_and_answered_each_time() -> None:
     assert it.inner.bodies == [b"x"]
 
 
-def test_a_copy_in_the_same_slot_is_a_copy_too() -> None:
+def test_a_duplicate_in_the_same_slot_is_detected() -> None:
     it = Machine()
     session = it.open()
     it.execute(command(session, 1), command(session, 1))
@@ -109,7 +109,7 @@ def test_results_that_the_client_has_are_forgotten() -> None:
     assert list(it.machine._sessions[session].results) == [49]
 
 
-def test_an_older_word_about_answers_brings_nothing_back() -> None:
+def test_an_older_acknowledgement_does_not_revive_expired_requests() -> None:
     it = Machine()
     session = it.open()
     it.execute(command(session, 3, answered=2))
@@ -158,7 +158,7 @@ class Echo(KeyValueStore):
         return body
 
 
-def test_results_that_nobody_takes_cost_their_session_and_nobody_else_s() -> None:
+def test_unacknowledged_results_evict_only_their_own_session() -> None:
     """A client that reads large values and never says so must not fill every replica."""
     it = Machine()
     it.machine = SessionedStateMachine(Echo(), result_bytes_max=1000)
@@ -192,7 +192,7 @@ def test_a_result_that_takes_the_place_of_another_one_counts_with_its_own_length
     assert isinstance(it.execute(command(session, 6, answered=5)), Expired), "it kept too much"
 
 
-def test_a_copy_that_says_more_about_answers_is_a_copy_too() -> None:
+def test_a_duplicate_with_a_newer_acknowledgement_is_still_a_duplicate() -> None:
     it = Machine()
     session = it.open()
     it.execute(command(session, 1))
@@ -201,7 +201,7 @@ def test_a_copy_that_says_more_about_answers_is_a_copy_too() -> None:
     assert len(it.inner.bodies) == 2
 
 
-def test_an_answer_is_told_before_the_next_command_is_executed() -> None:
+def test_a_response_is_emitted_before_the_next_command_is_executed() -> None:
     """A slot may ask for a large value often; all the answers at once need not be in memory."""
     it = Machine()
     session = it.open()

@@ -135,7 +135,7 @@ def recovered(disk: SimulatedDisk, truncated_upto: int) -> int:
     return snapshot.slot
 
 
-def test_a_newer_snapshot_makes_the_older_one_go() -> None:
+def test_a_newer_snapshot_removes_the_older_one() -> None:
     disk = saved_disk(3, 5)
     assert slots_in(disk, DIRECTORY) == [5]
     assert recovered(disk, truncated_upto=5) == 5
@@ -155,28 +155,28 @@ def test_a_damaged_snapshot_is_refused() -> None:
         recovered(disk, truncated_upto=0)
 
 
-def test_an_older_snapshot_serves_for_a_damaged_one_if_the_log_behind_it_is_there() -> None:
+def test_an_older_snapshot_replaces_a_damaged_one_if_the_log_after_it_exists() -> None:
     disk = saved_disk(3, 5, keep=True)
     damage(disk, 5)
     assert recovered(disk, truncated_upto=2) == 3
     assert slots_in(disk, DIRECTORY) == [3]
 
 
-def test_an_older_snapshot_does_not_serve_if_the_log_behind_it_is_gone() -> None:
+def test_an_older_snapshot_is_not_used_if_the_log_after_it_is_gone() -> None:
     disk = saved_disk(3, 5, keep=True)
     damage(disk, 5)
     with pytest.raises(CorruptRecord):
         recovered(disk, truncated_upto=4)
 
 
-def test_a_log_that_begins_behind_every_snapshot_is_refused() -> None:
+def test_a_log_that_begins_after_every_snapshot_is_rejected() -> None:
     with pytest.raises(StorageError, match=r"after slot 6.* newest ends at slot 5"):
         recovered(saved_disk(5), truncated_upto=6)
     with pytest.raises(StorageError, match="there is none"):
         recovered(SimulatedDisk(Stream(1)), truncated_upto=6)
 
 
-def test_what_was_not_finished_is_removed() -> None:
+def test_unfinished_snapshots_are_removed() -> None:
     disk = saved_disk(3)
     disk.open(path_of(DIRECTORY, 9).with_suffix(".new")).append(b"half")
     disk.sync_directory(DIRECTORY)
@@ -217,7 +217,7 @@ def test_chunks_put_together_are_the_snapshot() -> None:
     assert whole == Snapshot(7, bytes(range(100)))
 
 
-def test_who_reads_an_older_snapshot_may_finish_and_who_begins_gets_the_newest() -> None:
+def test_a_download_of_an_older_snapshot_may_finish_and_a_new_one_gets_the_newest() -> None:
     shelf = Shelf(Snapshot(7, b"old" * 20))
     first = shelf.chunk(None, 30, now=0)
     assert first is not None
@@ -230,14 +230,14 @@ def test_who_reads_an_older_snapshot_may_finish_and_who_begins_gets_the_newest()
     assert (begins.slot, begins.offset) == (9, 0)
 
 
-def test_who_asks_for_a_snapshot_that_is_gone_begins_with_the_newest() -> None:
+def test_a_request_for_a_removed_snapshot_restarts_with_the_newest() -> None:
     shelf = Shelf(Snapshot(9, b"new" * 20))
     chunk = shelf.chunk(FetchChunk(7, 1234, 30), 30, now=0)
     assert chunk is not None
     assert (chunk.slot, chunk.offset) == (9, 0)
 
 
-def test_a_snapshot_that_is_not_what_was_announced_is_none() -> None:
+def test_a_snapshot_that_differs_from_its_announcement_is_rejected() -> None:
     chunk = Chunk(slot=7, size=3, checksum=1, offset=0, data=b"abc")
     download = Download(chunk, now=0)
     download.add(chunk, now=0)
@@ -245,7 +245,7 @@ def test_a_snapshot_that_is_not_what_was_announced_is_none() -> None:
 
 
 @pytest.mark.parametrize(("offset", "data"), [(0, b""), (2, b"abc")])
-def test_a_chunk_beyond_the_size_that_it_names_is_no_message(offset: int, data: bytes) -> None:
+def test_a_chunk_beyond_its_declared_size_is_invalid(offset: int, data: bytes) -> None:
     with pytest.raises(ValueError, match="of 4"):
         Chunk(slot=7, size=4, checksum=1, offset=offset, data=data)
 

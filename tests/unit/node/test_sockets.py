@@ -57,12 +57,12 @@ def never(data: bytes) -> bool:
     raise AssertionError(data)
 
 
-def test_nothing_to_read_ends_nothing(pair: Pair) -> None:
+def test_a_spurious_wakeup_does_not_end_the_read(pair: Pair) -> None:
     near, _ = pair
     assert read(near.fileno(), Reader(near.fileno, never)) == []
 
 
-def test_what_has_arrived_is_taken_in_chunks(pair: Pair) -> None:
+def test_received_data_is_read_in_chunks(pair: Pair) -> None:
     near, far = pair
     sent = bytes(range(251)) * 400
     taken: list[bytes] = []
@@ -91,7 +91,7 @@ def test_an_end_and_a_reset_are_told_apart(pair: Pair) -> None:
     assert read(near.fileno(), Reader(near.fileno, never)) == [False]
 
 
-def test_a_number_that_is_somebody_elses_by_now_is_not_read(pair: Pair) -> None:
+def test_a_reused_descriptor_is_not_read(pair: Pair) -> None:
     near, far = pair
     far.sendall(b"for the new one")
     wait_readable(near)
@@ -99,7 +99,7 @@ def test_a_number_that_is_somebody_elses_by_now_is_not_read(pair: Pair) -> None:
     assert near.recv(99) == b"for the new one"
 
 
-def test_what_taking_raises_is_handed_on_with_where_it_came_from(pair: Pair) -> None:
+def test_a_callback_exception_is_passed_on_with_its_origin(pair: Pair) -> None:
     near, far = pair
     far.sendall(b"x")
     wait_readable(near)

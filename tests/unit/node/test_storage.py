@@ -98,7 +98,7 @@ async def test_a_message_leaves_once_its_record_is_durable() -> None:
 
 
 @pytest.mark.parametrize("gives_way", [False, True])
-async def test_a_replica_that_shares_its_process_lets_others_go_before_it_stands_still(
+async def test_a_replica_that_shares_its_process_yields_before_a_blocking_sync(
     monkeypatch: pytest.MonkeyPatch, *, gives_way: bool
 ) -> None:
     monkeypatch.setattr(storage._Pace, "is_quick", True)
@@ -118,7 +118,7 @@ async def test_a_disk_has_a_thread_also_when_all_others_wait_for_something_else(
             await stage.wait_released(1)
 
 
-async def test_what_waits_together_shares_one_sync_and_leaves_in_order() -> None:
+async def test_queued_work_shares_one_sync_and_is_released_in_order() -> None:
     stage = Stage()
     for number in range(1, 51):
         stage.submit(work(number))
@@ -166,7 +166,7 @@ async def test_a_message_without_records_still_waits_for_earlier_ones() -> None:
     assert stage.syncs == 1
 
 
-async def test_what_finds_no_space_waits_for_it_and_nothing_overtakes_it(
+async def test_a_write_waits_for_disk_space_and_is_not_overtaken(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(storage, "LOOK_AGAIN_S", 0.05)  # of real time, which threads take
@@ -182,7 +182,7 @@ async def test_what_finds_no_space_waits_for_it_and_nothing_overtakes_it(
         assert stage.survivors() == [promise(1), promise(2)]
 
 
-async def test_who_stops_while_the_disk_is_full_lets_nothing_go() -> None:
+async def test_stopping_while_the_disk_is_full_releases_no_messages() -> None:
     stage = Stage()
     stage.disk.fail_next("append", errno.ENOSPC, written_bytes=3)
     stage.submit(work(1))
@@ -193,7 +193,7 @@ async def test_who_stops_while_the_disk_is_full_lets_nothing_go() -> None:
 
 
 @pytest.mark.parametrize("operation", ["append", "sync"])
-async def test_a_disk_that_fails_ends_the_stage_and_nothing_is_let_go(
+async def test_a_disk_failure_ends_the_stage_and_releases_no_messages(
     operation: Operation,
 ) -> None:
     stage = Stage()
@@ -205,7 +205,7 @@ async def test_a_disk_that_fails_ends_the_stage_and_nothing_is_let_go(
     assert stage.released == []
 
 
-async def test_what_was_let_go_before_the_disk_failed_survives() -> None:
+async def test_work_released_before_the_disk_failed_survives() -> None:
     stage = Stage()
     with pytest.RaisesGroup(StorageError):
         await first_good_then_bad(stage)
@@ -233,9 +233,7 @@ def test_a_journal_that_failed_once_is_unusable() -> None:
             journal.sync()
 
 
-async def test_who_dies_before_saving_has_saved_nothing_and_who_dies_after_has_told_nobody() -> (
-    None
-):
+async def test_a_crash_before_persisting_stores_nothing_and_a_crash_after_sends_nothing() -> None:
     kept: dict[str, list[Any]] = {}
     for place in ("before-save", "after-save"):
 
@@ -260,7 +258,7 @@ class _Died(Exception):
     """In the place of SIGKILL."""
 
 
-async def test_a_cancellation_does_not_hide_what_the_disk_said() -> None:
+async def test_a_cancellation_does_not_hide_a_disk_error() -> None:
     """The driver notices that the stage has ended, fails too, and the stage is cancelled."""
     stage = Stage()
     stage.submit(work(1))

@@ -37,7 +37,7 @@ async def test_ticks_missed_while_the_process_stood_still_do_not_arrive_in_a_bur
         nursery.cancel_scope.cancel()
 
 
-async def test_a_tick_that_somebody_takes_is_not_posted_and_the_next_one_comes_an_interval_later(
+async def test_a_polled_tick_is_not_posted_and_the_next_comes_an_interval_later(
     autojump_clock: MockClock,
 ) -> None:
     inbox: Inbox[Tick] = Inbox()
@@ -55,7 +55,9 @@ async def test_a_tick_that_somebody_takes_is_not_posted_and_the_next_one_comes_a
         nursery.cancel_scope.cancel()
 
 
-async def test_whoever_is_always_there_takes_all_ticks(autojump_clock: MockClock) -> None:
+async def test_constant_polling_neither_loses_nor_duplicates_ticks(
+    autojump_clock: MockClock,
+) -> None:
     inbox: Inbox[Tick] = Inbox()
     ticker = Ticker(0.1)
     assert ticker.due() is None

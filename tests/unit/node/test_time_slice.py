@@ -27,6 +27,6 @@ def test_a_replica_gets_short_slices_and_stays_as_nice_as_it_was() -> None:
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
-def test_where_another_policy_was_chosen_nothing_is_asked_for() -> None:
+def test_no_time_slice_is_requested_under_another_scheduling_policy() -> None:
     batch = "os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0)); os.nice(19)"
     assert in_a_process(batch) == "False True 19\n"

@@ -31,7 +31,7 @@ def test_a_good_certificate_is_taken(tmp_path: Path) -> None:
     assert of_replica(good(tmp_path)).contexts().peers is not None
 
 
-def test_also_by_a_python_that_does_not_know_the_quickest_group(
+def test_a_certificate_is_accepted_if_python_lacks_the_fastest_key_exchange_group(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As that of Debian 12."""
@@ -106,7 +106,7 @@ def without_its_chain(place: Path) -> Files:
         ),
     ],
 )  # fmt: skip
-def test_a_mistake_is_told_at_the_start_with_its_file(
+def test_a_credentials_error_is_reported_at_startup_with_its_file(
     tmp_path: Path, make: Callable[[Path], Files], file: str, sentence: str
 ) -> None:
     with pytest.raises(ConfigError) as caught:

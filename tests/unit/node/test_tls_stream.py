@@ -56,7 +56,7 @@ async def both(
 
 
 @pytest.mark.parametrize("seed", range(3))
-async def test_whatever_the_system_takes_arrives_once_and_in_order(
+async def test_data_arrives_once_and_in_order_despite_partial_writes(
     tmp_path: Path, seed: int
 ) -> None:
     random = Random(seed)
@@ -114,7 +114,7 @@ def without_certificate(place: Path) -> Trust:
         (without_certificate, "requires a certificate, and this side has none", "no certificate"),
     ],
 )
-async def test_who_is_refused_hears_it_before_it_has_said_anything(
+async def test_a_rejected_peer_gets_the_error_before_it_sends_anything(
     tmp_path: Path, make: Callable[[Path], Trust], it_hears: str, server_says: str
 ) -> None:
     async def call(stream: trio.SocketStream) -> None:
@@ -181,7 +181,7 @@ async def test_a_certificate_speaks_for_its_own_replica_alone(tmp_path: Path) ->
     assert names == ["replica-2.bank"]
 
 
-async def test_who_speaks_without_tls_is_told_so_without(tmp_path: Path) -> None:
+async def test_a_plaintext_peer_gets_a_plaintext_error(tmp_path: Path) -> None:
     async def call(stream: trio.SocketStream) -> None:
         async with stream:
             await stream.send_all(b"\x89gng and more")
@@ -196,7 +196,7 @@ async def test_who_speaks_without_tls_is_told_so_without(tmp_path: Path) -> None
     await both(server(tmp_path), serve, call)
 
 
-async def test_where_anybody_may_come_who_speaks_without_tls_is_served(tmp_path: Path) -> None:
+async def test_a_plaintext_peer_is_served_if_tls_is_optional(tmp_path: Path) -> None:
     async def call(stream: trio.SocketStream) -> None:
         async with stream:
             await stream.send_all(b"hello")

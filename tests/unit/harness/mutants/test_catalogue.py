@@ -27,13 +27,13 @@ _LISTED = [
 ]
 
 
-def test_every_number_of_the_design_is_planted_once_or_harmless() -> None:
+def test_every_bug_in_the_design_has_one_mutant_or_is_harmless() -> None:
     planted = [bug.number for bug in MUTANTS.values()]
     assert len(planted) == len(set(planted))
     assert {*planted, *(name.split()[0] for name in HARMLESS)} == set(_LISTED)
 
 
-def test_every_planted_bug_replaces_something_and_says_what_is_removed() -> None:
+def test_every_mutant_overrides_something_and_describes_the_removed_rule() -> None:
     for name, bug in MUTANTS.items():
         assert bug.name == name
         assert bug != Mutant(

@@ -170,7 +170,7 @@ def test_there_is_a_script_for_every_client_with_a_bug() -> None:
 
 
 @pytest.mark.parametrize("name", SCRIPTS)
-def test_the_checker_refuses_the_record_of(name: str) -> None:
+def test_the_checker_rejects_the_history_of_each_buggy_client(name: str) -> None:
     client = MUTANTS[name].client
     assert client is not None
     assert verdict(name, client) is VerdictKind.NOT_LINEARIZABLE

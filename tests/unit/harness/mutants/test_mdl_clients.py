@@ -19,7 +19,7 @@ def answered_early(client: type[SessionClient]) -> Desk:
     return desk
 
 
-def test_an_answer_out_of_turn() -> None:
+def test_only_the_mutant_delivers_a_response_out_of_order() -> None:
     assert answered_early(SessionClient).outcomes() == {1: Invocation, 2: Invocation}
     assert answered_early(ReturnAsTheyArrive).outcomes() == {1: Invocation, 2: Ok}
 
@@ -34,7 +34,7 @@ def numbers_after_a_break(client: type[SessionClient]) -> list[int]:
     return [request.number for _, request in desk.sent]
 
 
-def test_a_number_that_was_used() -> None:
+def test_only_the_mutant_reuses_a_request_number() -> None:
     assert numbers_after_a_break(SessionClient) == [3]
     assert numbers_after_a_break(NumberFromOneAgain) == [1]
     desk = Desk(NumberFromOneAgain)
@@ -47,7 +47,7 @@ def test_a_number_that_was_used() -> None:
     assert desk.outcomes() == {1: Ok, 2: Ok}, "what it was told of number 1 it takes for number 2"
 
 
-def test_a_session_that_failed_is_used_again() -> None:
+def test_only_the_mutant_reuses_a_failed_session() -> None:
     for client, goes_on in ((SessionClient, False), (GoOnAfterFailure, True)):
         desk = Desk(client)
         desk.begin(Append("a", "1"))

@@ -45,7 +45,7 @@ def test_a_shape_names_each_link_once_and_is_the_same_for_the_same_seed(
     assert len(drawn) > 1 or (size == 2 and name in {"one", "half", "ring", "bridge"})
 
 
-def test_a_node_that_is_alone_reaches_nobody_and_the_others_each_other() -> None:
+def test_an_isolated_node_reaches_no_peer_and_the_others_stay_connected() -> None:
     reached = _reached(alone(2, [1, 2, 3]), [1, 2, 3])
     assert reached == {1: {1, 3}, 2: {2}, 3: {1, 3}}
 
@@ -76,7 +76,7 @@ def test_in_a_ring_each_node_sees_another_majority(size: int) -> None:
     assert len(set(reached.values())) == size
 
 
-def test_a_one_way_cut_goes_one_way_and_takes_either() -> None:
+def test_a_one_way_cut_blocks_a_single_direction_which_can_be_either() -> None:
     nodes = [1, 2, 3]
     directions = set()
     for seed in SEEDS:

@@ -159,7 +159,7 @@ async def test_a_cut_of_a_direction_holds_it_in_connections_of_either_side() -> 
         assert await _read(there, 8) == await _read(back, 8) == b"question"
 
 
-async def test_nobody_connects_over_a_cut_link() -> None:
+async def test_no_connection_crosses_a_cut_link() -> None:
     async with _proxies() as (network, callers), _echo() as port:
         (await callers.connect(network.way(CLIENTS, 1, port))).socket.close()
         network.cut(1, CLIENTS)
@@ -227,7 +227,7 @@ async def test_no_byte_of_a_long_stream_is_lost_while_links_are_cut_and_healed(
 
 
 @pytest.mark.parametrize("delay_s", [0.0, 0.001])
-async def test_who_does_not_read_makes_the_sender_wait(delay_s: float) -> None:
+async def test_a_receiver_that_does_not_read_blocks_the_sender(delay_s: float) -> None:
     async with _proxies() as (network, callers):
         network.slow(1, 2, delay_s=delay_s)
         with socket.create_server(("127.0.0.1", 0)) as lazy:
@@ -278,7 +278,7 @@ async def test_a_reset_of_one_end_reaches_the_other() -> None:
                 await stream.receive_some()
 
 
-async def test_a_reset_is_never_taken_for_an_end_whoever_speaks_meanwhile() -> None:
+async def test_a_reset_is_never_taken_for_eof_whichever_side_is_sending() -> None:
     async with _proxies() as (network, callers):
         with socket.create_server(("127.0.0.1", 0)) as listener:
             way = network.way(1, 2, listener.getsockname()[1])
@@ -293,7 +293,7 @@ async def test_a_reset_is_never_taken_for_an_end_whoever_speaks_meanwhile() -> N
                     await stream.receive_some()
 
 
-async def test_a_port_refuses_while_nobody_listens_behind_it() -> None:
+async def test_a_port_refuses_connections_while_its_target_has_no_listener() -> None:
     async with _proxies() as (network, callers):
         async with _echo() as port:
             way = network.way(CLIENTS, 1, port)
@@ -350,7 +350,7 @@ async def test_an_error_in_the_block_comes_out_as_it_is() -> None:
             raise ZeroDivisionError
 
 
-async def test_what_a_network_cannot_do_it_refuses() -> None:
+async def test_a_network_rejects_unsupported_faults() -> None:
     async with _proxies() as (network, _):
         assert network.abilities == {Ability.CUT, Ability.SLOW, Ability.BREAK}
         with pytest.raises(NotImplementedError, match="1 → 2"):

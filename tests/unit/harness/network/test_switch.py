@@ -41,7 +41,7 @@ class _Played:
         return [_number(packet) for _, packet in self.arrived]
 
 
-def test_a_sound_line_delivers_each_packet_at_once_to_its_target_only() -> None:
+def test_a_healthy_link_delivers_each_packet_at_once_to_its_target_only() -> None:
     played = _Played()
     assert played.send(10) == list(range(10))
     assert played.send(3, 0, 2) == [0, 1, 2]
@@ -61,7 +61,7 @@ def test_a_cut_goes_one_way_until_it_heals() -> None:
     assert played.switch.hits == 5
 
 
-def test_after_a_cut_each_connection_hears_at_once_what_was_said_last() -> None:
+def test_healing_delivers_the_last_blocked_packet_of_each_connection_at_once() -> None:
     played = _Played()
     played.switch.cut(1, 2)
     for number in range(3):
@@ -104,7 +104,7 @@ def test_a_slow_line_keeps_the_order_and_the_time() -> None:
 
 
 @pytest.mark.parametrize(("lose", "duplicate"), [(0.3, 0.0), (0.0, 0.3)])
-def test_so_large_a_share_is_lost_or_sent_twice_always_the_same_for_a_seed(
+def test_loss_and_duplication_match_their_rates_and_are_fixed_by_the_seed(
     lose: float, duplicate: float
 ) -> None:
     runs = []
@@ -120,7 +120,7 @@ def test_so_large_a_share_is_lost_or_sent_twice_always_the_same_for_a_seed(
     assert runs[0] == runs[1] != runs[2]
 
 
-def test_what_happens_on_one_line_does_not_depend_on_the_others() -> None:
+def test_links_are_independent_of_each_other() -> None:
     quiet, busy = _Played(), _Played()
     for played in (quiet, busy):
         played.switch.disturb(1, 2, 0.5, 0.0, 0.0)
@@ -129,7 +129,7 @@ def test_what_happens_on_one_line_does_not_depend_on_the_others() -> None:
     assert quiet.send(100) == busy.send(100)
 
 
-def test_later_packets_pass_one_that_steps_aside_and_none_is_lost() -> None:
+def test_later_packets_overtake_a_delayed_packet_and_none_is_lost() -> None:
     played = _Played()
     played.switch.disturb(1, 2, 0.0, 0.0, 0.2)
     arrived = played.send(100)
@@ -137,7 +137,7 @@ def test_later_packets_pass_one_that_steps_aside_and_none_is_lost() -> None:
     assert sorted(arrived) == list(range(100))
 
 
-def test_both_ends_of_a_broken_connection_are_told_and_new_ones_are_welcome() -> None:
+def test_both_ends_of_a_broken_connection_are_reset_and_new_connections_work() -> None:
     played = _Played()
     played.switch.take(1, _packet(1, 2), 0.0)
     played.switch.take(2, _packet(2, 1), 0.0)
@@ -163,7 +163,7 @@ def test_both_ends_of_a_broken_connection_are_told_and_new_ones_are_welcome() ->
     assert played.send(1, 0, 2) == [0]
 
 
-def test_who_is_behind_a_cut_does_not_hear_that_a_connection_broke() -> None:
+def test_a_reset_does_not_cross_a_cut() -> None:
     played = _Played()
     played.switch.take(1, _packet(1, 2), 0.0)
     played.switch.take(2, _packet(2, 1), 0.0)
@@ -189,7 +189,7 @@ def _sum(data: bytes) -> int:
 
 
 @pytest.mark.parametrize("packet", [b"\x60" + bytes(47), _packet(1, 9), _packet(1, 1)])
-def test_what_is_for_nobody_here_is_dropped(packet: bytes) -> None:
+def test_a_packet_for_an_unknown_address_is_dropped(packet: bytes) -> None:
     played = _Played()
     played.switch.take(1, packet, 0.0)
     assert played.arrived == []

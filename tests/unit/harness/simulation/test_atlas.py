@@ -23,7 +23,7 @@ def test_at_most_a_minority_is_damaged(replicas: int, most: int) -> None:
     assert len(atlas.damaged) == most
 
 
-def test_a_restart_proves_that_what_passes_has_passed_and_heals_no_flipped_bit() -> None:
+def test_a_restart_clears_transient_faults_but_not_a_flipped_bit() -> None:
     atlas = Atlas((1, 2, 3))
     atlas.struck(1, Kind.FAIL_FSYNC)
     assert atlas.may_refuse(1)
@@ -58,7 +58,7 @@ def test_while_members_change_both_groups_keep_a_quorum() -> None:
     assert not atlas.allows(7), "it is no member"
 
 
-def test_the_disk_of_who_was_removed_may_be_lost_when_it_was_damaged_before() -> None:
+def test_an_already_damaged_disk_of_a_removed_replica_may_be_lost() -> None:
     atlas = Atlas((1, 2, 3))
     atlas.struck(3, Kind.FAIL_FSYNC)
     atlas.turn_to((1, 2))

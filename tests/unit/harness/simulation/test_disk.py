@@ -41,7 +41,7 @@ def test_a_reader_sees_what_a_crash_would_lose() -> None:
     assert disk.effects == {"lost-write": 1}
 
 
-def test_what_is_synced_survives() -> None:
+def test_synced_data_survives_a_crash() -> None:
     disk = new_disk()
     file = new_file(disk, synced=b"0123456789")
     file.truncate(4)
@@ -91,7 +91,7 @@ def test_a_later_write_may_survive_an_earlier_one_in_the_same_file_and_in_anothe
     assert len(other) == 8
 
 
-def test_the_fate_of_a_write_depends_on_nothing_that_was_done_before_but_its_place() -> None:
+def test_the_fate_of_a_write_depends_on_its_position_and_not_on_earlier_crashes() -> None:
     fates = []
     for earlier_crash in (False, True):
         disk = new_disk(5)
@@ -108,7 +108,7 @@ def test_the_fate_of_a_write_depends_on_nothing_that_was_done_before_but_its_pla
     assert fates[0] == fates[1]
 
 
-def test_equal_draws_make_equal_disks_and_others_other_salts() -> None:
+def test_equal_seeds_give_equal_disks_and_different_seeds_give_different_salts() -> None:
     assert new_disk(1).salt() == new_disk(1).salt()
     disk = new_disk(1)
     assert len({disk.salt(), disk.salt(), new_disk(2).salt()}) == 3
@@ -312,7 +312,7 @@ def test_a_directory_that_was_made_survives_a_crash() -> None:
     assert not disk.effects
 
 
-def test_a_crash_while_a_directory_is_made_takes_it_and_what_is_in_it() -> None:
+def test_a_crash_during_mkdir_can_lose_the_directory_and_its_contents() -> None:
     disk = new_disk()
     disk.begin_directory(PATH.parent)
     file = disk.open(PATH)

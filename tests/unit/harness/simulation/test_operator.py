@@ -51,7 +51,7 @@ def wants_a_fifth() -> Cluster:
     return it
 
 
-def test_he_asks_until_it_is_done() -> None:
+def test_the_operator_retries_until_the_membership_change_completes() -> None:
     it = wants_a_fifth()
     it.look()
     assert len(it.asked) == 2
@@ -62,7 +62,7 @@ def test_he_asks_until_it_is_done() -> None:
     assert it.effects["members-changed"] == 1
 
 
-def test_those_before_a_change_keep_a_quorum_of_intact_disks_until_it_is_settled() -> None:
+def test_the_old_members_keep_a_quorum_of_intact_disks_until_a_change_settles() -> None:
     """Seed 193 of simulated cores: it was chosen, one disk more was lost, and no quorum was left."""
     it = wants_a_fifth()
     it.atlas.struck(ONE, Kind.FLIP_BIT)
@@ -74,7 +74,7 @@ def test_those_before_a_change_keep_a_quorum_of_intact_disks_until_it_is_settled
     assert it.atlas.allows(TWO)
 
 
-def test_a_wish_that_would_leave_too_few_intact_disks_waits() -> None:
+def test_a_change_that_would_leave_too_few_intact_disks_waits() -> None:
     it = Cluster()
     it.atlas.struck(ONE, Kind.FAIL_FSYNC)
     it.operator.wish(Fault(number=1, kind=Kind.REMOVE_REPLICA, at=0, target=1))

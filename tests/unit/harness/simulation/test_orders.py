@@ -97,7 +97,7 @@ def all_orders(operations: Sequence[Operation]) -> Iterator[Orders]:
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: f"{path.parent.name}/{path.stem}")
-def test_what_is_accepted_has_a_witness_that_the_checker_verifies(path: Path) -> None:
+def test_an_accepted_history_has_a_witness_that_the_checker_verifies(path: Path) -> None:
     operations = as_simulated(load(path).operations)
     accepted = verifiable = 0
     for orders in all_orders(operations):
@@ -169,13 +169,13 @@ def test_nothing_is_executed_twice_wherever_it_is() -> None:
         orders.note(1, ONE, 0, again)
 
 
-def test_what_was_reported_as_failed_is_executed_nowhere() -> None:
+def test_an_operation_reported_as_failed_must_not_be_executed() -> None:
     failed = put(1, 1, call=0, returned=1, failed=True)
     assert rule_of(orders_of([]), failed) == ""
     assert rule_of(orders_of(executed((1, 1))), failed) == "failed is never"
 
 
-def test_what_was_answered_is_executed_with_that_result() -> None:
+def test_an_answered_operation_must_be_executed_with_that_result() -> None:
     assert rule_of(orders_of([]), put(1, 1, call=0, returned=1)) == "as answered"
     read = structs.replace(put(1, 1, call=0, returned=1), f="get", value=None, output="other")
     got = Execution((1, 1), encode_operation(kv.Get("x")), encode_result(kv.Done("this")))
@@ -202,7 +202,7 @@ def test_stamps_grow_as_the_shard_executes(stamps: list[Stamp | None], rule: str
     assert rule_of(orders, *history) == rule
 
 
-def test_a_gap_is_none_before_all_has_settled() -> None:
+def test_a_gap_is_a_violation_only_after_the_run_has_settled() -> None:
     orders = orders_of(executed((1, 1), (1, 3)))
     three = [put(1, seq, call=seq, returned=None) for seq in (1, 2, 3)]
     assert orders.gap == (1, 2)
@@ -274,7 +274,7 @@ def test_queries_stand_where_they_were_read() -> None:
     assert verified(history, KV, [1, 2, 4, 0], "mdl") is not None
 
 
-def test_what_fits_in_no_order_has_no_witness() -> None:
+def test_a_history_without_a_valid_order_has_no_witness() -> None:
     """Two readers see the two writes in opposite orders."""
     orders = orders_of(executed((1, 1), key="x"), executed((2, 1), key="y"))
     history = [

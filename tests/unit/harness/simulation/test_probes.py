@@ -19,7 +19,7 @@ def broken() -> None:
 
 
 @pytest.mark.parametrize("is_over", [False, True])
-def test_what_a_replica_does_after_its_death_counts_for_nothing(is_over: bool) -> None:
+def test_actions_of_a_replica_after_its_crash_are_ignored(is_over: bool) -> None:
     heard: list[Violation] = []
     probes = Probes(
         draw_world(1, Size()),

@@ -30,7 +30,7 @@ from gong.harness.simulation.programs.memory.holders import (
         ({1, 2}, {2}, set(), {1}),
     ],
 )
-def test_a_change_is_made_in_other_contents_too(
+def test_a_change_is_merged_into_different_contents(
     image: Image, old: Image, new: Image, merged: Image
 ) -> None:
     assert merge(image, old, new) == merged

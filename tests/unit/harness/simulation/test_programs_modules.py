@@ -43,12 +43,12 @@ def test_a_package_is_the_users_own_when_it_was_installed_from_a_directory(
 
 
 @pytest.mark.parametrize("module", ["__main__", __name__])
-def test_scripts_and_what_lies_beside_them_are_the_users_own(module: str) -> None:
+def test_scripts_and_their_sibling_modules_count_as_user_code(module: str) -> None:
     assert reach.is_program(module)
 
 
 @pytest.mark.parametrize("module", ["os.path", "trio._core", "gong.node.runtime", "pytest", ""])
-def test_the_modules_of_python_of_packages_and_of_gong_are_not(module: str) -> None:
+def test_stdlib_installed_packages_and_gong_do_not_count_as_user_code(module: str) -> None:
     assert not reach.is_program(module)
 
 

@@ -23,7 +23,7 @@ def vote(rules: Invariants, slot: int, ballot: Ballot, value: Value, *voters: in
         rules._vote(ReplicaId(voter), Accepted(ballot, slot))
 
 
-def test_a_lower_ballot_may_have_a_quorum_behind_a_change_that_it_has_not_heard_of() -> None:
+def test_a_lower_ballot_may_have_a_quorum_after_a_change_unknown_to_it() -> None:
     """Seed 900805 of simulated cores: an old change came back in a ballot that found it."""
     rules = Invariants(SIX, FIVE)
     vote(rules, 17, LOW, ONE, 1, 2, 5)
@@ -34,7 +34,7 @@ def test_a_lower_ballot_may_have_a_quorum_behind_a_change_that_it_has_not_heard_
     assert rules.chosen_upto == 17
 
 
-def test_what_it_had_a_quorum_for_is_all_that_may_be_chosen_there() -> None:
+def test_only_the_value_with_an_earlier_quorum_may_be_chosen_in_its_slot() -> None:
     rules = Invariants(SIX, FIVE)
     vote(rules, 17, LOW, ONE, 1, 2, 5)
     vote(rules, 16, HIGH, CHANGE, 3, 4, 5)
@@ -43,7 +43,7 @@ def test_what_it_had_a_quorum_for_is_all_that_may_be_chosen_there() -> None:
 
 
 @pytest.mark.parametrize("ballot", [HIGH, Ballot(7, ReplicaId(2))])
-def test_whoever_knows_of_a_change_waits_for_it(ballot: Ballot) -> None:
+def test_a_proposer_that_knows_of_a_change_must_wait_for_it(ballot: Ballot) -> None:
     rules = Invariants(SIX, FIVE)
     vote(rules, 17, ballot, ONE, 1, 2, 5)
     with pytest.raises(
@@ -52,7 +52,7 @@ def test_whoever_knows_of_a_change_waits_for_it(ballot: Ballot) -> None:
         vote(rules, 16, HIGH, CHANGE, 3, 4, 5)
 
 
-def test_a_later_ballot_does_not_make_up_for_it() -> None:
+def test_a_change_is_a_violation_if_a_higher_ballot_already_chose_a_later_slot() -> None:
     rules = Invariants(SIX, FIVE)
     vote(rules, 17, LOW, ONE, 1, 2, 5)
     vote(rules, 17, Ballot(7, ReplicaId(2)), ONE, 1, 2, 5)

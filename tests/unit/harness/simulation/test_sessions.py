@@ -42,7 +42,7 @@ def test_answers_are_handed_over_in_the_order_of_issue() -> None:
     assert desk.client.pending is None
 
 
-def test_what_is_asked_again_keeps_its_number() -> None:
+def test_a_retried_request_keeps_its_number() -> None:
     desk = Desk()
     desk.begin(Append("a", "1"))
     to, first = desk.take(1)
@@ -80,7 +80,7 @@ def test_after_an_unknown_operation_nothing_is_known_of_what_may_have_arrived() 
     assert desk.outcomes() == {1: Info, 2: Info}
 
 
-def test_what_was_refused_each_time_has_certainly_failed() -> None:
+def test_a_request_refused_on_every_attempt_has_definitely_failed() -> None:
     desk = Desk()
     desk.begin(Append("a", "1"), Append("b", "2"))
     while desk.client.pending is not None:
@@ -102,7 +102,7 @@ def test_a_session_that_a_shard_has_forgotten_ends_with_nothing_known() -> None:
 
 
 @pytest.mark.parametrize("wrong", ["name", "shard", "number"])
-def test_an_answer_to_something_else_is_none(wrong: str) -> None:
+def test_a_response_to_a_different_request_is_ignored(wrong: str) -> None:
     desk = Desk()
     desk.begin(Append("a", "1"))
     to, request = desk.take(1)
@@ -124,7 +124,7 @@ def test_a_client_that_crashes_says_nothing_more() -> None:
     assert desk.outcomes() == {1: Invocation, 2: Invocation}
 
 
-def test_it_is_done_when_there_is_room_for_more() -> None:
+def test_a_burst_reports_its_completion_once() -> None:
     desk = Desk()
     desk.begin(Append("a", "1"), Append("b", "2"))
     desk.execute(1)

@@ -12,7 +12,7 @@ from gong.harness.simulation.worlds.world import Size
 RATES = structs.replace(draw_world(1, Size()).rates, sync_mean=30 * MS)
 
 
-def test_most_do_not_stall_and_who_stalls_takes_a_hundred_times_as_long() -> None:
+def test_a_stalled_sync_takes_a_hundred_times_as_long_up_to_a_limit() -> None:
     healthy, ill = (structs.replace(RATES, sync_stall=rate) for rate in (0, MILLION))
     for seed in range(20):
         time, stalls = sync_time(Draws(seed).stream("a disk"), healthy)
@@ -20,7 +20,7 @@ def test_most_do_not_stall_and_who_stalls_takes_a_hundred_times_as_long() -> Non
         assert sync_time(Draws(seed).stream("a disk"), ill) == (min(100 * time, STALL_MAX), True)
 
 
-def test_a_stall_that_begins_before_all_is_healed_leaves_time() -> None:
+def test_the_longest_stall_is_at_most_half_the_liveness_bound() -> None:
     """Seed 50526 of 5,000 had one of 25.6 s, which began 3 s before."""
     draws, rates = Draws(1).stream("a disk"), structs.replace(RATES, sync_stall=MILLION)
     assert max(sync_time(draws, rates)[0] for _ in range(1_000)) == STALL_MAX

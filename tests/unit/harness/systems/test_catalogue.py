@@ -42,7 +42,7 @@ def test_a_class_is_found_in_any_spelling_beside_an_unfinished_one(
         ("", "there is no adapter class System; available classes: Shared, My_System, Broken"),
     ],
 )
-def test_what_is_wrong_is_one_sentence(file: Path, name: str, said: str) -> None:
+def test_an_invalid_system_gets_a_one_sentence_error(file: Path, name: str, said: str) -> None:
     with pytest.raises(UnknownSystem) as raised:
         find_system(f"{file}:{name}")
     assert said in str(raised.value)

@@ -87,7 +87,7 @@ async def test_a_client_that_hangs_is_closed_on_its_thread_when_the_call_ends(tm
     assert len({thread for _, thread in system.made.calls}) == 1
 
 
-async def test_an_interruptible_client_is_closed_at_once_and_its_error_is_no_bug(
+async def test_an_interruptible_client_is_closed_at_once_and_its_error_is_not_a_bug(
     tmp_path, mock_clock
 ):
     system = type("Interruptible", (Threads,), {"interruptible": True})()

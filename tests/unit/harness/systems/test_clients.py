@@ -90,7 +90,7 @@ async def perform(
         (Request("put", "k", "v"), OSError("reset"), "Info", None, "OSError: reset"),
     ],
 )
-async def test_what_a_method_does_is_written_down(
+async def test_the_outcome_of_a_method_is_recorded(
     *,
     tmp_path: Any,  # noqa: ANN401
     request_: Request,
@@ -117,7 +117,7 @@ async def test_a_method_that_hangs_is_unknown_and_its_late_answer_counts_for_not
     assert said[1:] == [("Info", said[1][1], "no answer in time")]
 
 
-async def test_a_cas_that_returns_no_boolean_is_a_defect_and_unknown(
+async def test_a_cas_that_returns_no_boolean_is_a_bug_with_unknown_outcome(
     tmp_path: Any,  # noqa: ANN401
 ) -> None:
     client, said = await perform(tmp_path, "old", Request("cas", "k", [1, 2]))
@@ -127,7 +127,7 @@ async def test_a_cas_that_returns_no_boolean_is_a_defect_and_unknown(
     ]
 
 
-async def test_an_answer_that_is_still_to_be_awaited_is_told(tmp_path: Any) -> None:  # noqa: ANN401
+async def test_an_unawaited_result_is_reported(tmp_path: Any) -> None:  # noqa: ANN401
     async def later() -> int:
         return 1
 
@@ -154,7 +154,7 @@ async def test_an_answer_that_is_still_to_be_awaited_is_told(tmp_path: Any) -> N
         (Request("get", "k"), b"v", "get returned b'v': "),
     ],
 )
-async def test_answers_that_mean_nothing_are_defects_and_unknown(
+async def test_meaningless_results_are_bugs_with_unknown_outcome(
     *,
     tmp_path: Any,  # noqa: ANN401
     request_: Request,
@@ -167,7 +167,7 @@ async def test_answers_that_mean_nothing_are_defects_and_unknown(
     assert defect.startswith(f"TypeError: {said}")
 
 
-async def test_a_client_that_hangs_keeps_no_other_from_being_asked(
+async def test_a_hanging_client_does_not_block_other_clients(
     tmp_path: Any,  # noqa: ANN401
 ) -> None:
     recorder, done = Recorder(None, keep_events=True), []

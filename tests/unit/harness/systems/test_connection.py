@@ -10,7 +10,7 @@ from gong.harness.adapters.connection import Connection, Declined, Unreachable, 
 from tests.support.answered import answered
 
 
-def test_where_nobody_listens_nothing_was_asked() -> None:
+def test_a_refused_connection_is_a_definite_failure() -> None:
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))  # and nobody listens
         with pytest.raises(Unreachable, match="refused"):
@@ -44,7 +44,7 @@ def test_a_connection_that_ended_while_idle_is_replaced_before_anything_is_sent(
         client.close()
 
 
-def test_an_end_in_the_middle_of_an_answer_is_no_definite_error(
+def test_eof_in_the_middle_of_a_response_is_not_a_definite_failure(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     with answered(monkeypatch, connection, b"hal") as peer:
@@ -56,7 +56,7 @@ def test_an_end_in_the_middle_of_an_answer_is_no_definite_error(
         client.close()
 
 
-def test_who_is_refused_at_the_greeting_has_asked_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_refused_handshake_is_a_definite_failure(monkeypatch: pytest.MonkeyPatch) -> None:
     def greet(_: Connection) -> None:
         raise Declined("the database is starting up")
 

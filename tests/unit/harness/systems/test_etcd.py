@@ -42,7 +42,7 @@ def test_a_value_is_read(monkeypatch: pytest.MonkeyPatch, found: str, value: str
 @pytest.mark.parametrize(
     ("end", "took_place"), [(',"succeeded":true,"responses":[]', True), ("", False)]
 )
-def test_a_cas_says_whether_it_took_place(
+def test_a_cas_reports_whether_it_took_effect(
     monkeypatch: pytest.MonkeyPatch, end: str, took_place: bool
 ) -> None:
     with answered(monkeypatch, etcd, response(f"{{{HEADER}{end}}}")) as peer:
@@ -89,7 +89,9 @@ def test_a_server_that_ends_before_its_answer_leaves_the_outcome_open(
 
 
 @pytest.mark.parametrize("system", [etcd.System(), etcd.Serializable(), etcd.Transactions()])
-def test_all_members_are_told_the_same_peers(system: etcd.System, tmp_path: Path) -> None:
+def test_all_members_are_configured_with_the_same_peers(
+    system: etcd.System, tmp_path: Path
+) -> None:
     nodes = nodes_below(tmp_path)
     commands = [system.command(node) for node in nodes]
     peers = {command[command.index("--initial-cluster") + 1] for command in commands}

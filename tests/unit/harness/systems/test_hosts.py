@@ -150,7 +150,7 @@ async def test_a_missing_program_is_named(tmp_path, scratch):
 
 
 @pytest.mark.process
-async def test_a_server_on_loopback_is_told_to_listen_on_the_hosts_address(tmp_path, scratch):
+async def test_a_server_on_loopback_gets_advice_to_listen_on_the_hosts_address(tmp_path, scratch):
     system = find_system(str(Path(__file__).parents[4] / "docs/examples/own_server/adapter.py"))
     command = system.command
     system.command = lambda node: [*command(node)[:2], "127.0.0.1", node.port()]

@@ -75,7 +75,7 @@ async def test_a_client_receives_the_response_to_its_request() -> None:
         assert answers[0]["type"] == "read_ok"
 
 
-async def test_what_a_client_may_conclude_when_a_node_is_gone() -> None:
+async def test_a_request_to_a_stopped_node_gets_the_correct_outcome() -> None:
     async with open_messages(2, Random(1)) as messages:
         asker = messages.asker()
         with pytest.raises(ConnectionRefusedError):  # never sent

@@ -43,7 +43,7 @@ FOUND = "NATS/1.0", "Nats-Stream: KV_gong", "Nats-Sequence: 7"
         (b"PING\r\n" + reply(0, b"late", *FOUND) + reply(1, b"v1", *FOUND), "v1"),
     ],
 )
-def test_any_copy_is_asked_for_a_value(
+def test_a_value_is_read_from_any_replica(
     monkeypatch: pytest.MonkeyPatch, answer: bytes, value: str | None
 ) -> None:
     with answered(monkeypatch, connection, HELLO + answer) as peer:
@@ -52,7 +52,7 @@ def test_any_copy_is_asked_for_a_value(
         assert peer.heard().endswith(b"PONG\r\n") is answer.startswith(b"PING")
 
 
-def test_the_leader_is_asked_for_a_value(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_value_is_read_from_the_leader(monkeypatch: pytest.MonkeyPatch) -> None:
     message = {"seq": 7, "data": b64encode(b"v1").decode()}
     answer = reply(1, json.dumps({"message": message}).encode())
     with answered(monkeypatch, connection, HELLO + answer):
@@ -60,7 +60,7 @@ def test_the_leader_is_asked_for_a_value(monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 @pytest.mark.parametrize("code", [10071, 10164])
-def test_a_cas_is_tried_again_when_somebody_came_in_between(
+def test_a_cas_is_retried_after_a_concurrent_write(
     monkeypatch: pytest.MonkeyPatch, code: int
 ) -> None:
     def found(value: bytes, sequence: int) -> bytes:
@@ -75,7 +75,7 @@ def test_a_cas_is_tried_again_when_somebody_came_in_between(
         assert b"Nats-Expected-Last-Subject-Sequence: 7\r\n" in peer.heard()
 
 
-def test_a_write_that_nobody_heard_did_not_happen_and_another_error_leaves_that_open(
+def test_a_write_without_responders_fails_and_other_errors_leave_it_unknown(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     unheard = reply(1, b"", "NATS/1.0 503")
@@ -90,7 +90,7 @@ def test_a_write_that_nobody_heard_did_not_happen_and_another_error_leaves_that_
         assert not nats.System().is_definite(caught.value)
 
 
-def test_each_server_is_told_the_way_to_the_others(tmp_path: Path) -> None:
+def test_each_server_is_configured_with_routes_to_the_others(tmp_path: Path) -> None:
     first, *_ = nodes_below(tmp_path)
     nats.System().set_up(first)
     config = (first.data / "server.conf").read_text()

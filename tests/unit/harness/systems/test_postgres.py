@@ -27,7 +27,7 @@ def done(tag: str) -> bytes:
     return PARSED + message(b"C", f"{tag}\0".encode()) + READY
 
 
-def test_rows_are_texts_and_nulls(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rows_contain_strings_and_nulls(monkeypatch: pytest.MonkeyPatch) -> None:
     row = message(b"D", pack("!h", 3) + pack("!i", 2) + b"v1" + pack("!ii", -1, 0))
     with answered(monkeypatch, connection, HELLO + PARSED + row + done("SELECT 1")) as peer:
         result = Session("server:1", "gong").run("SELECT $1", "k'1")
@@ -35,7 +35,7 @@ def test_rows_are_texts_and_nulls(monkeypatch: pytest.MonkeyPatch) -> None:
         assert b"\0\0\0\x03k'1" in peer.heard(), "a parameter is no part of the statement"
 
 
-def test_a_cas_took_place_where_it_changed_a_row(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_cas_took_effect_if_it_changed_a_row(monkeypatch: pytest.MonkeyPatch) -> None:
     replies = done("UPDATE 1") + done("UPDATE 0") + done("INSERT 0 1") + done("INSERT 0 0")
     with answered(monkeypatch, connection, HELLO + replies):
         session = Session("server:1", "gong")
@@ -65,7 +65,7 @@ def test_an_error_has_rolled_back_and_the_connection_goes_on(
         ("ERROR", "58030"),
     ],
 )
-def test_what_ends_a_connection_leaves_the_outcome_open(
+def test_an_error_that_closes_the_connection_leaves_the_outcome_unknown(
     monkeypatch: pytest.MonkeyPatch, severity: str, code: str
 ) -> None:
     with answered(monkeypatch, connection, HELLO + error(severity, code, "it ends") + READY):

@@ -16,7 +16,7 @@ def program(folder: Path, name: str = "server") -> str:
     return str(path)
 
 
-def test_path_comes_first_then_what_a_wheel_brought_then_the_newest_of_a_distribution(
+def test_lookup_prefers_path_then_wheels_then_the_newest_distribution_version(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path / "path"))

@@ -46,7 +46,7 @@ def test_a_client_asks_a_sentinel_once_and_stays_with_the_master(
         assert b"GET-MASTER-ADDR-BY-NAME" in peer.heard(0)
 
 
-def test_a_server_that_has_lost_its_role_refuses_for_certain_and_the_next_master_is_looked_for(
+def test_a_demoted_server_fails_definitely_and_the_client_looks_up_the_new_master(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     refusal = b"-READONLY You can't write against a read only replica.\r\n"
@@ -59,19 +59,21 @@ def test_a_server_that_has_lost_its_role_refuses_for_certain_and_the_next_master
         client.put("k1", "v1")
 
 
-def test_while_no_sentinel_knows_a_master_nothing_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_request_is_sent_while_no_sentinel_knows_a_master(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     with answered(monkeypatch, connection, b"*-1\r\n"), pytest.raises(Unreachable):
         redis_sentinel.Client(["server:1"]).get("k1")
 
 
-def test_a_client_reaches_the_master_by_its_own_way(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_client_reaches_the_master_by_its_own_route(monkeypatch: pytest.MonkeyPatch) -> None:
     elsewhere = b"*2\r\n$9\r\n127.0.0.1\r\n$2\r\n15\r\n"
     with answered(monkeypatch, connection, elsewhere, IS_MASTER + b"+OK\r\n"):
         ways = {"127.0.0.1:15": "server:1"}
         redis_sentinel.Client(["server:1"], ways).put("k1", "v1")
 
 
-def test_all_but_the_first_server_begin_as_copies(tmp_path: Path) -> None:
+def test_all_but_the_first_server_start_as_replicas(tmp_path: Path) -> None:
     for node in nodes_below(tmp_path):
         redis_sentinel.System().set_up(node)
         config = (node.data / "server.conf").read_text()

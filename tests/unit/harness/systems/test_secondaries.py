@@ -54,7 +54,9 @@ class Nodes(System):
         ((serves, refuses), False, "n2 did not answer the final reads"),
     ],
 )
-async def test_which_nodes_are_stuck(tmp_path, autojump_clock, gets, has_secondaries, problem):
+async def test_final_reads_identify_the_stuck_nodes(
+    tmp_path, autojump_clock, gets, has_secondaries, problem
+):
     system, final = Nodes(gets), find_workload("kv").final(["k0"])
     async with open_system(system, directory=tmp_path, nodes=2, random=Random()) as cluster:
         recorder = Recorder(None, keep_events=True)

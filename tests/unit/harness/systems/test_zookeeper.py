@@ -45,12 +45,12 @@ def test_a_value_is_read_or_there_is_none(monkeypatch: pytest.MonkeyPatch) -> No
         assert peer.heard().endswith(pack("!iiii", 16, 2, 4, 3) + b"/k1\0")
 
 
-def test_a_put_creates_what_is_not_there(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_put_creates_a_missing_znode(monkeypatch: pytest.MonkeyPatch) -> None:
     with answered(monkeypatch, connection, HELLO + reply(1, NO_NODE) + reply(2)):
         zookeeper.Client("server:1").put("k1", "v1")
 
 
-def test_a_put_overwrites_what_somebody_has_created_in_between(
+def test_a_put_overwrites_a_concurrently_created_znode(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     answers = HELLO + reply(1, NO_NODE) + reply(2, NODE_EXISTS) + reply(3)
@@ -58,7 +58,7 @@ def test_a_put_overwrites_what_somebody_has_created_in_between(
         zookeeper.Client("server:1").put("k1", "v1")
 
 
-def test_a_cas_is_tried_again_when_somebody_came_in_between(
+def test_a_cas_is_retried_after_a_concurrent_write(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     answers = reply(1) + found(2, b"v1", 4) + reply(3, BAD_VERSION) + reply(4) + found(5, b"v2", 5)
@@ -66,7 +66,7 @@ def test_a_cas_is_tried_again_when_somebody_came_in_between(
         assert zookeeper.Client("server:1").cas("k1", "v1", "v3") is False
 
 
-def test_an_error_that_is_no_answer_leaves_the_outcome_open(
+def test_an_indefinite_error_leaves_the_outcome_unknown(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     with answered(monkeypatch, connection, HELLO + reply(1, CONNECTION_LOSS)):
@@ -75,7 +75,7 @@ def test_an_error_that_is_no_answer_leaves_the_outcome_open(
         assert not zookeeper.System().is_definite(caught.value)
 
 
-def test_all_servers_are_told_of_all(tmp_path: Path) -> None:
+def test_every_server_is_configured_with_all_servers(tmp_path: Path) -> None:
     for node in nodes_below(tmp_path):
         zookeeper.System().set_up(node)
         assert (node.data / "myid").read_text() == str(node.number)

@@ -25,7 +25,7 @@ ROUGH = SimulatedService(unknown=0.02, failed=0.02, slow=0.002)
 
 
 @pytest.mark.parametrize("name", WORKLOADS)
-def test_a_system_that_keeps_its_promise_is_linearizable(name: str) -> None:
+def test_a_correct_system_is_linearizable(name: str) -> None:
     workload = find_workload(name)
     simulated = simulate(workload, clients=5, operations=300, served=ROUGH)
     verdict = gong.check(simulated.history, gong.find_model(workload.model))
@@ -98,7 +98,7 @@ def test_an_abandoned_lock_does_not_block_everything() -> None:
     assert sum(operation.call_time > late for operation in got) > 20
 
 
-def test_a_workload_does_without_what_a_client_does_not_have() -> None:
+def test_a_workload_omits_operations_that_the_client_lacks() -> None:
     small = find_workload("kv", methods={"get", "put", "close"})
     assert small.operations == ("get", "put")
     asked = {request.f for request in simulate(small, operations=200).requests}
@@ -107,7 +107,7 @@ def test_a_workload_does_without_what_a_client_does_not_have() -> None:
     assert (store.model, store.operations) == ("kv", ("get", "put", "cas"))
 
 
-def test_what_a_workload_needs_is_said() -> None:
+def test_missing_workload_requirements_are_reported() -> None:
     with pytest.raises(WorkloadError, match="there is no workload 'queue'; expected one of"):
         find_workload("queue")
     with pytest.raises(

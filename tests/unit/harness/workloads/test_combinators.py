@@ -82,12 +82,12 @@ def in_flight_at_most(simulated: Simulated) -> int:
     return most
 
 
-def test_a_request_is_asked_once_and_a_function_for_ever() -> None:
+def test_a_request_is_sent_once_and_a_function_generates_requests_forever() -> None:
     assert asked(A) == "a"
     assert asked(always("a"), operations=7) == "aaaaaaa"
 
 
-def test_concat_is_one_after_the_other() -> None:
+def test_concat_runs_loads_in_sequence() -> None:
     assert asked(concat(A, limit(always("b"), 2), C)) == "abbc"
 
 
@@ -115,7 +115,7 @@ def test_flip_flop_alternates_until_one_ends() -> None:
     assert asked(flip_flop(always("a"), limit(always("b"), 2))) == "ababa"
 
 
-def test_until_ok_asks_again_until_it_has_succeeded() -> None:
+def test_until_ok_retries_until_it_succeeds() -> None:
     simulated = simulate(until_ok(always("a")), served=SimulatedService(failed=0.8), seed=1)
     outcomes = [o.outcome.value for o in simulated.history.operations]
     assert outcomes == ["fail"] * (len(outcomes) - 1) + ["ok"]
@@ -136,7 +136,7 @@ def test_mix_keeps_its_weights() -> None:
     assert 560 < counts["a"] < 640
 
 
-def test_mix_does_not_wait_for_a_load_that_has_nothing_to_ask() -> None:
+def test_mix_does_not_wait_for_a_load_with_no_request_ready() -> None:
     simulated = simulate(mix(delay(always("a"), 0.1), always("b")), seconds=0.3)
     counts = Counter(names(simulated))
     assert counts["a"] == 3
@@ -153,7 +153,7 @@ def test_soonest_ends_with_the_last_and_shortest_with_the_first() -> None:
     assert Counter(asked(shortest(slow, quick))) == {"a": 3, "b": 2}
 
 
-def test_a_sleep_beside_a_busy_load_ends_in_time() -> None:
+def test_a_sleep_concurrent_with_a_busy_load_ends_in_time() -> None:
     simulated = simulate(soonest(always("a"), concat(sleep(0.1), B)), seconds=0.2)
     (at,) = [request.at for request in simulated.requests if request.f == "b"]
     assert at == pytest.approx(0.1, abs=0.02)
@@ -190,7 +190,7 @@ def test_delay_keeps_the_same_gap() -> None:
     assert times(simulated) == pytest.approx([0, 0.25, 0.5, 0.75, 1.0, 1.25, 1.5, 1.75])
 
 
-def test_an_open_loop_keeps_the_intended_start_of_what_had_to_wait() -> None:
+def test_an_open_loop_keeps_the_intended_start_of_a_delayed_request() -> None:
     simulated = simulate(
         open_loop(always("a"), rate=50, timeout_s=100),
         clients=1,
@@ -206,7 +206,7 @@ def test_an_open_loop_keeps_the_intended_start_of_what_had_to_wait() -> None:
     assert times(simulated)[-1] == pytest.approx(10, rel=0.2), "the rate is that of the users"
 
 
-def test_an_open_loop_gives_up_what_finds_no_client_in_time() -> None:
+def test_an_open_loop_drops_requests_that_get_no_client_in_time() -> None:
     simulated = simulate(
         open_loop(always("a"), rate=50, timeout_s=0.5),
         clients=1,
@@ -229,7 +229,7 @@ def test_cycle_times_takes_turns_by_the_clock() -> None:
         assert (request.at % 1.5 < 1.0) == (request.f == "a")
 
 
-def test_log_is_for_nobody() -> None:
+def test_log_writes_a_message_and_sends_no_request() -> None:
     simulated = simulate(concat(A, log("half of it"), B))
     assert names(simulated) == "ab"
     assert simulated.log == ["half of it"]
@@ -300,7 +300,7 @@ def test_on_update_may_go_on_as_another_load() -> None:
     assert asked(on_update(always("a"), change), clients=1) == "ab"
 
 
-def test_trace_tells_what_happens() -> None:
+def test_trace_logs_the_events_of_a_load() -> None:
     said: list[str] = []
     simulate(trace(concat(A, sleep(1)), said.append))
     assert "send Request(f='a'" in said[0]
@@ -337,7 +337,7 @@ def test_a_load_that_waits_for_nothing_is_an_error() -> None:
         simulate(on_clients((7,), always("a")), clients=2)
 
 
-def test_one_seed_is_one_history() -> None:
+def test_the_same_seed_gives_the_same_history() -> None:
     load = mix(stagger(always("a"), rate=300), each_client(concat(A, sleep(0.1), B)), always("c"))
     served = SimulatedService(unknown=0.1, failed=0.1, slow=0.1)
     first, second, other = (
@@ -348,7 +348,7 @@ def test_one_seed_is_one_history() -> None:
     assert first.history != other.history
 
 
-def test_a_load_is_a_value() -> None:
+def test_a_load_is_immutable() -> None:
     """Asking it changes nothing: what comes after is another value."""
     load = limit(stagger(mix(always("a"), B), rate=10), 3)
     context = Context(0.0, Random(1), (0, 1), (0, 1))

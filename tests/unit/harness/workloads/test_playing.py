@@ -49,7 +49,7 @@ def reads(_: object) -> Request:
     return Request("read")
 
 
-async def test_clients_ask_again_when_they_are_answered(autojump_clock: MockClock) -> None:
+async def test_clients_send_the_next_request_after_each_response(autojump_clock: MockClock) -> None:
     clients = Clients(3)
     played = await play(limit(reads, 9), clients.workers, random=Random(1))
     assert (played.ok, played.failed, played.unknown, played.given_up) == (9, 0, 0, 0)
@@ -91,7 +91,7 @@ async def test_cancellation_leaves_no_client_behind(autojump_clock: MockClock) -
     assert clients.in_flight == 0
 
 
-async def test_what_became_of_requests_is_counted(autojump_clock: MockClock) -> None:
+async def test_request_outcomes_are_counted(autojump_clock: MockClock) -> None:
     answers = iter([Ok(value=1), Fail(error="no"), Info(error="timeout"), Ok(value=2)])
 
     async def perform(_: Request) -> Response:
@@ -103,7 +103,7 @@ async def test_what_became_of_requests_is_counted(autojump_clock: MockClock) -> 
     assert (played.ok, played.failed, played.unknown) == (2, 1, 1)
 
 
-async def test_a_gate_lets_a_crowd_go_at_once(autojump_clock: MockClock) -> None:
+async def test_a_gate_releases_all_waiting_clients_at_once(autojump_clock: MockClock) -> None:
     clients, gate, gathered = Clients(10, takes_s=0.001), Gate(), []
     async with trio.open_nursery() as nursery:
 
@@ -122,7 +122,7 @@ async def test_a_gate_lets_a_crowd_go_at_once(autojump_clock: MockClock) -> None
     assert {request.at for request in crowd} == {gathered[0]}, "the system did not let them wait"
 
 
-async def test_a_crowd_that_does_not_come_together_is_let_go(autojump_clock: MockClock) -> None:
+async def test_waiting_clients_are_released_if_too_few_arrive(autojump_clock: MockClock) -> None:
     clients, gate = Clients(3), Gate()
     async with trio.open_nursery() as nursery:
         nursery.start_soon(_gather, gate, 5)
@@ -166,12 +166,12 @@ async def test_lines_of_a_load_reach_the_log() -> None:
     assert said == ["begin", "end"]
 
 
-async def test_a_load_that_waits_for_nothing_is_told() -> None:
+async def test_a_load_that_waits_for_nothing_is_reported() -> None:
     with pytest.RaisesGroup(pytest.RaisesExc(LoadError, match="no request is in flight")):
         await play(on_clients((9,), reads), Clients(2).workers, random=Random(1))
 
 
-async def test_a_defect_of_a_worker_ends_the_play() -> None:
+async def test_a_bug_in_a_worker_ends_the_load() -> None:
     async def perform(_: Request) -> Response:
         await trio.lowlevel.checkpoint()
         raise ZeroDivisionError

@@ -43,7 +43,7 @@ def test_a_set_of_instances_knows_its_prefix() -> None:
     assert (other.upto, some.upto) == ([0, 5], [0, 3])
 
 
-def test_conflicts_are_the_last_instances_that_touched_the_same() -> None:
+def test_conflicts_are_the_latest_instances_that_touched_the_same_key() -> None:
     table = Conflicts(3)
     table.add(instance_at(0, 4), {"x": True, 7: True})
     table.add(instance_at(1, 2), {"x": False, 8: True})
@@ -56,7 +56,7 @@ def test_conflicts_are_the_last_instances_that_touched_the_same() -> None:
     assert table.of({"y": False}) == [0, 0, 1]
 
 
-def test_two_commands_conflict_if_somebody_could_tell_which_was_first() -> None:
+def test_two_commands_conflict_if_their_order_is_observable() -> None:
     assert do_conflict({"x": True}, {"x": False, "y": True})
     assert not do_conflict({"x": False}, {"x": False})
     assert not do_conflict({"x": True}, {"y": True})
@@ -94,13 +94,13 @@ VOTED_LATER = report(Phase.ACCEPTED, (), value=(), voted=Ballot(2, ReplicaId(3))
         ([KNOWS, UNKNOWN, UNKNOWN, UNKNOWN], 7, NO_OP),
     ],
 )  # fmt: skip
-def test_what_follows_from_reports(
+def test_recovery_makes_the_expected_decision_from_reports(
     reports: list[Report], members: int, expected: Value | Suspect
 ) -> None:
     heard = {ReplicaId(number + 2): each for number, each in enumerate(reports)}
     assert decide(heard, ReplicaId(1), Quorums(members)) == expected
 
 
-def test_a_coordinator_that_reports_no_commit_made_none() -> None:
+def test_recovery_picks_a_no_op_if_the_coordinator_reports_no_commit() -> None:
     heard = {ReplicaId(1): KNOWS, ReplicaId(2): KNOWS}
     assert decide(heard, ReplicaId(1), Quorums(3)) == NO_OP

@@ -35,7 +35,7 @@ def next_of(net: Net, replica: int) -> int:
     return instance_at(replica - 1, highest + 1)
 
 
-def test_what_a_lost_disk_had_voted_for_is_not_taken_back() -> None:
+def test_votes_from_a_lost_disk_are_not_revoked() -> None:
     """The replica has it from a snapshot only, and others ask what it knows."""
     net = with_history("abcdefgh")
     for _ in range(2):
@@ -58,7 +58,7 @@ def test_what_a_lost_disk_had_voted_for_is_not_taken_back() -> None:
     assert {each.value("k") for each in net.replicas.values()} == {"xy"}
 
 
-def test_who_missed_a_no_op_learns_of_it_behind_a_checkpoint() -> None:
+def test_a_replica_that_missed_a_no_op_learns_it_after_a_checkpoint() -> None:
     """A no-op conflicts with nothing, so a checkpoint is executed where it is missing."""
     net = with_history("abcdefgh")
     net.tick(12)
@@ -94,7 +94,7 @@ def test_who_missed_a_no_op_learns_of_it_behind_a_checkpoint() -> None:
     assert {each.value("z") for each in net.replicas.values()} == {"z"}
 
 
-def test_a_lost_disk_is_made_good_though_the_others_restart_meanwhile() -> None:
+def test_a_lost_disk_is_recovered_although_the_other_replicas_restart() -> None:
     net = with_history("abcdef")
     net.tick(12)
     net.lose_disk(C)
@@ -118,7 +118,7 @@ def lagging(names: str) -> Net:
     return net
 
 
-def test_what_was_handed_out_before_a_state_was_replaced_is_not_executed_on_it() -> None:
+def test_commands_emitted_before_a_state_was_replaced_are_not_executed_on_it() -> None:
     net = lagging("abcd")
     behind, snapshot = net.replicas[C], net.replicas[A].snapshot
     assert snapshot is not None
@@ -146,7 +146,7 @@ def test_without_a_checkpoint_nothing_is_truncated() -> None:
     assert known.keys() <= behind.core.log.entries.keys()
 
 
-def test_who_waits_for_equal_answers_soon_waits_no_more() -> None:
+def test_a_coordinator_soon_stops_waiting_for_matching_responses() -> None:
     net = Net()
     del net.replicas[C]
     net.loses = lambda sender, _, message: sender == B and isinstance(message, PreAccept)
@@ -159,7 +159,7 @@ def test_who_waits_for_equal_answers_soon_waits_no_more() -> None:
     assert entry.is_committed
 
 
-def test_an_answer_to_an_earlier_life_answers_no_question() -> None:
+def test_query_round_numbers_are_not_reused_after_a_restart() -> None:
     net = with_history("ab")
     rounds = []
     for name in "cd":
@@ -199,7 +199,7 @@ def test_a_message_of_another_group_is_named(message: Message) -> None:
         Commit(64, (command("a"),), (0, 2**62, 0)),
     ],
 )
-def test_a_number_does_not_decide_how_much_memory_is_taken(message: Message) -> None:
+def test_a_number_in_a_message_does_not_determine_memory_use(message: Message) -> None:
     replica = Net().replicas[A]
     replica.step(Received(ReplicaId(B), message))
     assert replica.core.log.entries == {}

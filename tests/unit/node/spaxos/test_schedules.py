@@ -52,7 +52,7 @@ def agree(net: Net) -> bool:
     return all(known[0].get(slot, entry) == entry for each in known for slot, entry in each.items())
 
 
-def test_what_was_chosen_is_known_after_a_restart() -> None:
+def test_chosen_values_are_known_after_a_restart() -> None:
     """Its first version wrote down that nothing was chosen."""
     net = with_history()
     before = slots_of(net, B)
@@ -110,7 +110,7 @@ def test_a_proposal_of_an_earlier_incarnation_is_finished() -> None:
     assert agree(net)
 
 
-def test_messages_that_were_all_lost_are_said_again() -> None:
+def test_lost_messages_are_resent() -> None:
     """A new proposal had no timer until an answer came."""
     net = Net(SPAXOS)
     net.loses = lambda *_: True
@@ -121,7 +121,7 @@ def test_messages_that_were_all_lost_are_said_again() -> None:
     assert {each.value("k") for each in net.replicas.values()} == {"a"}
 
 
-def test_who_lags_learns_the_rest_and_can_propose() -> None:
+def test_a_lagging_replica_catches_up_and_can_propose() -> None:
     """Nobody answered who lagged, and who lagged refused all proposals."""
     net = Net(SPAXOS)
     net.loses = lambda sender, to, _: C in (sender, to)
@@ -150,7 +150,7 @@ def test_a_slot_that_its_proposer_left_is_finished_by_a_majority() -> None:
 
 
 @pytest.mark.parametrize("answer", ["promise", "declined", "accepted"])
-def test_an_answer_that_comes_twice_and_says_another_thing_changes_nothing(answer: str) -> None:
+def test_a_conflicting_duplicate_response_changes_nothing(answer: str) -> None:
     net = with_history()
     core, slot = net.replicas[A].core, 4
     net.loses = lambda *_: True
@@ -185,7 +185,7 @@ def test_proposers_that_duel_come_to_an_end() -> None:
     assert len({each.value("k") for each in net.replicas.values()}) == 1
 
 
-def test_what_was_passed_to_somebody_who_died_is_proposed_by_whoever_was_asked() -> None:
+def test_a_command_forwarded_to_a_dead_replica_is_proposed_by_the_forwarder() -> None:
     net = with_history()
     net.loses = lambda sender, to, _: A in (sender, to)
     net.ask(B, "x", "k")
@@ -210,7 +210,7 @@ def test_a_slot_that_was_truncated_is_answered_with_a_snapshot() -> None:
     assert net.replicas[C].value("k") == NAMES[:25]
 
 
-def test_a_question_sees_what_anybody_was_told() -> None:
+def test_a_query_sees_every_acknowledged_write() -> None:
     net = with_history()
     net.loses = lambda _from, to, message: (
         to == C and isinstance(message, Decided | Heartbeat | Known)
@@ -249,12 +249,12 @@ def test_a_snapshot_that_is_newer_than_the_journal_settles_what_was_open() -> No
         Known(0, ()),
     ],
 )
-def test_slots_that_cannot_be_are_refused(message: Message) -> None:
+def test_invalid_slots_are_rejected(message: Message) -> None:
     with pytest.raises(ProtocolViolation, match="slots are numbered from 1"):
         Net(SPAXOS).replicas[A].step(Received(ReplicaId(B), message))
 
 
-def test_a_number_does_not_decide_how_much_memory_is_taken() -> None:
+def test_a_number_in_a_message_does_not_determine_memory_use() -> None:
     replica = Net(SPAXOS).replicas[A]
     replica.step(Received(ReplicaId(B), Prepare(2**60, Ballot(1, ReplicaId(B)))))
     replica.step(Received(ReplicaId(B), Heartbeat(2**60)))
@@ -281,7 +281,7 @@ def test_a_replica_that_does_not_reach_the_proposer_is_served_by_way_of_another(
     assert not any(isinstance(message, Prepare) for message in said)
 
 
-def test_what_is_known_of_passed_commands_does_not_pile_up() -> None:
+def test_state_about_forwarded_commands_does_not_accumulate() -> None:
     net = with_history()
     core = net.replicas[B].core
     for number, name in enumerate(NAMES[3:23], start=1):
@@ -292,7 +292,7 @@ def test_what_is_known_of_passed_commands_does_not_pile_up() -> None:
     assert len(core._taken) <= 1
 
 
-def test_what_was_passed_on_is_never_called_certainly_not_executed() -> None:
+def test_a_forwarded_command_is_never_reported_as_definitely_not_executed() -> None:
     """Whoever was asked for it may have died, and may as well have proposed it."""
     net = with_history()
     net.loses = lambda sender, to, _: A in (sender, to)
@@ -305,7 +305,7 @@ def test_what_was_passed_on_is_never_called_certainly_not_executed() -> None:
     assert net.replicas[C].value("k") == "x"
 
 
-def test_a_question_that_nobody_waits_for_any_more_is_refused() -> None:
+def test_an_abandoned_query_is_refused() -> None:
     core = Net(SPAXOS).replicas[A].core
     query = Query(ClientId(5), RequestNumber(1), b"")
     core.step(Read(query))
@@ -314,7 +314,7 @@ def test_a_question_that_nobody_waits_for_any_more_is_refused() -> None:
     assert (refused.client, refused.why) == (5, Refusal.WITHDRAWN)
 
 
-def test_a_question_waits_for_no_vote_that_is_forgotten() -> None:
+def test_a_query_does_not_wait_for_a_forgotten_vote() -> None:
     """One replica has told of a vote, and lost it with its proposer: nobody else saw to that slot."""
     net = with_history()
     core = net.replicas[C].core
@@ -327,7 +327,7 @@ def test_a_question_waits_for_no_vote_that_is_forgotten() -> None:
     assert slots_of(net, A)[5].commands == ()
 
 
-def test_who_is_told_that_he_lags_by_many_slots_gets_one_snapshot_and_not_one_a_question() -> None:
+def test_a_lagging_replica_gets_one_snapshot_rather_than_one_per_request() -> None:
     net = with_history(NAMES[:25])
     net.replicas[A].save()
     core = net.replicas[A].core
@@ -344,6 +344,6 @@ def test_who_is_told_that_he_lags_by_many_slots_gets_one_snapshot_and_not_one_a_
         Known(1, (Entry(ReplicaId(9), 1),)),
     ],
 )
-def test_what_no_member_says_is_refused(message: Message) -> None:
+def test_messages_that_no_member_would_send_are_rejected(message: Message) -> None:
     with pytest.raises(ProtocolViolation):
         Net(SPAXOS).replicas[A].step(Received(ReplicaId(B), message))
