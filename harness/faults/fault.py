@@ -76,6 +76,8 @@ class Fault:
     marks_start: bool = False
     """Whether the fault starts only when `inject` calls `cluster.begin`, `kill` or `pause`. If it
     calls none of them, it is not counted. Otherwise the fault starts just before `inject`."""
+    is_momentary: bool = False
+    """Whether the fault is over when `inject` returns, so that a plan gives it no length."""
     timeout_s: float = 60.0
     """The time limit for each method of a user's fault."""
 

@@ -10,7 +10,8 @@ from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.network.interface import Network
-from gong.harness.faults.plan import PlannedFault
+from gong.harness.faults.crash_coverage import CrashCoverage
+from gong.harness.faults.plan import Crash, PlannedFault
 from gong.history import Recorder
 from gong.old_members import with_old_members
 
@@ -41,6 +42,7 @@ class FaultStats:
     """For each fault, the error of each injection that the system refused or did not answer."""
     caveats: dict[str, str] = field(default_factory=dict)
     """What a fault says that it has left untested, as a warning."""
+    crash_points: CrashCoverage = field(default_factory=CrashCoverage)
 
     def count(self, fault: str) -> None:
         """Count one injection of this fault."""
@@ -169,6 +171,8 @@ class Target:
     """The entry of the plan that the nemesis carries out."""
     hold: Callable[[ActiveFault], Awaitable[None]] | None = None
     """Waits until a planned fault is due to end."""
+    store_crashes: Callable[[tuple[Crash, ...]], None] = lambda _: None
+    """Adds the crashes so far to the stored form of `planned`."""
     end: float = inf
     """The time limit of the run, on Trio's clock."""
 

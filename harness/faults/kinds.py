@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from gong.harness.faults import clock, disk, election, links, maintenance, process
+from gong.harness.faults import clock, crash_points, disk, election, links, maintenance, process
 from gong.harness.faults.fault import Fault
 
 _FAULTS: Final[tuple[type[Fault], ...]] = (
@@ -33,6 +33,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     disk.DiskErrors,
     disk.DiskSlow,
     disk.Corrupt,
+    crash_points.CrashPoints,
     clock.ClockJump,
     clock.ClockStrobe,
     clock.ClockDrift,

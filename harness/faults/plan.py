@@ -2,12 +2,26 @@
 
 from typing import Annotated, Literal, TypeAlias
 
-from msgspec import Meta, Struct
+from msgspec import UNSET, Meta, Struct, UnsetType
 
 Seconds: TypeAlias = Annotated[float, Meta(ge=0)]
 Aim: TypeAlias = Annotated[int, Meta(ge=1)] | Literal["leader", "others"] | None
 """The target of a fault. It is the number of a node, "leader" for the node that leads at the time,
 "others" for all nodes that no active fault has hit, or None if the fault chooses from its seed."""
+
+
+class Crash(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """One crash at a crash point."""
+
+    point: str
+    how: Literal["kill", "power cut"]
+    together: bool = False
+    """Whether all nodes that reach the point at about the same time crash, or only one."""
+    seed: int | None = None
+    """Chooses the unsynced data that survives a power cut. With None, all of it is lost."""
+
+    def __str__(self) -> str:
+        return f"{self.how} {self.point}"
 
 
 class PlannedFault(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -23,6 +37,8 @@ class PlannedFault(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """The seed for the fault's own choices, such as the sides of a partition."""
     awaits_failover: bool = False
     """Whether the fault is lengthened if the system does not fail over in time. See `schedule`."""
+    crashes: tuple[Crash, ...] | UnsetType = UNSET
+    """What `crash-points` did. The run fills this in, and a replay aims at the same points."""
 
     @property
     def end_s(self) -> float:

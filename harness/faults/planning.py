@@ -35,6 +35,7 @@ _GAP: Final = (0.4, 0.8)
 _LAG: Final = (1.6, 1.8)
 """The time in failover times for which a lag is in place before another fault starts. A follower
 resends a request only after its own timeout, so a shorter lag causes few resends."""
+_MOMENT_S: Final = 0.1
 _SHORT_PER_LONG: Final = 2
 _TIMEOUT_MAX_S: Final = 10.0
 """No fault is planned to outlast a longer client timeout, which would use up the run."""
@@ -196,6 +197,8 @@ class _Planner:
 
     def _length(self, name: str, *, is_long: bool) -> float:
         kind, settings = self._registry[name], self._settings
+        if kind.is_momentary:
+            return _MOMENT_S
         if kind.role is Role.ELECTION:
             interval_s = settings.interval_s
             return _TWO_ELECTIONS * FAILOVER_S if interval_s is None else interval_s / 2

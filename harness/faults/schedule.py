@@ -27,7 +27,7 @@ from gong.harness.faults.fault import Kind
 from gong.harness.faults.injection import Injection
 from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.kinds import KINDS
-from gong.harness.faults.plan import Plan
+from gong.harness.faults.plan import Crash, Plan
 
 _FAILOVER_SHARE: Final = 0.75
 """The share of a fault within which the failover must be over. The new leader serves in the rest."""
@@ -63,7 +63,7 @@ class Schedule:
             kinds: the kinds that the plan names.
             writes: returns the number of successful writes so far. They show a failover if the
                 fault is not aimed at a known leader.
-            store: receives the plan whenever it has been lengthened.
+            store: receives the plan whenever it has changed.
         """
         self._target = target
         self._plan = sorted(plan, key=lambda fault: fault.start_s)
@@ -121,11 +121,16 @@ class Schedule:
     async def _inject(self, index: int) -> None:
         fault = self._plan[index]
         target = dataclasses.replace(self._target, random=Random(fault.seed), planned=fault)
+        target.store_crashes = partial(self._store_crashes, index)
         injection = Injection(self._kinds[fault.kind], target, aim=fault.target)
         self._injections.append(injection)
         await injection.run(partial(self._hold, index, injection.cluster.state))
         self._next = max(self._next, index + 1)  # the fault may have found no target
         self._running.remove(index)
+
+    def _store_crashes(self, index: int, crashes: tuple[Crash, ...]) -> None:
+        self._plan[index] = replace(self._plan[index], crashes=crashes)
+        self._store(tuple(self._plan))
 
     async def _hold(self, index: int, active: ActiveFault) -> None:
         """Wait until a fault that has just been injected is due to end."""

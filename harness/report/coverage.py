@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from gong.harness.report.faults import CLUSTER, CRASHES, Band, Leader, read_faults
 from gong.harness.report.latency import names_of
-from gong.harness.report.text import name_text
+from gong.harness.report.text import name_text, visible
 from gong.history import Event, History, Invocation, Operation, Outcome
 from gong.history.analysis import NS_PER_S, Timings
 from gong.history.columns import FALSE, TEXT, Columns, OperationsView
@@ -65,9 +65,11 @@ class Fault:
     """Infinity if nothing ended the fault."""
     value: Mapping[str, Any]
     is_crash: bool = False
+    crash_points: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        return f"{self.name} on {', '.join(self.nodes)}" if self.nodes else self.name
+        text = f"{self.name} on {', '.join(self.nodes)}" if self.nodes else self.name
+        return f"{text} ({'; then '.join(self.crash_points)})" if self.crash_points else text
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -111,6 +113,9 @@ def faults_of(history: History) -> list[Fault]:
             end=max(inf if band.end is None else band.end for band in bands),
             value=bands[0].value,
             is_crash=bands[0].kind in CRASHES,
+            crash_points=tuple(
+                visible(str(point)) for band in bands if (point := band.value.get("crash_point"))
+            ),
         )
         for bands in injections.values()
     ]

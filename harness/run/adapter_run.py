@@ -151,6 +151,7 @@ class AdapterRun(Loading):
         self.workload: Workload
         """The workload as the client runs it. `fit` sets it."""
         self._system = cluster.system
+        self._value_bytes_max = cluster.system.value_bytes_max
         self._processes = processes or range(concurrency_of(context.options))
         self._clients: list[Client] = []
         self._served = set() if served is None else served

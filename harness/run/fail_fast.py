@@ -152,7 +152,8 @@ async def open_watch(
         return
     with bare_errors():
         async with trio.open_nursery() as watching:
-            keys_max = min(max(_KEYS_MIN, 2 * options.keys), _KEYS_MAX)
+            keys = options.keys + (options.write_once_keys or 0)
+            keys_max = min(max(_KEYS_MIN, 2 * keys), _KEYS_MAX)
             watching.start_soon(watch.run, header["model"], keys_max)
             yield watch
             watch.end()

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from math import inf
 from typing import Final
 
+from gong.harness.faults.crash_points import CrashPoints
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.kinds import affected_by
 from gong.harness.plurals import times
@@ -12,7 +13,7 @@ from gong.harness.report.coverage import Coverage, coverage, faults_of, reads_am
 from gong.harness.run.options import RunOptions
 from gong.history import History, Outcome
 
-_WITHOUT_FAILOVER: Final = frozenset({"lag", "partition-clients"})
+_WITHOUT_FAILOVER: Final = frozenset({"lag", "partition-clients", CrashPoints.name})
 """The faults that hit one node, but are not meant to cause a failover."""
 _BYPASS: Final = (
     "the nodes' traffic bypasses gong's proxies; allow network namespaces (see docs/ci.md), or "
@@ -25,6 +26,8 @@ def why_faults_proved_nothing(options: RunOptions, stats: FaultStats) -> str | N
     advice = "raise --time-limit or lower --nemesis-interval"
     for name in options.named_faults:
         if not stats.faults.get(name):
+            if name == CrashPoints.name:
+                advice = "the server must write under node.data; if it does, raise --time-limit"
             return f"too quiet: {name} was never injected; {advice}"
         if why := _why_no_effect(name, options, stats):
             return f"too quiet: {why}"

@@ -40,6 +40,8 @@ class RunOptions(Struct, frozen=True, kw_only=True):
     """"fast" or "durable". Only the protocol mdl has this option."""
     clients: int = 20
     keys: int = 10
+    write_once_keys: int | None = None
+    """The number of further keys that are written only once. `crash-points` sets it."""
     workload: str = "kv"
     workload_file: str | None = None
     """The FILE.py:NAME of the workload, if `--workload` gave one."""
@@ -107,7 +109,7 @@ def _expected(name: str, value: Any) -> str | None:  # noqa: ANN401 - it has the
         return f"an integer from 1 to {COUNTS_MAX[name]:,}"
     if name in _POSITIVE and not 0 < value < inf:
         return "a finite number greater than 0"
-    if name == "seed" and value < 0:
+    if name in {"seed", "write_once_keys"} and value < 0:
         return "an integer that is not negative"
     if name == "coordination" and value not in COORDINATIONS:
         return " or ".join(COORDINATIONS)

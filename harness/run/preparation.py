@@ -17,6 +17,7 @@ from gong.harness.adapters.catalogue import UnknownSystem
 from gong.harness.cluster.hosts.transport import parse_hosts
 from gong.harness.cluster.interface import System
 from gong.harness.errors import InputError, UserCodeError
+from gong.harness.faults.crash_points import CrashPoints
 from gong.harness.faults.fault import Fault, Kind
 from gong.harness.faults.plan import Plan
 from gong.harness.own_store import certificates
@@ -33,6 +34,7 @@ from gong.harness.run.replay import replayed_options, replayed_plan
 from gong.harness.run.system_under_test import SystemFactory
 from gong.harness.workloads import Workload, WorkloadError, find_workload
 from gong.harness.workloads.custom import model_of
+from gong.harness.workloads.write_once import WRITE_ONCE_KEYS, WRITE_ONCE_WORKLOADS
 from gong.node.protocols import UnknownProtocol, find_protocol
 
 
@@ -72,6 +74,7 @@ def prepare(
     if adapter is None:
         _check_own(options, workload)
     options, custom = _with_faults(options, test)
+    options = _with_write_once_keys(options, workload, is_bounded="keys" in given)
     faults = select_faults(options, adapter, network=given.get("network"), plan=plan, custom=custom)
     return PreparedRun(
         options=faults.options,
@@ -214,6 +217,21 @@ def _with_faults(options: RunOptions, test: Test) -> tuple[RunOptions, list[Kind
     replaced = {fault.name for fault in loaded.values()}
     own = [f for f in test.faults or () if not isinstance(f, str) and f.name not in replaced]
     return replace(options, nemesis=names, fault_files=tuple(files)), [*own, *loaded.values()]
+
+
+def _with_write_once_keys(
+    options: RunOptions, custom: Workload | None, *, is_bounded: bool
+) -> RunOptions:
+    """Add write-once keys for `crash-points`, or take them from a number that the user gave."""
+    has_bursts = options.system == OWN and find_protocol(options.protocol).orders_sessions
+    if custom or has_bursts or not options.keys or options.workload not in WRITE_ONCE_WORKLOADS:
+        return replace(options, write_once_keys=None)
+    if options.write_once_keys is not None or CrashPoints.name not in options.nemesis:
+        return options
+    if not is_bounded:
+        return replace(options, write_once_keys=WRITE_ONCE_KEYS)
+    count = min(WRITE_ONCE_KEYS, options.keys // 2)
+    return replace(options, keys=options.keys - count, write_once_keys=count)
 
 
 def _check_own(options: RunOptions, workload: Workload | None) -> None:

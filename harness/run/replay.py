@@ -25,6 +25,8 @@ def replayed_options(run: Path, given: Mapping[str, Any]) -> dict[str, Any]:
     stored["out"] = run.resolve().parent
     if stored["network"] == "direct":  # this is a result of the other options, and not a choice
         del stored["network"]
+    if "keys" in given:
+        del stored["write_once_keys"]
     if "workload" in given:
         del stored["workload_file"]
     if given.get("system", stored["system"]) != OWN:
@@ -48,6 +50,9 @@ def replayed_plan(run: Path, options: Mapping[str, Any], plan: Plan | None) -> P
                 f"{run / 'plan.json'}: fault {number} lasts {fault.length_s:g} s; expected at most "
                 f"{longest_s:g} s"
             )
+    # A fault that the run did not get to would choose new crash points.
+    aimed = {fault.kind for fault in plan if fault.crashes}
+    plan = tuple(fault for fault in plan if fault.crashes or fault.kind not in aimed)
     return tuple(
         replace(fault, awaits_failover=False)
         for fault in plan

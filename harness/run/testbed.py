@@ -32,6 +32,7 @@ class Testbed:
         """Make everything durable, as if the system had been installed long ago."""
         for disk in self.disks.values():
             await disk.sync()
+            await disk.note_installed()
 
 
 @asynccontextmanager

@@ -37,6 +37,7 @@ from gong.harness.report.outages import outages_of
 from gong.harness.run.checking import check_run
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fault_coverage import effect_warnings, run_warnings, why_faults_proved_nothing
+from gong.harness.run.first_loss import first_loss
 from gong.harness.run.leftovers import leftover_hint
 from gong.harness.run.options import RunOptions
 from gong.harness.run.server_logs import log_findings
@@ -92,6 +93,8 @@ def judge(
         warnings = [*run_warnings(covered, history), *_gaps(options, history, observed)]
     if code is ExitCode.VALID and not (options.nemesis or covered or observed.is_exercise):
         warnings.append(_NO_FAULT)
+    is_violated = isinstance(verdict, NotLinearizable | Invalid)
+    losses = first_loss(history) if is_violated and options.write_once_keys else []
     tracebacks = write_tracebacks(directory.path, errors, observed.tracebacks)
     return {
         "outcome": _OUTCOMES[code],
@@ -113,7 +116,7 @@ def judge(
             *observed.streaming.notes,
             *warnings,
         ],
-        "notes": _notes(observed, logged, verdict),
+        "notes": [*losses, *_notes(observed, logged, verdict)],
         "errors": [asdict(group) for group in errors],
         "tracebacks": None if tracebacks is None else str(tracebacks),
         "reason": reason,
@@ -141,7 +144,8 @@ def _log_warnings(logged: Sequence[LogFinding], shown: Sequence[str]) -> list[st
 
 
 def _notes(observed: Observed, logged: Sequence[LogFinding], verdict: Verdict) -> list[str]:
-    notes = [*observed.notes, *(str(found) for found in logged if found.during)]
+    notes = [*observed.fault_stats.crash_points.notes(), *observed.notes]
+    notes += (str(found) for found in logged if found.during)
     if isinstance(verdict, NotLinearizable | Invalid) and any(
         kind.startswith("clock-") and count for kind, count in observed.fault_stats.faults.items()
     ):
@@ -285,6 +289,7 @@ def _figures(timings: Timings, outages: Unavailability, observed: Observed) -> d
         "leader_changes": observed.leader_changes,
         "faults": observed.fault_stats.faults,
         "bites": observed.fault_stats.effects,
+        "crash_points": observed.fault_stats.crash_points.as_json(),
         "kills": [asdict(kill) for kill in observed.fault_stats.kills],
         "slowest_election_s": round(max(elections), 3) if elections else None,
         "unavailable_s": round(outages.total_s, 3),

@@ -1,15 +1,20 @@
 """Serve the kernel's requests and gong's commands, one at a time."""
 
+import errno
 import struct
 import threading  # noqa: TID251 - blocking reads of the FUSE device are the fastest way to serve it
 from random import Random
-from typing import Any
+from typing import Any, Final
 
 from gong.harness.cluster.disk.failures import DiskFault, Failure
 from gong.harness.cluster.disk.fuse import ROOT, Connection, Request
 from gong.harness.cluster.disk.inodes import CallError
 from gong.harness.cluster.disk.operations import Operations
+from gong.harness.cluster.disk.tripwire import Tripwire
 from gong.harness.cluster.disk.volume import Volume
+
+_HOLD_MAX_S: Final = 20.0
+"""A held call keeps its locks in the kernel, so an adapter that needs one could block gong."""
 
 
 class FileSystem:
@@ -22,6 +27,9 @@ class FileSystem:
         self._operations = Operations(volume)
         self._failures: dict[DiskFault, Failure] = {}
         self._healed = threading.Condition(self.mutex)
+        self._tripwire = Tripwire()
+        self._held: list[Request] = []
+        """The requests that wait at a crash point. Each blocks a thread of the server."""
 
     def serve(self) -> None:
         """Serve requests until the file system is unmounted."""
@@ -44,9 +52,13 @@ class FileSystem:
             self._healed.wait_for(lambda: "slow" not in self._failures, delay_s)
             self._execute(request)
 
-    def _execute(self, request: Request) -> None:
+    def _execute(self, request: Request, *, may_hold: bool = True) -> None:
         """Execute a request and respond. Every change that the server makes passes through here."""
         try:
+            if may_hold and self._tripwire.holds(request, self._operations.inode):
+                self._held.append(request)
+                threading.Timer(_HOLD_MAX_S, self._give_up, [request]).start()
+                return
             inode = self._operations.inode(request.node)
             for failure in self._failures.values():
                 request = failure.apply(request, inode)
@@ -56,6 +68,16 @@ class FileSystem:
             self._connection.respond(request, error=error.number)
         else:
             self._connection.respond(request, result)
+
+    def _give_up(self, request: Request) -> None:
+        with self.mutex:
+            if request in self._held:
+                self._aim([], is_inverted=False)
+
+    def _aim(self, points: list[str], *, is_inverted: bool) -> None:
+        self._tripwire.aim(points, is_inverted=is_inverted)
+        while self._held and self._tripwire.reached is None:
+            self._execute(self._held.pop(0), may_hold=False)
 
     def obey(self, command: str, *arguments: Any) -> object:  # noqa: ANN401 - JSON values
         """Execute a command of `gong.harness.cluster.disk.mount.Disk`, and return its result."""
@@ -92,6 +114,26 @@ class FileSystem:
                 self._volume.repair_bit()
             case "unsupported", ():
                 return dict(self._operations.unsupported)
+            case _:
+                return self._obey_tripwire(command, arguments)
+        return None
+
+    def _obey_tripwire(self, command: str, arguments: tuple[Any, ...]) -> object:
+        match command, arguments:
+            case "crash-points", ():
+                return dict(self._tripwire.seen)
+            case "aim", (points, is_inverted):
+                self._aim(points, is_inverted=is_inverted)
+            case "reached", ():
+                return self._tripwire.reached
+            case "crashed", ():
+                self._tripwire.note_crash()
+                while self._held:
+                    self._connection.respond(self._held.pop(), error=errno.EIO)
+            case "installed", ():
+                self._tripwire = Tripwire()
+            case "recovered", ():
+                self._tripwire.note_recovered()
             case _:
                 raise ValueError(f"unknown command: {command} {arguments}")
         return None

@@ -32,7 +32,7 @@ _CACHE_S: Final = 3600
 _KEEP_CACHE: Final = 2
 _INVALIDATE_INODE, _INVALIDATE_ENTRY = 2, 3
 
-_REQUEST: Final = Struct("=IIQQII8x")
+_REQUEST: Final = Struct("=IIQQIII4x")
 _RESPONSE: Final = Struct("=IiQ")
 _OPERATIONS: Final = {
     opcode: (name, Struct(f"={layout}"), strings)
@@ -82,6 +82,8 @@ class Request(NamedTuple):
     user: int
     group: int
     arguments: tuple[Any, ...]
+    thread: int = 0
+    """The ID of the calling thread, or 0 if it is unknown."""
 
 
 class MountError(Exception):
@@ -136,7 +138,7 @@ class Connection:
                 if error.errno in (errno.ENODEV, errno.ECONNABORTED):
                     return None
                 raise
-            size, opcode, unique, node, user, group = _REQUEST.unpack_from(self._buffer)
+            size, opcode, unique, node, user, group, thread = _REQUEST.unpack_from(self._buffer)
             if opcode in _OPERATIONS:
                 break
             # The kernel then stops asking, and uses its generic code for `lseek`, `poll` and so on.
@@ -148,7 +150,7 @@ class Connection:
             arguments += (
                 tuple(map(os.fsdecode, rest.split(b"\0")[:strings])) if strings else (rest,)
             )
-        return Request(operation, unique, node, user, group, arguments)
+        return Request(operation, unique, node, user, group, arguments, thread)
 
     def respond(self, request: Request, result: bytes = b"", *, error: int = 0) -> None:
         """Complete a request."""

@@ -6,7 +6,8 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import AsyncIterator, Mapping
+from collections import Counter
+from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from functools import cache
 from pathlib import Path
@@ -129,6 +130,31 @@ class Disk:
     async def unsupported(self) -> dict[str, str]:
         """Return the features that the server was denied, each with a file that it asked about."""
         return dict(await self._ask("unsupported"))
+
+    async def crash_points(self) -> Counter[str]:
+        """Return how often the server has come to each crash point."""
+        return Counter(await self._ask("crash-points"))
+
+    async def aim(self, points: Sequence[str], *, is_inverted: bool = False) -> None:
+        """Hold the server at these crash points, or at all others. Elsewhere, let it go on."""
+        await self._ask("aim", points, is_inverted)
+
+    async def reached(self) -> str | None:
+        """Return the crash point at which the server is being held, if any."""
+        point: str | None = await self._ask("reached")
+        return point
+
+    async def note_installed(self) -> None:
+        """Forget the crash points of the installation, which will not come up again."""
+        await self._ask("installed")
+
+    async def note_crash(self) -> None:
+        """Discard the held operations of a server that has been sent SIGKILL, and stop aiming."""
+        await self._ask("crashed")
+
+    async def note_recovered(self) -> None:
+        """End the recovery that began with `note_crash`, which has its own crash points."""
+        await self._ask("recovered")
 
     async def _ask(self, *command: object) -> Any:  # noqa: ANN401 - JSON
         """Send a command, if there is one, and return the next response."""

@@ -36,17 +36,17 @@ def describe_loss(number: int, node: str, loss: Loss, shown: int | None = None) 
     details = list(loss.details[:shown])
     if omitted := loss.files + loss.names - len(details):
         details.append(f"and {omitted} more")
-    return _printable(f"Power cut {number} of {node} lost {'; '.join(details) or 'nothing'}.")
+    return printable(f"Power cut {number} of {node} lost {'; '.join(details) or 'nothing'}.")
 
 
 def describe_unsupported(features: Mapping[str, str]) -> list[str]:
     """Name the features that servers were denied. `features` maps each to a file."""
     return [
-        _printable(f"gong's file system does not support {feature}, which a server used on {path}.")
+        printable(f"gong's file system does not support {feature}, which a server used on {path}.")
         for feature, path in features.items()
     ]
 
 
-def _printable(text: str) -> str:
+def printable(text: str) -> str:
     """Escape the control characters and undecodable bytes that a file name may contain."""
     return "".join(char if char.isprintable() else ascii(char)[1:-1] for char in text)

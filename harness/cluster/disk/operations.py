@@ -21,7 +21,7 @@ from gong.harness.cluster.disk.volume import Volume
 ENTRIES_MAX: Final = 250_000
 """Names are kept in memory, so their number is limited, as that of ext4's inodes is."""
 
-_SET_MODE, _SET_OWNER, _SET_GROUP, _SET_SIZE, _SET_ATIME, _SET_MTIME = 1, 2, 4, 8, 16, 32
+_SET_MODE, _SET_OWNER, _SET_GROUP, SET_SIZE, _SET_ATIME, _SET_MTIME = 1, 2, 4, 8, 16, 32
 _ATIME_NOW, _MTIME_NOW = 128, 256
 _KEEP_SIZE, _PUNCH_HOLE, _ZERO_RANGE = 1, 2, 16
 _NO_REPLACE, _EXCHANGE = 1, 2
@@ -103,7 +103,7 @@ class Operations:
     def _on_setattr(self, inode: Inode, given: int, *values: int) -> bytes:
         size, atime_s, mtime_s, atime_ns, mtime_ns, mode, owner, group = values
         now = time.time_ns()
-        if given & _SET_SIZE:
+        if given & SET_SIZE:
             if size <= inode.file.length:
                 inode.reserved_bytes = 0
             self._volume.truncate(inode, size)

@@ -1,0 +1,114 @@
+"""Learn the crash points of a server from its file operations, and notice when it reaches one.
+
+A crash point is the moment between two consecutive changes to a disk. Its signature names both,
+without the numbers in their paths, so that a server has tens of crash points and not thousands.
+"""
+
+import os
+import re
+from collections import Counter
+from collections.abc import Callable, Collection
+from pathlib import PurePosixPath
+from typing import Final
+
+from gong.harness.cluster.disk.failures import FROM_MAPPING
+from gong.harness.cluster.disk.fuse import Request
+from gong.harness.cluster.disk.inodes import Inode
+from gong.harness.cluster.disk.notes import printable
+from gong.harness.cluster.disk.operations import SET_SIZE
+
+IN_RECOVERY: Final = " during recovery"
+POINTS_MAX: Final = 2000
+_NAMES_MAX: Final = 32
+"""Further names in one directory are probably random or made from keys, so they count as one."""
+_NUMBER: Final = re.compile(r"(?<![a-z])(?=[a-f]*\d)[\da-f]+(?![\da-z])|\d+", re.IGNORECASE)
+
+
+def follows_metadata(point: str) -> bool:
+    """Return whether the operation before a crash point changed a name or a length."""
+    return not point.startswith(("after `write ", "after `fsync "))
+
+
+class Tripwire:
+    """The crash points of one disk."""
+
+    def __init__(self) -> None:
+        self.seen: Counter[str] = Counter()
+        self.reached: str | None = None
+        """The point at which the server is being held."""
+        self._points: Collection[str] = ()
+        self._is_inverted = False
+        self._previous = ""
+        self._is_recovering = False
+        self._names: dict[str, set[str]] = {}
+
+    def aim(self, points: Collection[str], *, is_inverted: bool) -> None:
+        """Stop at these points, or at all others. A server that is held elsewhere may go on."""
+        self._points, self._is_inverted = frozenset(points), is_inverted
+        if self.reached is not None and not self._wants(self.reached):
+            self.reached = None
+
+    def note_crash(self) -> None:
+        """Count the following operations as a recovery."""
+        self.aim((), is_inverted=False)
+        self._previous, self._is_recovering = "", True
+
+    def note_recovered(self) -> None:
+        """Count the following operations as normal work."""
+        self._is_recovering = False
+
+    def holds(self, request: Request, inode_of: Callable[[int], Inode]) -> bool:
+        """Count a request, and return whether it must wait because a point has been reached."""
+        operation = self._describe(request, inode_of)
+        if operation is None or _is_from_harness(request.thread):
+            return False
+        previous, self._previous = self._previous, operation
+        point = f"after `{previous}` and before `{operation}`"
+        point += IN_RECOVERY * self._is_recovering
+        if previous and not self.reached and (point in self.seen or len(self.seen) < POINTS_MAX):
+            self.seen[point] += 1
+            if self._wants(point):
+                self.reached = point
+        return self.reached is not None
+
+    def _wants(self, point: str) -> bool:
+        return (point in self._points) != self._is_inverted
+
+    def _describe(self, request: Request, inode_of: Callable[[int], Inode]) -> str | None:
+        """Return the signature of a request, or None if the server changes nothing with it."""
+
+        def path(*names: str, node: int = request.node) -> str:
+            return self._generalize(inode_of(node).path(*names))
+
+        match request.operation, request.arguments:
+            # A store to a mapping has already happened, and survives the death of its process.
+            case "write", (_, flags, _) if not flags & FROM_MAPPING:
+                return f"write {path()}"
+            case (("fsync" | "fallocate"), _):
+                return f"{request.operation} {path()}"
+            case "setattr", (given, *_) if given & SET_SIZE:
+                return f"truncate {path()}"
+            case ("create" | "mkdir" | "link" | "remove", (*_, name)) | ("symlink", (name, _)):
+                return f"{request.operation} {path(name)}"
+            case (("rename" | "rename2"), (target, *_, old, new)):
+                return f"rename {path(old)} {path(new, node=target)}"
+            case _:
+                return None
+
+    def _generalize(self, path: str) -> str:
+        general = ""
+        for name in _NUMBER.sub("#", path).split("/"):
+            known = self._names.get(general, set())
+            if len(known) < _NAMES_MAX and len(self._names) < POINTS_MAX:
+                known.add(name)
+                self._names[general] = known
+            general += f"/{name}" if name in known else f"/*{PurePosixPath(name).suffix}"
+        return printable(general[1:])
+
+
+def _is_from_harness(thread: int) -> bool:
+    """Return whether a thread is gong's or an adapter's. Each server has a session of its own."""
+    try:
+        return bool(thread) and os.getsid(thread) == os.getsid(os.getppid())
+    except ProcessLookupError:
+        return False

@@ -1,0 +1,173 @@
+"""Crash nodes between two of their file operations, and again while they recover.
+
+A disk holds back the operation that follows a wanted point, and all later changes. To the server
+this is only a slow disk, so the crash is exact however long gong takes to notice and send SIGKILL.
+"""
+
+import os
+from collections import Counter
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from random import Random
+from signal import SIGKILL
+from typing import Final
+
+import trio
+
+from gong.harness.cluster.disk.tripwire import follows_metadata
+from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.fault import Fault, Need
+from gong.harness.faults.plan import Crash
+
+_CRASHES_MAX: Final = 3
+"""One crash under load, and the rest in the recoveries that follow it."""
+_WAIT_S: Final = 10.0
+_REPLAY_WAIT_S: Final = 20.0
+"""A stored point may take longer to come up, once the faults before it have been removed."""
+_GATHER_S: Final = 0.5
+"""How long the first node at a point waits for the others."""
+_LOOK_AGAIN_S: Final = 0.05
+
+
+class CrashPoints(Fault):
+    """Kills nodes or cuts their power at a crash point, preferring rare and untried ones."""
+
+    needs = (Need.KILL, Need.DISK)
+    in_all = False
+    marks_start = is_momentary = True
+
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Wait for a point, crash the nodes that reach it, and restart them."""
+        run = cluster.run
+        self._cluster, self._disks, self._random = cluster, run.disks, random
+        self._coverage = run.fault_stats.crash_points
+        self._stored = (run.planned.crashes or ()) if run.planned else ()
+        self._done: list[Crash] = []
+        self._spared_in_recovery: list[str] = []
+        nodes, point = run.on_hosts_of(cluster.targets or cluster.nodes), None
+        limit_s = _REPLAY_WAIT_S if self._stored else _WAIT_S
+        try:
+            with trio.move_on_at(min(run.end, trio.current_time() + limit_s)):
+                point = await self._wait_for_point(nodes)
+            while point is not None and (nodes := await self._crash(point, nodes)):
+                point = await self._recover(nodes)
+        finally:
+            with trio.CancelScope(shield=True):  # a server that is held cannot even be killed
+                await self._aim(self._disks, ())
+                for disk in self._disks.values():
+                    await disk.note_recovered()
+                await self._learn()
+        if missed := self._stored[len(self._done) :]:
+            warning = f"the replay did not reach the crash point {missed[0].point}"
+            run.fault_stats.caveats[warning] = warning
+
+    async def _wait_for_point(self, nodes: Sequence[int]) -> str:
+        began = trio.current_time()
+        while True:
+            await self._learn()
+            if reached := await self._aim_at_next(nodes, trio.current_time() - began):
+                return min(reached.values(), key=self._coverage.seen.__getitem__)
+            await trio.sleep(_LOOK_AGAIN_S)
+
+    async def _learn(self) -> None:
+        counts = [await disk.crash_points() for disk in self._disks.values()]
+        self._coverage.seen = sum(counts, Counter())
+
+    async def _aim_at_next(self, nodes: Sequence[int], waited_s: float) -> dict[int, str]:
+        """Aim at the points that qualify for the next crash, unless a node is already at one."""
+        if reached := {n: point for n in nodes if (point := await self._disks[n].reached())}:
+            return reached
+        done, coverage = len(self._done), self._coverage
+        if self._stored:
+            await self._aim(nodes, [crash.point for crash in self._stored[done : done + 1]])
+        elif done < _CRASHES_MAX and trio.current_time() < self._cluster.run.end:
+            spared = self._spared_in_recovery if done else coverage.spared(waited_s)
+            await self._aim(nodes, spared, is_inverted=True)
+        return {}
+
+    async def _aim(
+        self, nodes: Collection[int], points: Sequence[str], *, is_inverted: bool = False
+    ) -> None:
+        for node in nodes:
+            await self._disks[node].aim(points, is_inverted=is_inverted)
+
+    def _choose(self, point: str) -> Crash:
+        """Alternate between kills and power cuts at each point."""
+        if self._stored:
+            return self._stored[len(self._done)]
+        # A power cut may undo a change to a name, so a kill shows more there.
+        cuts_power = (self._coverage.tried[point] + follows_metadata(point)) % 2 == 0
+        return Crash(
+            point=point,
+            how="power cut" if cuts_power else "kill",
+            together=self._random.random() < 2 / 3,
+            seed=self._random.choice([None, self._random.getrandbits(32)]) if cuts_power else None,
+        )
+
+    async def _gather(self, crash: Crash, nodes: Sequence[int]) -> list[int]:
+        """Return the nodes to crash, which are held at the point, and let the others go on."""
+        await self._aim(nodes, [crash.point])
+        deadline = trio.current_time() + _GATHER_S * crash.together
+        while True:
+            held = [node for node in nodes if await self._disks[node].reached()]
+            if len(held) == len(nodes) or trio.current_time() >= deadline:
+                break
+            await trio.sleep(_LOOK_AGAIN_S)
+        if held and not crash.together:
+            held = [self._random.choice(held)]
+        held = self._cluster.running(*self._cluster.run.on_hosts_of(held))
+        await self._aim([node for node in nodes if node not in held], ())
+        return held
+
+    async def _crash(self, point: str, nodes: Sequence[int]) -> list[int]:
+        """Crash some of the nodes at the point, and return them."""
+        cluster, crash = self._cluster, self._choose(point)
+        if not (held := await self._gather(crash, nodes)):
+            return []
+        self._done.append(crash)
+        self._coverage.tried[point] += 1
+        self._coverage.unrecovered = str(crash)
+        if not self._stored:
+            cluster.run.store_crashes(tuple(self._done))
+        cluster.begin(*held, details={"crash_point": str(crash)})
+        with trio.CancelScope(shield=True):
+            await self._kill(held)
+        for disk in cluster.disks(*held):
+            # After a kill the kernel writes everything back, so each loss belongs to one crash.
+            await (disk.sync() if crash.how == "kill" else disk.cut_power(crash.seed))
+        return held
+
+    async def _kill(self, nodes: Sequence[int]) -> None:
+        """Kill held nodes. `cluster.kill` alone would wait forever for their system calls."""
+        cluster, supervisor = self._cluster, self._cluster.run.cluster
+        cluster.allow_exit(*nodes)
+        processes = [process for node in nodes for process in supervisor.processes(node)]
+        for process in processes:
+            with suppress(ProcessLookupError):
+                os.kill(process, SIGKILL)
+        for disk in cluster.disks(*nodes):
+            await disk.note_crash()
+        await cluster.kill(*nodes)
+        for node in nodes:
+            supervisor.allow_exit(node, is_allowed=False)
+
+    async def _recover(self, nodes: Sequence[int]) -> str | None:
+        """Start the nodes. Return the next point if one reaches it before all are healthy."""
+        point = None
+
+        async def watch() -> None:
+            nonlocal point
+            while not all(map(self._cluster.run.cluster.is_up, nodes)):  # noqa: ASYNC110
+                await trio.sleep(_LOOK_AGAIN_S)  # a launch must not be interrupted
+            point = await self._wait_for_point(nodes)
+            starting.cancel_scope.cancel()
+
+        self._spared_in_recovery = self._coverage.spared_in_recovery(self._random)
+        await self._aim_at_next(nodes, 0.0)
+        async with trio.open_nursery() as starting:
+            starting.start_soon(watch)
+            await self._cluster.start(*nodes)
+            self._coverage.recoveries += 1
+            self._coverage.unrecovered = ""
+            starting.cancel_scope.cancel()
+        return point

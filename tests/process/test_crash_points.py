@@ -1,0 +1,79 @@
+"""`--nemesis crash-points` against real processes."""
+
+import json
+import sys
+from xmlrpc.client import ServerProxy
+
+import pytest
+
+import gong
+from gong.harness.cluster.disk.mount import open_disks
+from gong.harness.faults.plan import Crash, PlannedFault
+from gong.harness.run.launch import launch
+from gong.harness.run.preparation import prepare, prepare_replay
+from tests.support import snapshot_store
+from tests.support.disks import need_disks
+
+pytestmark = pytest.mark.process
+
+GAP = "after `remove state` and before `rename next state`"
+
+
+@pytest.fixture(autouse=True)
+def _can_mount():
+    need_disks()
+
+
+class Client:
+    def __init__(self, node):
+        self._server = ServerProxy(f"http://{node.address()}")
+
+    def get(self, key):
+        return self._server.get(key)
+
+    def put(self, key, value):
+        self._server.put(key, value)
+
+
+class Atomic(gong.System):
+    nodes, mode, value_bytes_max = 1, "atomic", 100
+
+    def command(self, node):
+        return [sys.executable, "-I", snapshot_store.__file__, node.host, node.port(), self.mode]
+
+    def client(self, node):
+        return Client(node)
+
+
+class WithGap(Atomic):
+    mode = "gap"
+
+
+def run(system, out, plan=None):
+    options = {"nemesis": "crash-points", "time_limit_s": 8, "rate": 40, "clients": 2, "out": out}
+    return launch(prepare({**options, "system": f"{__file__}:{system}"}, plan=plan))
+
+
+def test_a_correct_store_passes_and_its_replay_has_the_points_that_were_tried(tmp_path):
+    finished = run("Atomic", tmp_path)
+    finished.assert_passed()
+    tried = {each["point"] for each in finished.result["crash_points"]["points"] if each["tried"]}
+    assert any(point.endswith("during recovery") for point in tried)
+    plan = prepare_replay(finished.path, {}).plan
+    assert {crash.point for fault in plan for crash in fault.crashes} == tried
+
+
+def test_a_stored_point_is_hit_and_the_finding_names_it(tmp_path):
+    crashes = (Crash(point=GAP, how="kill"),)
+    plan = (PlannedFault(kind="crash-points", start_s=2, length_s=0.1, crashes=crashes),)
+    result = run("WithGap", tmp_path, plan).result
+    assert result["outcome"] == "failed", json.dumps(result)
+    assert f"kill {GAP}" in result["counterexample"]["explanation"]
+    assert f"kill {GAP}" in result["notes"][0]
+
+
+async def test_an_adapters_own_writes_are_not_crash_points(tmp_path):
+    async with open_disks({1: tmp_path / "n1"}, tmp_path / "log") as disks:
+        await disks[1].aim([], is_inverted=True)
+        (tmp_path / "n1" / "config").write_text("port 1")
+        assert not await disks[1].crash_points()
