@@ -298,7 +298,7 @@ class AdapterRun(Loading):
         observed.unexpected_ends += self.cluster.unexpected_ends
         observed.unexpected_ends += self._system.complaints()
         found = [*self.cluster.defects, *(d for client in self._clients for d in client.defects)]
-        observed.defects += dict.fromkeys(found)
+        observed.defects += list(dict.fromkeys(found))[:3]  # clients repeat a bug with other values
         for client in self._clients:
             observed.tracebacks.update(client.tracebacks)
         _add_problems(self._context, self.cluster.hook_errors)  # --keep gives its verdict now
