@@ -45,6 +45,12 @@ def place_in_user_code(error: BaseException, modules: Container[str] | None = No
     return place
 
 
+def place_of_definition(function: object) -> str | None:
+    """Return `FILE, line N` for the first line of a function or method, if it is written in Python."""
+    code = getattr(function, "__code__", None)
+    return None if code is None else _place(code.co_filename, code.co_firstlineno)
+
+
 def described(error: BaseException) -> str:
     """Return the type and the message of an exception on one line."""
     message = error.msg if isinstance(error, SyntaxError) else " ".join(str(error).split())

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from traceback import walk_tb
 from typing import Final
 
-from gong.checker.user_code import described, place_in_user_code
+from gong.checker.user_code import described, place_in_user_code, place_of_definition
 from gong.harness.errors import UserCodeError
 
 _CALLERS: Final = {"gong", "outcome", "trio", *sys.stdlib_module_names}
@@ -24,9 +24,17 @@ def user_code(what: str) -> Iterator[None]:
         raise UserCodeError(f"{what} raised {with_place(error)}") from error
 
 
-def with_place(error: BaseException) -> str:
-    """Describe an exception, with the last line of the user's code that led to it."""
+def with_place(error: BaseException, called: object = None) -> str:
+    """Describe an exception, with its place in the user's code.
+
+    A function with the wrong parameters is never entered, so the place defaults to that of `called`.
+    """
+    place = place_of(error) or place_of_definition(called)
+    return described(error) + (f" ({place})" if place else "")
+
+
+def place_of(error: BaseException) -> str | None:
+    """Return the last line of the user's code that led to an exception, if there is one."""
     modules = (str(frame.f_globals.get("__name__")) for frame, _ in walk_tb(error.__traceback__))
     users = [name for name in modules if name.partition(".")[0] not in _CALLERS]
-    place = place_in_user_code(error, users[:1])
-    return described(error) + (f" ({place})" if place else "")
+    return place_in_user_code(error, users[:1])

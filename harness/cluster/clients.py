@@ -26,7 +26,7 @@ from gong.harness.client_errors import Tracebacks
 from gong.harness.cluster.interface import DEFECTS, Node, System
 from gong.harness.cluster.run_keys import keys_of
 from gong.harness.cluster.session import Session
-from gong.harness.user_code import with_place
+from gong.harness.user_code import place_of, with_place
 from gong.harness.workloads import Request
 from gong.history import MISMATCH, Info, Invocation, Ok, Recorder, Response
 
@@ -45,6 +45,11 @@ further operations time out with an unknown outcome."""
 
 PAUSE_S: Final = 0.05
 """The pause after a failure, so that a client does not retry a dead node in a tight loop."""
+
+_JSON_ONLY: Final = (
+    "a result must be a JSON value (None, a boolean, a finite number, a string, a list, or a "
+    "dictionary with string keys)"
+)
 
 _REFUSAL_S: Final = 1.0
 """An error that takes longer is regarded as a driver's timeout, and not as the node's response."""
@@ -66,7 +71,8 @@ class Client:
         self.process = number
         """The process number of the next operation."""
         self.defects: list[str] = []
-        """Descriptions of the adapter bugs that were observed."""
+        """Descriptions of the adapter bugs that were observed, one for each type and place."""
+        self._seen_defects: set[tuple[type, str | None]] = set()
         self.tracebacks: Final = Tracebacks()
         self.refusals = 0
         """The number of operations that the node promptly answered with an error."""
@@ -123,9 +129,10 @@ class Client:
     def note(self, error: BaseException) -> None:
         """Remember the error if it indicates a bug in the adapter."""
         if isinstance(error, DEFECTS) and not self.system.is_definite(error):
-            said = with_place(error)
-            if said not in self.defects:
-                self.defects.append(said)
+            defect = type(error), place_of(error)  # the message may differ in each call
+            if defect not in self._seen_defects:
+                self._seen_defects.add(defect)
+                self.defects.append(with_place(error))
 
 
 @asynccontextmanager
@@ -228,7 +235,8 @@ class _Call:
                 self._respond(recorder.ok, result)
             # A history cannot store this value; the operation is still in flight.
             except (TypeError, ValueError) as why:
-                self._fail(TypeError(f"{request.f} returned {answer!r}: {why}"))
+                rule = _JSON_ONLY if isinstance(why, TypeError) else why
+                self._fail(TypeError(f"{request.f} returned {answer!r:.200}: {rule}"))
 
     def _respond(self, write: Callable[..., Response], content: object) -> Response:
         """Record the response, unless the timeout or the call has already recorded one."""

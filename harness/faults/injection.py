@@ -7,7 +7,6 @@ from typing import Final
 
 import trio
 
-from gong.checker.user_code import described, place_in_user_code
 from gong.harness.cluster.disk.mount import DiskError
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.cluster.nodes import SystemCluster
@@ -17,6 +16,7 @@ from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Kind, Role
 from gong.harness.faults.interface import Target
 from gong.harness.faults.plan import Aim
+from gong.harness.user_code import with_place
 from gong.node.runtime.nursery import bare_errors
 
 ELECTION_TIMEOUT_S: Final = 10.0
@@ -107,8 +107,7 @@ class Injection:
             except (Exception, SystemExit) as error:
                 if not self._is_users or isinstance(error, StartError | DiskError | HostError):
                     raise
-                place = place_in_user_code(error, {method.__module__})
-                problem = described(error) + (f" ({place})" if place else "")
+                problem = with_place(error, method)
                 if not self._is_refusal(error) or not (name == "inject" or self._has_failed):
                     # An error in `heal` must not hide the error in `inject` that led to it.
                     self._bugs.append(f"{what} raised {problem}")

@@ -12,6 +12,7 @@ from gong.harness.faults.plan import Plan
 
 ALL: Final = "all"
 _NO_TIME: Final = "the run ended before this fault came up; raise --time-limit, or name the fault"
+_NO_SUCCESS: Final = "no operation succeeded, and faults start only after the first success"
 
 
 def registry_with(custom: Iterable[Kind]) -> dict[str, Kind]:
@@ -85,9 +86,12 @@ def unavailable(
     return skipped
 
 
-def never_injected(kinds: Iterable[str], stats: FaultStats) -> dict[str, str]:
+def never_injected(
+    kinds: Iterable[str], stats: FaultStats, *, has_success: bool = True
+) -> dict[str, str]:
     """Return the kinds that a run had chosen but did not inject, with the reason and the remedy."""
-    return {name: _NO_TIME for name in kinds if not stats.faults.get(name)}
+    reason = _NO_TIME if has_success else _NO_SUCCESS
+    return {name: reason for name in kinds if not stats.faults.get(name)}
 
 
 def check_plan(plan: Plan, registry: Mapping[str, Kind], lacks: Lacks, nodes: int) -> None:

@@ -131,7 +131,9 @@ async def _open_and_run(
                     watch.end()
                     tested.end()
                     if (observed := context.observed).problem is None and watch.alarm is None:
-                        observed.faults_skipped = never_injected(kinds, observed.fault_stats)
+                        observed.faults_skipped = never_injected(
+                            kinds, observed.fault_stats, has_success=context.progress.ok > 0
+                        )
                     if keep is not None:
                         context.progress.phase = _KEPT
                         places = tested.places() if isinstance(tested, Debuggable) else ()

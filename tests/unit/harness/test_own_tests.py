@@ -164,6 +164,25 @@ def test_a_run_that_does_not_pass_says_why(old, new, outcome, message):
 
 
 @pytest.mark.slow
+def test_a_fault_with_the_wrong_parameters_is_reported_with_its_line():
+    place = write("inject(self, cluster, random)", "inject(self)")
+    endless = gong.Workload(lambda _: gong.Request("take"), invariants=[lambda _: True])
+    test = replace(loaded(), workload=endless, faults=["tickets.py:Reset"], rate=100)
+    finished = gong.run(test, nemesis_interval_s=0.2)
+    assert finished.outcome == "undecided"
+    assert f"given ({place})" in finished.result["reason"]
+
+
+@pytest.mark.slow
+def test_a_client_that_always_returns_bytes_gets_one_message_with_the_right_remedy():
+    write("return self.store.count", "return bytes(self.store.count)")
+    result, _ = run("tickets.py", "--nemesis", "tickets.py:Reset", "--time-limit", "2")
+    assert result["reason"].count("take returned") == 1
+    assert "must be a JSON value" in result["reason"]
+    assert "no operation succeeded" in result["faults_skipped"]["reset"]
+
+
+@pytest.mark.slow
 def test_the_command_replays_a_run_that_was_started_in_another_thread():
     write()
     with ThreadPoolExecutor() as threads:
