@@ -47,6 +47,7 @@ nav:
           - writing-tests.md
           - faults.md
           - disk-faults.md
+          - crash-points.md
           - clock-faults.md
           - custom-faults.md
           - transactions.md
