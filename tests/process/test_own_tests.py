@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 import gong
-from gong.harness.adapters import postgres
+from gong.harness.adapters import postgres, redis_single
+from gong.harness.cluster.network.namespaces import why_not
 from gong.harness.run.references import load_reference
 from gong.harness.workloads import limit
 
@@ -25,6 +26,16 @@ def test_the_bank_example_fails_only_at_a_weak_isolation_level(tmp_path, isolati
         bank, out=tmp_path, isolation=isolation, faults=[], rate=None, time_limit_s=2
     )
     assert finished.outcome == outcome, finished
+
+
+def test_the_example_in_the_guide_works_in_the_namespaces_that_network_faults_use(tmp_path):
+    if missing := redis_single.System().missing() or why_not():
+        pytest.skip(missing)
+    guide = (Path(__file__).parents[2] / "docs/writing-tests.md").read_text()
+    file = tmp_path / "redis_tickets.py"
+    file.write_text(guide.partition("```python\n")[2].partition("```")[0])
+    tickets = load_reference(str(file), gong.Test)
+    gong.run(tickets, out=tmp_path, network="namespaces", faults=[], time_limit_s=2).assert_passed()
 
 
 def test_the_own_store_runs_a_custom_workload(tmp_path):
