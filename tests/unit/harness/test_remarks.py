@@ -83,6 +83,14 @@ async def test_no_other_finding_hides_a_crash(tmp_path, other):
         assert "panic: bad page" in text, place
 
 
+@pytest.mark.parametrize(("node", "quotes"), [("n1", 1), ("n2", 2)])
+def test_the_log_of_a_node_that_did_not_start_is_quoted_once(tmp_path, node, quotes):
+    problem = f"{node} did not start: {node}.log says:\n    panic: bad page"
+    shown = summary(judged(tmp_path, problem=problem, unexpected_ends=[CRASH]))
+    assert shown.count("panic: bad page") == quotes
+    assert "n1 exited unexpectedly with status 2" in shown
+
+
 async def test_a_suite_counts_the_runs_with_similar_warnings(tmp_path):
     warnings = [[], ["kill missed once"], ["kill missed 3 times"]]
     suite = await suite_of(tmp_path, *({"outcome": "passed", "warnings": w} for w in warnings))
