@@ -4,6 +4,7 @@ Engines find the first write that contradicts such a read. The latest one is mor
 the data was lost between that write and the read.
 """
 
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 
@@ -27,10 +28,10 @@ def with_latest_write(task: Task, verdict: NotLinearizable) -> NotLinearizable:
     found, model = verdict.counterexample, task.model
     if not (found.core and found.anomaly is Anomaly.STALE_READ and traits_of(model).is_register):
         return verdict
-    read = task.history.operations[found.operation]
-    if read.f not in GETS or read.output is not None:
-        return verdict
     with suppress(LimitReached), limited(task.meter.rest()):
+        read = _with_index(task.history.operations, found.operation)
+        if read.f not in GETS or read.output is not None:
+            return verdict
         part = _on_key_of(task, read)
         writes = (
             o for o in part if o.f in OVERWRITES and o.value is not None and end(o) < read.call
@@ -53,6 +54,13 @@ def with_latest_write(task: Task, verdict: NotLinearizable) -> NotLinearizable:
         ):
             return replace(again, counterexample=replace(again.counterexample, rule=found.rule))
     return verdict
+
+
+def _with_index(operations: Sequence[Operation], index: int) -> Operation:
+    """Return an operation. In an excerpt of a history, its index is not its position."""
+    if 0 <= index < len(operations) and operations[index].index == index:
+        return operations[index]
+    return next(o for o in watched(operations) if o.index == index)
 
 
 def _on_key_of(task: Task, read: Operation) -> list[Operation]:
