@@ -47,13 +47,13 @@ def result_of(run: Finished) -> dict[str, Any]:
 async def test_a_run_that_kills_leaders_is_checked_and_stores_all_its_files(
     tmp_path: Path,
 ) -> None:
-    run = await hurt(*KILLING, "--seed", 7, interval=1.5, time_limit=3, out=tmp_path)
+    run = await hurt(*KILLING, "--seed", 7, interval=4, time_limit=9, out=tmp_path)
     assert run.code == 0, run.out + run.err
     result = result_of(run)
     assert result["verdict"] == "linearizable"
     assert result["reason"] is None
     assert result["ok"] + result["fail"] + result["info"] == result["operations"] > 300
-    assert result["seconds"] >= 3
+    assert result["seconds"] >= 9
     assert result["throughput"] == pytest.approx(result["ok"] / result["seconds"], rel=0.01)
     assert 0 < result["latency_ms"]["p50"] <= result["latency_ms"]["p99"]
     assert result["latency_ms"]["p99"] <= result["latency_ms"]["max"]

@@ -212,7 +212,7 @@ def script(monkeypatch: pytest.MonkeyPatch) -> Callable[[list[Look], list[str | 
             return None if problem is None else ChangeReply(problem)
 
         monkeypatch.setattr(admin, "look", look)
-        monkeypatch.setattr(admin, "_ask", ask)
+        monkeypatch.setattr(admin, "request_change", ask)
 
     return install
 

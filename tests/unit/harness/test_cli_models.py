@@ -121,7 +121,7 @@ def test_verify_reports_an_exception_in_a_model(gong: Gong, step: str) -> None:
     write_model(step=step)
     gong("check", "h.jsonl", "--model", "mine.py:Mine", "--certificate", "c.json")
     write_model(step="1 / 0")
-    result = gong("verify", "h.jsonl", "c.json")
+    result = gong("verify", "h.jsonl", "c.json", "--model", "mine.py:Mine")
     assert result.code == 254
     assert "mine.py, line 6: " in result.err
 
