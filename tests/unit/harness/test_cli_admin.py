@@ -190,7 +190,9 @@ AWAY = CannotConnect("the master does not answer")
 
 
 def led_by_one(*members: int, slot: int = 0) -> View:
-    leads = dataclasses.replace(status(1, "leader", members=members, slot=slot), change="")
+    leads = dataclasses.replace(
+        status(1, "leader", members=members, slot=slot), change="", client_address="127.0.0.1:7001"
+    )
     return View((info(1),), {ReplicaId(1): dataclasses.replace(leads, is_settled=True)})
 
 
