@@ -5,6 +5,7 @@ from typing import Any, Final
 
 from gong.checker import Budget, CheckerError, Invalid, Model, Undecided, Verdict, check, find_model
 from gong.checker.input.suspect_answers import placeholders_as_values
+from gong.checker.models.names import PUTS
 from gong.checker.user_code import place_in_user_code
 from gong.checker.values import show
 from gong.checker.verdict import NotLinearizable
@@ -20,10 +21,26 @@ from gong.history import History, Outcome
 from gong.node.protocols import find_protocol
 
 JUDGE_TIME_LIMIT_S: Final = 300.0
+_UPDATES: Final = PUTS | {"acquire", "release", "add", "append", "delete", "broadcast"}
 
 
 def check_run(options: RunOptions, history: History, observed: Observed) -> tuple[Verdict, str]:
     """Return the verdict on the history, and the guarantee to which it refers."""
+    verdict, guarantee = _check(options, history, observed)
+    if isinstance(verdict, NotLinearizable | Invalid) and verdict.counterexample.operations:
+        name = history.operations[verdict.counterexample.operation].f
+        if (
+            all(o.output is None for o in history.operations if o.f == name)
+            and name not in _UPDATES
+        ):
+            observed.notes.append(
+                f"Every {name} returned None. If it should have a result, check that the client's "
+                "method returns it."
+            )
+    return verdict, guarantee
+
+
+def _check(options: RunOptions, history: History, observed: Observed) -> tuple[Verdict, str]:
     workload = observed.workload
     model = find_model(history.header["model"]) if workload is None else model_of(workload)
     found = None

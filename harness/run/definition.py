@@ -3,7 +3,7 @@
 import sys
 from collections.abc import Mapping, Sequence
 from copy import copy
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from typing import Any, Literal
 
@@ -56,6 +56,8 @@ class Test:
     shards: int | None = None
     coordination: str | None = None
     tls: bool | None = None
+    place: str = field(default="", init=False, repr=False, compare=False)
+    """The file and line that define the test, for error messages."""
 
     def __post_init__(self) -> None:
         _require(self.system, System, "system=")
@@ -65,6 +67,10 @@ class Test:
             raise TypeError(f"faults= must be a list, not {self.faults!r}")
         for fault in self.faults or ():
             _require(fault, Fault, "each fault")
+        caller = sys._getframe(2)  # noqa: SLF001 - the caller of __init__
+        if not str(caller.f_globals.get("__name__")).startswith(("gong.", "dataclasses")):
+            name = Path(caller.f_code.co_filename).name
+            object.__setattr__(self, "place", f"{name}, line {caller.f_lineno}")
         validate(self.options)
 
     @property
@@ -77,6 +83,7 @@ class Test:
     def options(self) -> dict[str, Any]:
         """The fields of `RunOptions` that the test sets. Its objects appear by their names."""
         options = {name: value for name, value in vars(self).items() if value is not None}
+        options.pop("place", None)
         options["system"] = system_name(self.system)
         if isinstance(self.workload, Workload):
             options["workload"] = self.workload.name

@@ -64,6 +64,15 @@ def prepare(
     the test is the one that `given` names, if any. Raises InputError.
     """
     test = test or _named_test(given.get("test"))
+    try:
+        return _prepare(given, plan, test)
+    except InputError as why:
+        if not test.place:
+            raise
+        raise InputError(f"{why} (the test is defined in {test.place})") from why
+
+
+def _prepare(given: Mapping[str, Any], plan: Plan | None, test: Test) -> PreparedRun:
     given = {"seed": SystemRandom().randrange(1_000_000), **test.options, **given}
     given, workload = _with_workload(given, test)
     given = with_adapter_for_transactions(given)
