@@ -25,7 +25,7 @@ def parse(capsys, monkeypatch):
             found.append(settings)
             raise InputError("the test would start here")
 
-        monkeypatch.setattr(maelstrom, "_run", stop)
+        monkeypatch.setattr(maelstrom, "launch_exercise", stop)
         done = caller(capsys)("maelstrom", "test", "--bin", sys.executable, *line.split())
         assert done.code == 254
         return next(iter(found), None), done.err.removesuffix("gong: the test would start here\n")
