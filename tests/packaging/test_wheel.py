@@ -72,7 +72,7 @@ def run(*command: object, cwd: Path, code: int = 0) -> str:
 
 def names(wheel: Path) -> list[PurePosixPath]:
     with ZipFile(wheel) as archive:
-        return [PurePosixPath(name) for name in archive.namelist()]
+        return [PurePosixPath(name) for name in archive.namelist() if not name.endswith("/")]
 
 
 def test_the_wheel_holds_exactly_one_package(wheel: Path) -> None:
