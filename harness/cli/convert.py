@@ -10,6 +10,7 @@ import click
 from msgspec.structs import replace
 
 from gong.checker.answers import is_number, says_not_done
+from gong.checker.models.names import OVERWRITES
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.files import (
     KEY_FIELDS,
@@ -192,7 +193,7 @@ def _decisive_losses(history: History, name: str) -> Iterator[str]:
             f"{name} cannot say that a read found nothing ({_places(empty)}), only that its "
             f"result is unknown"
         )
-    if results := _writes_with_results(history.operations):
+    if results := _writes_with_results(history):
         yield f"{name} cannot hold the result of a {results[0].f} ({_places(results)})"
     sessions = [o for o in history.operations if o.session is not None]
     if sessions:
@@ -206,8 +207,11 @@ def _decisive_losses(history: History, name: str) -> Iterator[str]:
         yield f"{name} requires a key on all operations or on none (no key at {_places(without)})"
 
 
-def _writes_with_results(operations: Sequence[Operation]) -> list[Operation]:
+def _writes_with_results(history: History) -> list[Operation]:
     """Return the writes whose result Jepsen's format drops: a version, a sum, a value or an error."""
+    operations = history.operations
+    if history.header.get("model") == "swap-register":  # here null is a result too
+        return [o for o in operations if o.f.lower() in OVERWRITES and o.outcome is Outcome.OK]
     dropped = [
         o
         for o in operations

@@ -104,10 +104,14 @@ def test_a_table_can_have_text_with_versions(name, tmp_path):
     "text",
     [
         "{:type :ok :process 0 :f :txn :value [[:append 1 7]]}\n",
+        (
+            '{"history":1,"model":"swap-register"}\n'
+            '{"process":0,"f":"put","value":3,"output":null,"call":1,"return":2}\n'
+        ),
         '{"history":1,"initial":3}\n{"process":0,"f":"read","output":3,"call":1,"return":2}\n',
     ],
 )
-def test_real_time_is_not_invented_and_the_initial_state_is_not_dropped(text, tmp_path, capsys):
+def test_a_conversion_that_invents_real_time_or_drops_a_state_is_refused(text, tmp_path, capsys):
     (tmp_path / "in").write_text(text)
     assert not converts(tmp_path / "in", tmp_path / "out.edn")
     assert "--lossy" in capsys.readouterr().err
