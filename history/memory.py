@@ -15,7 +15,7 @@ MEGABYTE: Final = 1 << 20
 _STATM: Final = "/proc/self/statm"
 
 _POLL_S: Final = 0.004
-"""The processor time between two readings. A reader allocates at most a few megabytes in it."""
+"""The CPU time between two readings, during which a reader allocates at most a few megabytes."""
 
 _limit_mb: Final[ContextVar[float | None]] = ContextVar("memory limit", default=None)
 
