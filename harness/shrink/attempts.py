@@ -60,7 +60,7 @@ def _attempt_of(result: Mapping[str, Any], run: Path | None) -> Attempt:
         anomaly=anomaly_of(result),
         reason=result.get("reason"),
         run=None if run is None else str(run),
-        failed_at_s=_time_of(found.operations, run) if found and run else None,
+        failed_at_s=_time_of(found, run) if run else None,
     )
 
 
@@ -72,11 +72,16 @@ class _Result(msgspec.Struct):
     counterexample: _Counterexample | None = None
 
 
-def _time_of(indexes: tuple[int, ...], run: Path) -> float | None:
-    """Return when the last of these operations began, counted from the first response."""
+def _time_of(found: _Counterexample | None, run: Path) -> float | None:
+    """Return when the run failed, counted from the first response.
+
+    That is when the counterexample's last operation began, or else when the system last served.
+    """
     try:
         operations = load(RunDirectory(run).history).operations
-        last, first = operations[max(indexes)].call_time, Timings(operations).ok_returns[0]
+        served = Timings(operations).ok_returns
+        first = served[0]
+        last = operations[max(found.operations)].call_time if found else served[-1]
     except (OSError, HistoryError, IndexError, ValueError):
         return None  # the time is only a hint, so a run can be shrunk without its history
     return (last - first) / NS_PER_S

@@ -48,10 +48,15 @@ def smaller(run: Candidate, failed_at_s: float | None = None) -> Iterator[Candid
 def _proposals(run: Candidate, failed_at_s: float | None) -> Iterator[Candidate]:
     if failed_at_s is not None:
         yield _cut(run, failed_at_s + MARGIN_S)
+    # Attempts with a few faults are short. A node that cannot restart points to the last faults,
+    # and a lost write may be as old as the first.
+    for size in (2**power for power in range(len(run.faults).bit_length() - 1)):
+        yield _without_gaps(replace(run, faults=run.faults[-size:]))
+        yield _without_gaps(replace(run, faults=run.faults[:size]))
     yield _without_gaps(run)
     yield replace(run, faults=tuple(map(_without_recovery_crashes, run.faults)))
-    # Remove all faults, then each half, each quarter, and so on, as delta debugging does.
-    size = len(run.faults)
+    # Remove each half of the faults, then each quarter, and so on, as delta debugging does.
+    size = ceil(len(run.faults) / 2)
     while size:
         for start in range(0, len(run.faults), size):
             yield replace(run, faults=run.faults[:start] + run.faults[start + size :])

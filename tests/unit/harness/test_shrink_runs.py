@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from gong.harness.cli import main
 from gong.harness.cli.shrink import summary
 from gong.harness.faults.plan import Crash, PlannedFault
+from gong.harness.shrink.attempts import read_failure
 from gong.harness.shrink.candidates import Candidate, smaller
 from gong.harness.shrink.search import Attempt, Search
 from gong.harness.shrink.shrinking import result_of
@@ -72,6 +73,24 @@ async def test_a_late_crash_point_shrinks_to_one_early_crash(autojump_clock, res
     assert "11 faults and 11 more during recovery" in summary(result_of(search, given))
 
 
+@pytest.mark.parametrize("needed", [set(), {0}, {10}, {9, 10}])
+async def test_a_cause_at_either_end_is_found_with_short_attempts(autojump_clock, needed):
+    search = search_for(lambda run: STALE if needed <= {f.seed for f in run.faults} else PASSED)
+    with trio.move_on_after(1.75 * GIVEN.time_limit_s):
+        await search.run(1e6)
+    assert {fault.seed for fault in search.best.faults} == needed
+
+
+def test_a_failure_without_a_counterexample_is_dated_at_the_last_success(tmp_path):
+    events = [
+        {"type": kind, "process": 0, "f": "write", "value": 1, "time": second * 10**9}
+        for second, kind in enumerate(["invoke", "ok", "invoke", "ok", "invoke", "info"])
+    ]
+    (tmp_path / "history.jsonl").write_text("".join(f"{json.dumps(e)}\n" for e in events))
+    (tmp_path / "result.json").write_text('{"outcome": "failed", "reason": "stuck: n1"}')
+    assert read_failure(tmp_path).failed_at_s == 2
+
+
 async def test_the_rate_of_a_flaky_failure_comes_from_fresh_attempts(autojump_clock):
     numbers = count(1)
     search = search_for(lambda run: PASSED if next(numbers) % 3 else needs_two_faults(run))
@@ -119,7 +138,7 @@ async def test_the_budget_leaves_time_for_the_measurement(autojump_clock):
 
 async def test_an_interrupted_search_has_the_best_result_so_far(autojump_clock):
     search = search_for(needs_two_faults)
-    with trio.move_on_after(200):
+    with trio.move_on_after(300):
         await search.run(1e6)
     result = result_of(search, GIVEN)
     assert (result["stopped_by"], result["rate"]) == ("interrupt", None)
