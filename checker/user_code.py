@@ -29,7 +29,7 @@ def place_in_user_code(error: BaseException, modules: Container[str] | None = No
     that belongs neither to gong nor to the standard library.
     """
     if isinstance(error, SyntaxError) and error.filename and Path(error.filename).is_file():
-        return _place(error.filename, error.lineno or 1)
+        return place_at(error.filename, error.lineno or 1)
     place, entry = None, error.__traceback__
     while entry is not None:
         module = str(entry.tb_frame.f_globals.get("__name__"))
@@ -40,7 +40,7 @@ def place_in_user_code(error: BaseException, modules: Container[str] | None = No
         if modules is None and not is_library:
             modules = (module,)
         if modules is not None and module in modules and is_file:
-            place = _place(entry.tb_frame.f_code.co_filename, entry.tb_lineno)
+            place = place_at(entry.tb_frame.f_code.co_filename, entry.tb_lineno)
         entry = entry.tb_next
     return place
 
@@ -48,7 +48,7 @@ def place_in_user_code(error: BaseException, modules: Container[str] | None = No
 def place_of_definition(function: object) -> str | None:
     """Return `FILE, line N` for the first line of a function or method, if it is written in Python."""
     code = getattr(function, "__code__", None)
-    return None if code is None else _place(code.co_filename, code.co_firstlineno)
+    return None if code is None else place_at(code.co_filename, code.co_firstlineno)
 
 
 def described(error: BaseException) -> str:
@@ -57,7 +57,8 @@ def described(error: BaseException) -> str:
     return f"{type(error).__name__}: {message}" if message else type(error).__name__
 
 
-def _place(file: str, line: int) -> str:
+def place_at(file: str, line: int) -> str:
+    """Return `FILE, line N`, with a relative path if the file is under the working directory."""
     path = Path(file)
     return (
         f"{path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path}, line {line}"

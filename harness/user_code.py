@@ -38,14 +38,18 @@ def with_place(error: BaseException, called: object = None) -> str:
 
 def syntax_of(function: object) -> ast.AST | None:
     """Return the definition of a function, or None if its source is unavailable or ambiguous."""
-    if (code := getattr(function, "__code__", None)) is None:
-        return None
+    code = getattr(function, "__code__", None)
+    return None if code is None else syntax_at(code.co_filename, code.co_firstlineno, code.co_name)
+
+
+def syntax_at(file: str, line: int, name: str) -> ast.AST | None:
+    """Return the definition of the function with this name and first line, if there is just one."""
     found = [
         node
-        for node in _nodes_of(code.co_filename)
+        for node in _nodes_of(file)
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda)
-        and getattr(node, "name", "<lambda>") == code.co_name
-        and (getattr(node, "decorator_list", None) or [node])[0].lineno == code.co_firstlineno
+        and getattr(node, "name", "<lambda>") == name
+        and (getattr(node, "decorator_list", None) or [node])[0].lineno == line
     ]
     return found[0] if len(found) == 1 else None
 

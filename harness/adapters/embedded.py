@@ -60,12 +60,11 @@ class Embedded(Configurable):
 
     def client(self, node: Node) -> Any:  # noqa: ANN401 - it has the methods of the store
         """Return a client with the public methods of the store."""
-        return _Client(node.address(), self.operation_timeout_s, self.store)
+        return _Client(node.address(), self.operation_timeout_s)
 
 
 class _Client(JsonLinesClient):
-    def __init__(self, address: str, timeout_s: float, store: type | str) -> None:
-        self.__wrapped__ = store  # gong looks there for mistakes in the methods
+    def __init__(self, address: str, timeout_s: float) -> None:
         self._connection = Connection(address, timeout_s=timeout_s)
         self._connection.open()  # only once, because a new connection has no open transaction
         super().__init__()

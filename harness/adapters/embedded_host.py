@@ -20,12 +20,21 @@ from pathlib import Path
 from socketserver import StreamRequestHandler, ThreadingTCPServer
 from traceback import extract_tb
 from types import ModuleType
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 MARKER: Final = "GONG_EMBEDDED_HOST"
 """The environment variable that is set in this program."""
 _SCRIPT: Final = "__store__"
 """The name under which a script is imported, so that its main block does not run."""
+
+Source: TypeAlias = tuple[str, int, str]
+"""The file, the first line and the name of a function."""
+
+
+def source_of(method: object) -> Source | None:
+    """Return where a method is defined, if it is written in Python."""
+    code = getattr(method, "__code__", None)
+    return None if code is None else (code.co_filename, code.co_firstlineno, code.co_name)
 
 
 def full_name(kind: type) -> str:
@@ -78,7 +87,8 @@ class _Handler(StreamRequestHandler):
                 self._send(json.dumps(self._describe(error)))
                 return
             try:
-                self._send(json.dumps({"methods": (methods := self.server.run(_methods, target))}))
+                methods = self.server.run(_methods, target)
+                self._send(json.dumps({"methods": list(methods), "sources": methods}))
                 for line in self.rfile:
                     if line.endswith(b"\n") and (request := json.loads(line))["f"] in methods:
                         self._send(self.server.run(self._perform, target, request))
@@ -109,9 +119,9 @@ class _Handler(StreamRequestHandler):
         self.wfile.write(line.encode() + b"\r\n")
 
 
-def _methods(target: object) -> list[str]:
+def _methods(target: object) -> dict[str, Source | None]:
     names = (name for name in dir(target) if not name.startswith("_") and name != "close")
-    return [name for name in names if callable(getattr(target, name, None))]
+    return {n: source_of(method) for n in names if callable(method := getattr(target, n, None))}
 
 
 if __name__ == "__main__":

@@ -25,6 +25,8 @@ class _Line(msgspec.Struct, forbid_unknown_fields=True):
     """A greeting or a response."""
 
     methods: list[str] | None = None
+    sources: dict[str, tuple[str, int, str] | None] = {}
+    """Where an embedded store defines its methods, so that gong can look for mistakes in them."""
     id: int | None = None
     result: Any = UNSET
     error: str | None = None
@@ -58,6 +60,7 @@ class JsonLinesClient(ABC):
             raise _error_of(greeting)
         if not greeting.methods:
             raise _invalid(line, 'expected a greeting such as {"methods": ["get", "put"]}')
+        self.__sources__ = greeting.sources  # a public name could clash with a method
         for name in greeting.methods:
             if name.startswith("_") or name in ("close", "served_by"):
                 raise _invalid(line, f"the name {name} is reserved")

@@ -8,7 +8,6 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache
-from inspect import getattr_static
 from itertools import chain
 from typing import Final
 
@@ -16,11 +15,13 @@ from msgspec import structs
 
 from gong.checker import ILLEGAL, UNKNOWN, Action, GuaranteeModel, Model, Valid
 from gong.checker.models.names import PUTS
-from gong.checker.user_code import place_of_definition
+from gong.checker.user_code import place_at, place_of_definition
+from gong.harness.adapters.embedded_host import Source, source_of
+from gong.harness.adapters.json_lines import JsonLinesClient
 from gong.harness.cluster.clients import READS
 from gong.harness.errors import UserCodeError
 from gong.harness.run.invariants import check_invariants
-from gong.harness.user_code import syntax_of
+from gong.harness.user_code import syntax_at, syntax_of
 from gong.harness.workloads.workload import Invariant
 from gong.history import History, Outcome
 
@@ -60,18 +61,25 @@ def find_mistake(
 
 def _without_return(history: History, client: object) -> dict[str, str]:
     """Return a message for each operation whose method cannot return a result."""
-    found, kind = {}, getattr_static(client, "__wrapped__", type(client))
+    found = {}
     for f in sorted({o.f for o in history.operations if o.outcome is Outcome.OK} - UPDATES):
-        method = getattr(kind, f, None)
-        syntax = syntax_of(method)
+        if (source := _source_of(client, f)) is None:
+            continue
+        syntax = syntax_at(*source)
         if isinstance(syntax, ast.FunctionDef | ast.AsyncFunctionDef) and not any(
             isinstance(node, ast.Return) and node.value for node in ast.walk(syntax)
         ):
             found[f] = (
                 f"the check needs the result of {f}, but the client's method has no `return` "
-                f"({place_of_definition(method)})"
+                f"({place_at(*source[:2])})"
             )
     return found
+
+
+def _source_of(client: object, f: str) -> Source | None:
+    if isinstance(client, JsonLinesClient):
+        return client.__sources__.get(f)
+    return source_of(getattr(type(client), f, None))
 
 
 def _of_invariants(

@@ -73,11 +73,23 @@ class Forgetful(Files):
         super().get(key)
 
 
-def test_a_read_without_return_is_a_mistake_and_not_a_violation(tmp_path):
-    system = type("System", (Hosted,), {"store": Forgetful})
+class Connecting:
+    def __init__(self, directory, suffix):
+        self._files = Forgetful(directory, suffix)
+
+    def connect(self):
+        return self._files
+
+
+@pytest.mark.parametrize(
+    "store", [Forgetful, Connecting, f"{__file__}:Forgetful"], ids=["class", "connect", "file"]
+)
+def test_a_read_without_return_is_a_mistake_and_not_a_violation(tmp_path, store):
+    system = type("System", (Hosted,), {"store": store})
     finished = gong.run(gong.Test(system, keys=1, clients=2, time_limit_s=2), out=tmp_path)
     assert finished.outcome == "undecided"
     assert "get, but the client's method has no `return`" in finished.result["reason"]
+    assert f"line {Forgetful.get.__code__.co_firstlineno})" in finished.result["reason"]
 
 
 async def test_errors_are_definite_unknown_or_bugs(tmp_path):
