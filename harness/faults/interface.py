@@ -16,7 +16,7 @@ from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.network.interface import Network
 from gong.harness.faults.crash_coverage import CrashCoverage
 from gong.harness.faults.event_coverage import EventCoverage
-from gong.harness.faults.plan import Crash, PlannedFault
+from gong.harness.faults.plan import Crash, FaultTimes, PlannedFault
 from gong.history import Recorder
 from gong.old_members import with_old_members
 
@@ -53,6 +53,8 @@ class FaultStats:
     """The reason to report for each fault if the run never injects it."""
     restarts_s: list[float] = field(default_factory=list)
     """The time that each restart took until its nodes were healthy."""
+    times: list[FaultTimes] = field(default_factory=list)
+    """The planned faults that were injected, in the order of their ends."""
 
     def count(self, fault: str) -> None:
         """Count one injection of this fault."""

@@ -53,3 +53,14 @@ class PlannedFault(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
 
 Plan: TypeAlias = tuple[PlannedFault, ...]
 """Faults in the order of their starts. They may overlap."""
+
+
+class FaultTimes(Struct, frozen=True, kw_only=True):
+    """When a planned fault was in place. Waits and slow restarts make that later than planned."""
+
+    kind: str
+    planned_s: float
+    """The `start_s` of the fault in the plan."""
+    start_s: float
+    end_s: float
+    """When the fault was healed and its nodes had restarted, or when the run gave up on that."""

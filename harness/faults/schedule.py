@@ -30,7 +30,7 @@ from gong.harness.faults.fault import Kind, Need, Role
 from gong.harness.faults.injection import Injection
 from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.kinds import KINDS
-from gong.harness.faults.plan import Plan, PlannedFault
+from gong.harness.faults.plan import FaultTimes, Plan, PlannedFault
 from gong.harness.faults.progress import ProgressWait
 from gong.harness.faults.triggers import Triggers
 from gong.harness.faults.when import When
@@ -121,7 +121,7 @@ class Schedule:
             for index in range(len(self._plan)):
                 if await self._wait_turn(index, began, end):
                     self._running.append(index)
-                    faults.start_soon(self._inject, index)
+                    faults.start_soon(self._inject, index, began)
                 else:
                     self._next = index + 1
                     crashes, stats = self._plan[index].crashes or (), self._target.fault_stats
@@ -197,7 +197,7 @@ class Schedule:
     def _is_background(self, index: int) -> bool:
         return self._kinds[self._plan[index].kind].role is Role.BACKGROUND
 
-    async def _inject(self, index: int) -> None:
+    async def _inject(self, index: int, began: float) -> None:
         fault = self._plan[index] = self._without_leader(self._plan[index])
         await self._triggers.wait_turn(self._kinds[fault.kind])
         target = dataclasses.replace(self._target, random=Random(fault.seed), planned=fault)
@@ -205,7 +205,17 @@ class Schedule:
         target.store_event = lambda event: self._amend(index, event=event)
         injection = Injection(self._kinds[fault.kind], target, aim=fault.target)
         self._injections.append(injection)
-        await injection.run(partial(self._hold, index, injection.state))
+        start_s = round(trio.current_time() - began, 3)
+        try:
+            await injection.run(partial(self._hold, index, injection.state))
+        finally:
+            if injection.state.began.is_set():
+                end_s = round(trio.current_time() - began, 3)
+                target.fault_stats.times.append(
+                    FaultTimes(
+                        kind=fault.kind, planned_s=fault.start_s, start_s=start_s, end_s=end_s
+                    )
+                )
         self._next = max(self._next, index + 1)  # the fault may have found no target
         self._running.remove(index)
 

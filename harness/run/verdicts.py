@@ -25,6 +25,8 @@ from dataclasses import asdict
 from math import inf
 from typing import Any, Final
 
+import msgspec
+
 from gong.checker import Invalid, NotLinearizable, Undecided, Verdict
 from gong.harness.client_errors import error_groups, write_tracebacks
 from gong.harness.cluster.clocks import UNHANDLED_CALLS
@@ -298,6 +300,7 @@ def _figures(timings: Timings, outages: Unavailability, observed: Observed) -> d
         },
         "leader_changes": observed.leader_changes,
         "faults": observed.fault_stats.faults,
+        "fault_times": msgspec.to_builtins(observed.fault_stats.times),
         "bites": observed.fault_stats.effects,
         "crash_points": observed.fault_stats.crash_points.as_json(),
         "events": observed.fault_stats.events.as_json(),

@@ -11,6 +11,7 @@ import trio
 from msgspec.structs import replace
 
 from gong.harness.errors import InputError
+from gong.harness.faults.plan import FaultTimes
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.failures import anomaly_of
 from gong.harness.run.options import RunOptions
@@ -52,15 +53,21 @@ async def perform(candidate: Candidate, *, options: RunOptions, out: Path) -> At
 
 def _attempt_of(result: Mapping[str, Any], run: Path | None) -> Attempt:
     try:
-        found = msgspec.convert(result, _Result).counterexample
+        stored = msgspec.convert(result, _Result)
     except msgspec.ValidationError as error:
         raise InputError(f"{run}/result.json: {error}") from error
+    found, faults = stored.counterexample, stored.fault_times
+    times = _times_of(found, run) if run else []
+    if len(times) > 1:
+        # A lost write may be noticed much later, but the first fault after it is the usual cause.
+        faults = faults[: 1 + sum(fault.end_s < times[-2] for fault in faults)]
     return Attempt(
         outcome=result.get("outcome", "failed" if found else "undecided"),
         anomaly=anomaly_of(result),
         reason=result.get("reason"),
         run=None if run is None else str(run),
-        failed_at_s=_time_of(found, run) if run else None,
+        failed_at_s=max(times, default=None),
+        suspects=faults,
     )
 
 
@@ -70,18 +77,18 @@ class _Counterexample(msgspec.Struct):
 
 class _Result(msgspec.Struct):
     counterexample: _Counterexample | None = None
+    fault_times: tuple[FaultTimes, ...] = ()
 
 
-def _time_of(found: _Counterexample | None, run: Path) -> float | None:
-    """Return when the run failed, counted from the first response.
+def _times_of(found: _Counterexample | None, run: Path) -> list[float]:
+    """Return when the counterexample's operations began, or else when the system last served.
 
-    That is when the counterexample's last operation began, or else when the system last served.
+    The times are in order, and count from the first response.
     """
     try:
         operations = load(RunDirectory(run).history).operations
         served = Timings(operations).ok_returns
-        first = served[0]
-        last = operations[max(found.operations)].call_time if found else served[-1]
+        times = [operations[i].call_time for i in found.operations] if found else [served[-1]]
+        return sorted((time - served[0]) / NS_PER_S for time in times)
     except (OSError, HistoryError, IndexError, ValueError):
-        return None  # the time is only a hint, so a run can be shrunk without its history
-    return (last - first) / NS_PER_S
+        return []  # the times are only hints, so a run can be shrunk without its history

@@ -1,7 +1,8 @@
 """The size of a run, and the ways to make it smaller."""
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from itertools import chain
 from math import ceil
 from typing import Final
 
@@ -9,7 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from gong.harness.faults.crash_points import WAIT_S
-from gong.harness.faults.plan import Plan, PlannedFault
+from gong.harness.faults.plan import FaultTimes, Plan, PlannedFault
 
 MARGIN_S: Final = 1.0
 """The time without faults that is left around a fault, and the shortest time limit."""
@@ -35,24 +36,35 @@ class Candidate(Struct, frozen=True, kw_only=True):
         return _identities(other.faults) <= _identities(self.faults)
 
 
-def smaller(run: Candidate, failed_at_s: float | None = None) -> Iterator[Candidate]:
+def smaller(
+    run: Candidate, failed_at_s: float | None = None, suspects: Sequence[FaultTimes] = ()
+) -> Iterator[Candidate]:
     """Yield runs that are smaller than `run`, first those that save the most time.
 
-    `failed_at_s` is the time at which `run` was seen to fail, if that is known.
+    `failed_at_s` is the time at which `run` was seen to fail, if that is known. `suspects` are the
+    faults that were injected, up to the likeliest cause.
     """
-    for candidate in _proposals(run, failed_at_s):
+    for candidate in chain(_with_last_suspects(run, suspects), _proposals(run, failed_at_s)):
         if candidate.is_within(run) and not run.is_within(candidate):
             yield candidate
+
+
+def _with_last_suspects(run: Candidate, suspects: Sequence[FaultTimes]) -> Iterator[Candidate]:
+    """Yield runs with only the last one, two or four suspects."""
+    for size in (1, 2, 4):
+        starts = {(each.kind, each.planned_s): each.start_s for each in suspects[-size:]}
+        if faults := tuple(f for f in run.faults if (f.kind, f.start_s) in starts):
+            yield _without_gaps(replace(run, faults=faults))
+            # The failure may need the data that had been written by then.
+            late_s = starts[faults[0].kind, faults[0].start_s] - faults[0].start_s
+            late = tuple(replace(f, start_s=round(f.start_s + late_s, 3)) for f in faults)
+            end_s = suspects[-1].end_s + _wait_s(faults[-1]) + MARGIN_S
+            yield _cut(replace(run, faults=late), min(end_s, run.time_limit_s))
 
 
 def _proposals(run: Candidate, failed_at_s: float | None) -> Iterator[Candidate]:
     if failed_at_s is not None:
         yield _cut(run, failed_at_s + MARGIN_S)
-    # Attempts with a few faults are short. A node that cannot restart points to the last faults,
-    # and a lost write may be as old as the first.
-    for size in (2**power for power in range(len(run.faults).bit_length() - 1)):
-        yield _without_gaps(replace(run, faults=run.faults[-size:]))
-        yield _without_gaps(replace(run, faults=run.faults[:size]))
     yield _without_gaps(run)
     yield replace(run, faults=tuple(map(_without_recovery_crashes, run.faults)))
     # Remove each half of the faults, then each quarter, and so on, as delta debugging does.
@@ -83,11 +95,14 @@ def _without_gaps(run: Candidate) -> Candidate:
     moved, saved_s, quiet_from_s = [], 0.0, 0.0
     for fault in run.faults:
         saved_s += max(0.0, fault.start_s - quiet_from_s - MARGIN_S)
-        quiet_from_s = max(quiet_from_s, fault.end_s)
-        if fault.crashes or fault.event:  # the planned length does not include the wait for these
-            quiet_from_s += WAIT_S
+        quiet_from_s = max(quiet_from_s, fault.end_s) + _wait_s(fault)
         moved.append(replace(fault, start_s=round(fault.start_s - saved_s, 3)))
     return _cut(replace(run, faults=tuple(moved)), quiet_from_s - saved_s + MARGIN_S)
+
+
+def _wait_s(fault: PlannedFault) -> float:
+    """Return the time to allow for a crash point or an event, which the planned length omits."""
+    return WAIT_S if fault.crashes or fault.event else 0.0
 
 
 def _without_recovery_crashes(fault: PlannedFault) -> PlannedFault:

@@ -12,6 +12,7 @@ from typing import Final, Literal
 import trio
 from msgspec import Struct
 
+from gong.harness.faults.plan import FaultTimes
 from gong.harness.shrink.candidates import Candidate, smaller
 
 _MISSED_WRITE: Final = frozenset({"stale read", "lost write", "lost update"})
@@ -29,6 +30,8 @@ class Attempt(Struct, frozen=True, kw_only=True):
     """The run directory, if it was kept."""
     failed_at_s: float | None = None
     """The time of the violation, counted from the first response."""
+    suspects: tuple[FaultTimes, ...] = ()
+    """The faults that were injected, up to the likeliest cause of the failure."""
 
     def fails_like(self, other: "Attempt") -> bool:
         """Return whether this attempt failed in the same way as a failed one."""
@@ -90,7 +93,7 @@ class Search:
     async def _improve(self, rejected: list[Candidate]) -> bool:
         """Accept the first smaller candidate that fails, and return False if there is none."""
         given = self.best
-        for candidate in smaller(given, self.failure.failed_at_s):
+        for candidate in smaller(given, self.failure.failed_at_s, self.failure.suspects):
             # A part of a run that did not fail is unlikely to fail, and attempts are expensive.
             if not any(map(candidate.is_within, rejected)):
                 if await self._accept(candidate):

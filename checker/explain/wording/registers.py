@@ -98,7 +98,7 @@ def _(found: findings.SwappedTwice, timeline: Timeline) -> Words:
     return Words(
         *_lost_update(value),
         f"{both} can only have found {source}. The first of them to take effect replaced it, so "
-        "the other should have failed.",
+        "the other should have found a different value.",
     )
 
 

@@ -3,13 +3,14 @@
 import json
 from itertools import count
 
+import msgspec
 import pytest
 import trio
 from msgspec.structs import replace
 
 from gong.harness.cli import main
 from gong.harness.cli.shrink import summary
-from gong.harness.faults.plan import Crash, PlannedFault
+from gong.harness.faults.plan import Crash, FaultTimes, PlannedFault
 from gong.harness.shrink.attempts import read_failure
 from gong.harness.shrink.candidates import Candidate, smaller
 from gong.harness.shrink.search import Attempt, Search
@@ -73,22 +74,49 @@ async def test_a_late_crash_point_shrinks_to_one_early_crash(autojump_clock, res
     assert "11 faults and 11 more during recovery" in summary(result_of(search, given))
 
 
-@pytest.mark.parametrize("needed", [set(), {0}, {10}, {9, 10}])
-async def test_a_cause_at_either_end_is_found_with_short_attempts(autojump_clock, needed):
-    search = search_for(lambda run: STALE if needed <= {f.seed for f in run.faults} else PASSED)
-    with trio.move_on_after(1.75 * GIVEN.time_limit_s):
-        await search.run(1e6)
-    assert {fault.seed for fault in search.best.faults} == needed
+def times_of(faults, late_s=0):
+    return tuple(
+        FaultTimes(
+            kind=f.kind, planned_s=f.start_s, start_s=f.start_s + late_s, end_s=f.end_s + late_s
+        )
+        for f in faults
+    )
 
 
-def test_a_failure_without_a_counterexample_is_dated_at_the_last_success(tmp_path):
+@pytest.mark.parametrize(("needed", "attempts"), [(set(), 3), ({6}, 2), ({5, 6}, 8)])
+async def test_the_faults_before_the_failure_are_tried_first(autojump_clock, needed, attempts):
+    tried = []
+
+    def behaviour(run):
+        tried.append({fault.seed for fault in run.faults})
+        suspects = times_of(fault for fault in run.faults if fault.seed <= 6)
+        return replace(STALE, suspects=suspects) if needed <= tried[-1] else PASSED
+
+    await search_for(behaviour).run(1e6)
+    assert tried.index(needed) + 1 == attempts
+
+
+def test_a_suspect_is_tried_early_and_then_at_its_actual_time():
+    early, late, *_ = smaller(GIVEN, suspects=times_of(GIVEN.faults[:3], late_s=20))
+    assert ([(f.seed, f.start_s) for f in early.faults], early.time_limit_s) == ([(2, 1)], 4)
+    assert ([(f.seed, f.start_s) for f in late.faults], late.time_limit_s) == ([(2, 32)], 35)
+
+
+@pytest.mark.parametrize(
+    ("counterexample", "failed_at_s", "suspects"),
+    [({"operations": [0, 1, 2]}, 30, 3), (None, 40, 11)],
+)
+def test_a_failure_is_dated_from_its_history(tmp_path, counterexample, failed_at_s, suspects):
     events = [
-        {"type": kind, "process": 0, "f": "write", "value": 1, "time": second * 10**9}
-        for second, kind in enumerate(["invoke", "ok", "invoke", "ok", "invoke", "info"])
+        {"type": kind, "process": 0, "f": "write", "value": 1, "time": number * 10**10}
+        for number, kind in enumerate(["invoke", "ok"] * 3 + ["invoke", "info"])
     ]
     (tmp_path / "history.jsonl").write_text("".join(f"{json.dumps(e)}\n" for e in events))
-    (tmp_path / "result.json").write_text('{"outcome": "failed", "reason": "stuck: n1"}')
-    assert read_failure(tmp_path).failed_at_s == 2
+    times = times_of(GIVEN.faults)
+    result = {"outcome": "failed", "counterexample": counterexample, "fault_times": times}
+    (tmp_path / "result.json").write_bytes(msgspec.json.encode(result))
+    failure = read_failure(tmp_path)
+    assert (failure.failed_at_s, failure.suspects) == (failed_at_s, times[:suspects])
 
 
 async def test_the_rate_of_a_flaky_failure_comes_from_fresh_attempts(autojump_clock):
@@ -138,7 +166,7 @@ async def test_the_budget_leaves_time_for_the_measurement(autojump_clock):
 
 async def test_an_interrupted_search_has_the_best_result_so_far(autojump_clock):
     search = search_for(needs_two_faults)
-    with trio.move_on_after(300):
+    with trio.move_on_after(200):
         await search.run(1e6)
     result = result_of(search, GIVEN)
     assert (result["stopped_by"], result["rate"]) == ("interrupt", None)
