@@ -26,6 +26,8 @@ _PR_SET_PDEATHSIG = 1
 _PR_SET_DUMPABLE = 4
 _PR_SET_CHILD_SUBREAPER = 36
 _ALL = -1
+_EXIT_TIMEOUT_S = 5.0
+"""A killed process cannot exit while it waits for a disk that hangs."""
 
 
 def command_for(log: str, streams: tuple[int, ...], *command: str) -> list[str]:
@@ -106,6 +108,10 @@ def main(log: str, streams: str, *command: str) -> int:
             awaited = _ALL
         status = _reap(awaited)
     signal_all(os.getpid(), signal.SIGKILL)
+    # A zombie that is left to init may linger, and look alive to a server that checks its PID file.
+    deadline = time.monotonic() + _EXIT_TIMEOUT_S
+    while _reap(_ALL) is None and time.monotonic() < deadline:
+        time.sleep(0.001)
     if status is None:
         return 0
     if os.WIFSIGNALED(status):
