@@ -30,7 +30,9 @@ class Client:
         self.db.close()
 
     def get(self, key):
-        return json.loads(self.send("GET", TAG + key) or "null")
+        # The old owner pauses only writes while it hands the slot over, so a GET can be stale.
+        # GETEX counts as a write.
+        return json.loads(self.send("GETEX", TAG + key) or "null")
 
     def put(self, key, value):
         self.send("SET", TAG + key, json.dumps(value))
