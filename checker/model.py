@@ -33,6 +33,7 @@ from msgspec import Struct
 from gong.checker.answers import Answers, problem as answer_problem, understood
 from gong.checker.errors import ModelError, UnsupportedError
 from gong.checker.limits import check_time
+from gong.checker.user_code import place_of_definition
 from gong.checker.values import Value, show, token, value_of
 from gong.history import Operation, Outcome
 
@@ -310,8 +311,8 @@ class Model(ABC):
             return  # true and false may be states
         if not any(item is after for item in (action.value, action.output)):
             raise ModelError(
-                f"the model {self.name} returned {after} for {self.describe(action)}: `step` must "
-                "return the next state, or ILLEGAL"
+                f"the model {self.name} returned {after} for {action.f}: `step` must return the next "
+                f"state, or ILLEGAL ({place_of_definition(self.step)})"
             )
 
     @final

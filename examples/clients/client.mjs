@@ -25,6 +25,8 @@ for await (const line of createInterface({ input: process.stdin })) {
     send({ id, result: await methods[f](...args) });
   } catch (error) {
     const cause = error.cause ?? error;
-    send({ id, error: String(cause), definite: cause.code === "ECONNREFUSED" });
+    // A failed fetch is a TypeError too, but it has a cause.
+    if (cause instanceof ReferenceError || cause instanceof TypeError) send({ id, error: cause.stack, bug: true });
+    else send({ id, error: String(cause), definite: cause.code === "ECONNREFUSED" });
   }
 }

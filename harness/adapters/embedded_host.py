@@ -86,6 +86,11 @@ class _Handler(StreamRequestHandler):
             except Exception as error:
                 self._send(json.dumps(self._describe(error)))
                 return
+            if target is None:
+                source = source_of(store.connect)
+                place = f" ({Path(source[0]).name}, line {source[1]})" if source else ""
+                self._send(json.dumps({"error": f"connect() returned None{place}", "bug": True}))
+                return
             try:
                 methods = self.server.run(_methods, target)
                 self._send(json.dumps({"methods": list(methods), "sources": methods}))

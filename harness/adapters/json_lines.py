@@ -73,7 +73,7 @@ class JsonLinesClient(ABC):
         if response.id != self._requests:
             raise _invalid(line, f'expected "id": {self._requests}')
         if (response.result is UNSET) == (response.error is None):
-            raise _invalid(line, 'expected either "result", which may be null, or "error"')
+            raise _invalid(line, f'expected either "result", which may be null, or "error" for {f}')
         if response.error is not None:
             raise _error_of(response)
         return response.result

@@ -1,5 +1,6 @@
 """Call the methods of a fault, whether they block or are written for Trio or asyncio."""
 
+import ast
 import asyncio  # noqa: TID251 - a user's fault may be written for asyncio
 from collections.abc import Callable
 from functools import partial
@@ -8,7 +9,29 @@ from typing import Any
 
 import trio
 
+from gong.checker.user_code import place_at
 from gong.harness.faults.control import ClusterControl, NodeClient
+from gong.harness.user_code import syntax_of
+
+
+def missing_await(method: Callable[..., Any]) -> str | None:
+    """Return the place where an async method discards a call to the cluster, which never runs."""
+    match syntax := syntax_of(method):
+        case ast.AsyncFunctionDef(args=ast.arguments(args=[_, ast.arg(cluster), *_])):
+            for node in ast.walk(syntax):
+                if isinstance(node, ast.Expr) and _is_async_call(node.value, cluster):
+                    return place_at(method.__code__.co_filename, node.lineno)
+    return None
+
+
+def _is_async_call(node: ast.expr, cluster: str) -> bool:
+    match node:
+        case ast.Call(ast.Attribute(ast.Name(owner), name)):
+            return owner == cluster and iscoroutinefunction(getattr(ClusterControl, name, None))
+        case ast.Call(ast.Attribute(ast.Call(ast.Attribute(ast.Name(owner), "client")))):
+            return owner == cluster
+        case _:
+            return False
 
 
 async def call(method: Callable[..., Any], cluster: ClusterControl, *arguments: object) -> None:

@@ -11,7 +11,7 @@ from gong.clients import Indeterminate
 from gong.harness.cluster.disk.mount import DiskError
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.errors import StartError, UserCodeError
-from gong.harness.faults.calling import call
+from gong.harness.faults.calling import call, missing_await
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.events import Event
 from gong.harness.faults.fault import Fault, Kind, Role
@@ -116,6 +116,8 @@ class Injection:
         if getattr(type(fault), name) is getattr(Fault, name):
             return
         what = f"{name}() of the fault {fault.name}"
+        if self._is_users and (place := missing_await(method)):
+            raise UserCodeError(f"{what} is async, so this call needs `await` ({place})")
         with trio.move_on_after(fault.timeout_s if self._is_users else inf):
             try:
                 await call(method, self.cluster, *arguments)

@@ -153,11 +153,11 @@ def _unstopped(history: History) -> set[str]:
 def _missing_failover(faults: Sequence[Coverage], size: object) -> list[str]:
     """Say why these faults tested no failover in a cluster of this size, if they did not."""
     if all(each.hit_leader is False for each in faults):
-        return ["it never hit the leader, so no failover was tested"]
+        return ["it never hit the leader, so it tested no failover"]
     if all(each.leader_changed is False for each in faults) and any(
         each.hit_leader and each.nodes and len(each.nodes) != size for each in faults
     ):
-        return ["it hit the leader but no other node took over, so no failover was tested"]
+        return ["it hit the leader but no other node took over, so it tested no failover"]
     return []
 
 

@@ -7,6 +7,7 @@ import ast
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from difflib import get_close_matches
 from functools import cache
 from itertools import chain
 from typing import Final
@@ -21,7 +22,7 @@ from gong.harness.adapters.json_lines import JsonLinesClient
 from gong.harness.cluster.clients import READS
 from gong.harness.errors import UserCodeError
 from gong.harness.run.invariants import check_invariants
-from gong.harness.user_code import syntax_at, syntax_of
+from gong.harness.user_code import compared_strings, syntax_at, syntax_of
 from gong.harness.workloads.workload import Invariant
 from gong.history import History, Outcome
 
@@ -51,12 +52,13 @@ def find_mistake(
 ) -> str | None:
     """Describe a mistake that makes the verdict worthless. `model` is that of a user's workload."""
     void = _without_return(history, client) if is_violated else {}
-    mistakes = chain(
-        (void[f] for f in void if f in READS),
-        _of_model(model, history, void) if isinstance(model, Model) else (),
-        _of_invariants(invariants, history, void),
-    )
-    return next(mistakes, None)
+    rules: list[Iterator[str]] = [(void[f] for f in void if f in READS)]
+    is_users = not type(model).__module__.startswith("gong.")
+    if is_users and isinstance(model, Model) and not isinstance(model, GuaranteeModel):
+        rules.append(_of_model(model, history, void))
+        if is_violated:
+            rules += [_misspelled(model, history, client), _numbers_as_text(model, history, client)]
+    return next(chain(*rules, _of_invariants(invariants, history, void)), None)
 
 
 def _without_return(history: History, client: object) -> dict[str, str]:
@@ -101,25 +103,47 @@ def _of_invariants(
         yield from (void[f] for f in void if hold_without(f))
 
 
-def _of_model(model: Model, history: History, void: Mapping[str, str]) -> Iterator[str]:
-    """Replay the first operations, and try each in an old state too, where it is likely illegal."""
-    if type(model).__module__.startswith("gong.") or isinstance(model, GuaranteeModel):
-        return
-    place = place_of_definition(model.step)
-    unknown = {o.f for o in history.operations if o.outcome is Outcome.UNKNOWN}
+def _misspelled(model: Model, history: History, client: object) -> Iterator[str]:
+    """Yield the names in `step` that only resemble an operation which it does not name."""
+    compared = dict(compared_strings(model.step, "f"))
+    names = {o.f for o in history.operations}
+    for name, place in compared.items():
+        if name not in names and name not in dir(client) and type(model).action is Model.action:
+            for meant in get_close_matches(name, sorted(names - compared.keys()), cutoff=0.75):
+                yield f"the model looks for {name!r} ({place}), but the operation is {meant!r}"
+
+
+def _numbers_as_text(model: Model, history: History, client: object) -> Iterator[str]:
+    """Yield the operations that never return a number, but whose text the model accepts as one."""
+    numeric = {o.f for o in history.operations if isinstance(o.output, int)}
+    for action, state, _ in _replay(model, history):
+        if isinstance(text := action.output, str) and action.f not in numeric:
+            with suppress(Exception, SystemExit):  # the text or the model may not allow a number
+                if _needs(model, state, action, int(text)):
+                    source = _source_of(client, action.f)
+                    place = f" ({place_at(*source[:2])})" if source else ""
+                    yield f"the model expects a number, but {action.f} returned {text!r}{place}"
+
+
+def _replay(model: Model, history: History) -> Iterator[tuple[Action, object, object]]:
+    """Yield the first successful actions, each with the state before it and an older state."""
     states: dict[Hashable, tuple[object, object]] = {}
     for operation in [o for o in history.operations if o.outcome is Outcome.OK][:_PROBED_MAX]:
-        # The check reports the exceptions that matter. These may come from a changed action.
-        with suppress(Exception, SystemExit):
+        with suppress(Exception, SystemExit):  # the check reports the exceptions that matter
             action, part = model.action(operation), model.partition(operation)
             old, state = states.get(part, (model.initial, model.initial))
             if (after := model.after(state, action)) is not ILLEGAL and after != state:
                 states[part] = state, after
-            if (
-                after is ILLEGAL
-                and action.f in void
-                and _accepts(model, state, action, _AnyResult())
-            ):
+            yield action, state, old
+
+
+def _of_model(model: Model, history: History, void: Mapping[str, str]) -> Iterator[str]:
+    """Replay the first operations, and try each in an old state too, where it is likely illegal."""
+    place = place_of_definition(model.step)
+    unknown = {o.f for o in history.operations if o.outcome is Outcome.UNKNOWN}
+    for action, state, old in _replay(model, history):
+        with suppress(Exception, SystemExit):  # the model need not handle a changed action
+            if action.f in void and _needs(model, state, action, _AnyResult()):
                 yield void[action.f]
             for each in state, old:
                 if problem := _of_step(model, each, action, may_be_unknown=action.f in unknown):
@@ -141,6 +165,11 @@ def _of_step(model: Model, state: object, action: Action, *, may_be_unknown: boo
 
 def _accepts(model: Model, state: object, action: Action, output: object) -> bool:
     return model.after(state, structs.replace(action, output=output)) is not ILLEGAL
+
+
+def _needs(model: Model, state: object, action: Action, output: object) -> bool:
+    """Return whether an illegal action would be legal with this result."""
+    return model.after(state, action) is ILLEGAL and _accepts(model, state, action, output)
 
 
 @cache

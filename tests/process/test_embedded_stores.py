@@ -92,6 +92,19 @@ def test_a_read_without_return_is_a_mistake_and_not_a_violation(tmp_path, store)
     assert f"line {Forgetful.get.__code__.co_firstlineno})" in finished.result["reason"]
 
 
+class NotConnecting(Files):
+    def connect(self):
+        pass
+
+
+async def test_connect_without_return_is_reported_with_its_line(tmp_path):
+    with pytest.raises(
+        ClientBug, match=r"connect\(\) returned None \(test_embedded_stores.py, line"
+    ):
+        async with started(tmp_path, store=NotConnecting):
+            pass
+
+
 async def test_errors_are_definite_unknown_or_bugs(tmp_path):
     async with started(tmp_path) as (cluster, client):
         client.put("k", "v")

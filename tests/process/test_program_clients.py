@@ -100,6 +100,17 @@ async def test_the_examples_read_write_and_classify_a_refused_connection(tmp_pat
             assert (client.get("k"), client.get("absent")) == ([1, "é"], None)
 
 
+def test_the_javascript_example_reports_its_own_bug_with_the_line(tmp_path):
+    require("node")
+    broken = tmp_path / "client.mjs"
+    broken.write_text((EXAMPLES / "client.mjs").read_text().replace("await fetch(", "await ftch("))
+    with (
+        closing(ProgramClient(["node", broken], timeout_s=TIMEOUT_S)) as client,
+        pytest.raises(ClientBug, match=r"(?s)ftch is not defined.*client\.mjs:9"),
+    ):
+        client.get("k")
+
+
 @pytest.mark.slow
 async def test_the_adapter_of_the_page_finds_the_stale_cache_of_the_guide(tmp_path):
     require("node")

@@ -18,6 +18,7 @@ from gong.harness.run.references import load_reference
 from gong.harness.run.replay import replay_notices
 from tests.support.pages import blocks, read
 
+INJECT = "def inject(self, cluster, random):"
 SOURCE = """\
 import gong
 from gong.harness.workloads import limit
@@ -152,6 +153,25 @@ def test_a_mistake_during_the_run_is_undecided_and_names_its_line(old):
         ("return self.store.count", "", "undecided", "has no `return` (tickets.py, line 14)"),
         ("1, 0\n", "1, 0\n    def set_up(self): ...", "undecided", "given (tickets.py, line 6)"),
         ("else gong.ILLEGAL", "else None", "undecided", "or gong.ILLEGAL (tickets.py, line 21)"),
+        (
+            "return self.store.count",
+            "return str(self.store.count)",
+            "undecided",
+            "returned '1' (tickets.py, line 14)",
+        ),
+        (
+            "if action.output",
+            "if action.f == 'tkae' and action.output",
+            "undecided",
+            "'tkae' (tickets.py, line 22), but the operation is 'take'",
+        ),
+        (
+            "if action.output",
+            "if action.f == 'skip' and action.output",
+            "failed",
+            "NOT LINEARIZABLE",
+        ),
+        ("state + 1 if", "True if", "undecided", "or ILLEGAL (tickets.py, line 21)"),
         ("take, 20", "take, 0", "undecided", "the load sent no request"),
         ("[positive]", "[lambda _: 3]", "undecided", "reported 3; expected a message"),
         ("[positive]", "[lambda _: False]", "failed", "it returned False"),
@@ -202,13 +222,21 @@ def test_the_fault_and_the_pytest_function_of_the_guides_work(tmp_path):
 
 
 @pytest.mark.slow
-def test_a_fault_with_the_wrong_parameters_is_reported_with_its_line():
-    place = write("inject(self, cluster, random)", "inject(self)")
+@pytest.mark.parametrize(
+    ("new", "message"),
+    [
+        ("def inject(self):", "given (tickets.py, line 25)"),
+        (f"async {INJECT}\n        cluster.sleep(1)", "`await` (tickets.py, line 26)"),
+        (f"async {INJECT}\n        cluster.client(1).take()", "`await` (tickets.py, line 26)"),
+    ],
+)
+def test_a_fault_that_cannot_work_is_reported_with_its_line(new, message):
+    write(INJECT, new)
     endless = gong.Workload(lambda _: gong.Request("take"), invariants=[lambda _: True])
     test = replace(loaded(), workload=endless, faults=["tickets.py:Reset"], rate=100)
     finished = gong.run(test, nemesis_interval_s=0.2)
     assert finished.outcome == "undecided"
-    assert f"given ({place})" in finished.result["reason"]
+    assert message in finished.result["reason"]
 
 
 @pytest.mark.slow
