@@ -311,8 +311,8 @@ class Model(ABC):
             return  # true and false may be states
         if not any(item is after for item in (action.value, action.output)):
             raise ModelError(
-                f"the model {self.name} returned {after} for {action.f}: `step` must return the next "
-                f"state, or ILLEGAL ({place_of_definition(self.step)})"
+                f"the model {self.name} returned {after} for {action.f}: `step` must return the "
+                f"next state, or ILLEGAL ({place_of_definition(self.step)})"
             )
 
     @final

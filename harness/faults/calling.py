@@ -16,11 +16,11 @@ from gong.harness.user_code import syntax_of
 
 def missing_await(method: Callable[..., Any]) -> str | None:
     """Return the place where an async method discards a call to the cluster, which never runs."""
-    match syntax := syntax_of(method):
-        case ast.AsyncFunctionDef(args=ast.arguments(args=[_, ast.arg(cluster), *_])):
-            for node in ast.walk(syntax):
-                if isinstance(node, ast.Expr) and _is_async_call(node.value, cluster):
-                    return place_at(method.__code__.co_filename, node.lineno)
+    syntax = syntax_of(method)
+    if isinstance(syntax, ast.AsyncFunctionDef) and len(syntax.args.args) > 1:
+        for node in ast.walk(syntax):
+            if isinstance(node, ast.Expr) and _is_async_call(node.value, syntax.args.args[1].arg):
+                return place_at(method.__code__.co_filename, node.lineno)
     return None
 
 

@@ -56,8 +56,8 @@ def _check(options: RunOptions, history: History, observed: Observed) -> tuple[V
         verdict = _check_model(model, history, guarantee)
     if reads:
         observed.notes.append(
-            f"A read returned {show(reads[0].output)}, which no operation wrote. If that is not damaged "
-            "data, make the client return None for a missing value, and raise errors."
+            f"A read returned {show(reads[0].output)}, which no operation wrote. If that is not "
+            "damaged data, make the client return None for a missing value, and raise errors."
         )
     if isinstance(found, Undecided) and not isinstance(verdict, NotLinearizable | Invalid):
         return found, guarantee
