@@ -106,6 +106,10 @@ class Injection:
                 await self._call("heal")
 
     async def _inject(self) -> None:
+        for name in ("wait", "inject", "heal"):  # a fault that cannot be healed must not start
+            if self._is_users and (place := missing_await(getattr(self._fault, name))):
+                what = f"{name}() of the fault {self._fault.name}"
+                raise UserCodeError(f"{what} is async, so this call needs `await` ({place})")
         if not self._fault.marks_start:
             self.cluster.begin(*self.cluster.targets)
         await self._call("inject", self._target.random)
@@ -116,8 +120,6 @@ class Injection:
         if getattr(type(fault), name) is getattr(Fault, name):
             return
         what = f"{name}() of the fault {fault.name}"
-        if self._is_users and (place := missing_await(method)):
-            raise UserCodeError(f"{what} is async, so this call needs `await` ({place})")
         with trio.move_on_after(fault.timeout_s if self._is_users else inf):
             try:
                 await call(method, self.cluster, *arguments)
