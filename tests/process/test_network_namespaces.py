@@ -1,5 +1,6 @@
 """Nodes in network namespaces: each fault bites real traffic of programs that know nothing of it, and nothing is left."""
 
+import errno
 import json
 import os
 import signal
@@ -16,7 +17,6 @@ from typing import Final
 import pytest
 import trio
 
-from gong.harness.cluster.interface import listens
 from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsolate, Network, hits_of
 from gong.harness.cluster.network.namespaces import why_not
 from gong.harness.cluster.network.opening import open_network
@@ -114,6 +114,12 @@ async def _connect_until_refused(way: str) -> None:
         await trio.sleep(0.01)
 
 
+def _refuses(host: str) -> bool:
+    """A reset does not count: the relay accepts and resets until it notices that a port has closed."""
+    with socket.socket() as probe:
+        return probe.connect_ex((host, PORT)) == errno.ECONNREFUSED
+
+
 async def _wait_hit(network: Network, *, more_than: int = 0) -> None:
     """The switch counts after it has acted."""
     await wait_until(lambda: network.hits > more_than, what="a packet meets the fault")
@@ -158,7 +164,7 @@ async def test_clients_reach_a_port_that_the_adapter_has_not_named_while_it_is_o
             async with _echo(network, 1), await _connect(address) as stream:
                 await _line(stream)
                 assert await _ask(stream, "hello") == "hello"
-            await wait_until(lambda: not listens(network.host(1), PORT), what="the port closes")
+            await wait_until(lambda: _refuses(network.host(1)), what="the port closes")
 
 
 async def test_a_cut_is_not_credited_with_the_packets_that_another_fault_affects() -> None:
