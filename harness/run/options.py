@@ -82,6 +82,11 @@ class Options:
         "Run gong's clients and the servers deterministically, on a clock that skips the waiting. "
         "The seed then decides the whole run, and all times are virtual.",
     )
+    vary: bool = option(
+        False,
+        RUNS,
+        "Draw the options that were not given from the seed, as each run of a search does.",
+    )
     clients: int = option(
         20,
         COMMON,
@@ -251,6 +256,8 @@ class RunOptions(Options):
     """The FILE.py:NAME of the workload, if `--workload` gave one."""
     fault_files: tuple[str, ...] = ()
     """The FILE.py:NAME of each fault that `--faults` gave in that form."""
+    already_tried: tuple[str, ...] = ()
+    """What earlier runs of a search have listed in `RunResult.tried`. This run prefers the rest."""
 
     def __post_init__(self) -> None:
         for name, declared in OPTIONS.items():

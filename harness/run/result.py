@@ -89,6 +89,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     affects: dict[str, str] = {}
     crash_points: Any = None
     events: Any = None
+    tried: list[str] = []
+    """The points at which the run aimed a fault, by names that are the same in other runs."""
     kills: list[Kill] = []
     slowest_election_s: float | None = None
     served_share: float = 0.0
