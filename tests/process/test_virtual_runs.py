@@ -98,6 +98,16 @@ def test_a_replay_says_whether_it_is_identical_or_else_where_and_why(maelstrom, 
     assert warning.endswith(f"The likely cause: {tmp_path}/node.py changed")
 
 
+def test_a_run_that_compiles_its_modules_is_repeated_from_their_cache(
+    maelstrom, tmp_path, monkeypatch
+):
+    monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
+    monkeypatch.setenv("PYTHONPYCACHEPREFIX", str(tmp_path / "cache"))
+    first = maelstrom("--seed=1")
+    assert list((tmp_path / "cache").rglob("virtual_child.*.pyc"))
+    assert maelstrom("--seed=1")["digest"] == first["digest"]
+
+
 @pytest.mark.parametrize("family", [socket.AF_UNIX, socket.AF_INET])
 def test_a_node_that_needs_a_program_outside_the_run_is_not_blamed(maelstrom, tmp_path, family):
     with socket.socket(family) as server:
