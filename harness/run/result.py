@@ -91,6 +91,10 @@ class RunResult(Struct, frozen=True, kw_only=True):
     events: Any = None
     tried: list[str] = []
     """The points at which the run aimed a fault, by names that are the same in other runs."""
+    satisfied: list[str] = []
+    unsatisfied: list[str] = []
+    """The messages of the servers' known `sometimes` and `reachable` assertions that the run did
+    and did not satisfy."""
     kills: list[Kill] = []
     slowest_election_s: float | None = None
     served_share: float = 0.0
