@@ -51,6 +51,7 @@ nav:
           - events.md
           - clock-faults.md
           - virtual-time.md
+          - search.md
           - custom-faults.md
           - transactions.md
           - embedded-stores.md

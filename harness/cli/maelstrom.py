@@ -19,6 +19,7 @@ from gong.harness.cli.maelstrom_options import read_settings
 from gong.harness.cli.numbers import NOT_NEGATIVE, POSITIVE
 from gong.harness.cli.run import announce, perform_and_announce
 from gong.harness.cli.run_options import given_in, keep_option, run_options
+from gong.harness.cli.search import is_search, perform_search, search_options
 from gong.harness.faults.plan import Plan
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.launch import FinishedRun
@@ -189,6 +190,7 @@ def _option(*names: str, **more: Any) -> Callable[[_Function], _Function]:  # no
     help="Inject the faults of this run directory again, at the same events.",
 )
 @run_options(*_OF_ANY_RUN)
+@search_options
 @keep_option
 @_option("--json", "as_json", is_flag=True, help="Print the last result as one JSON object.")
 @_option("--username", hidden=True)
@@ -215,6 +217,8 @@ def test(
     newest one.
     """
     context = click.get_current_context()
+    if (searches := is_search(context)) and options.get("vary") is None:
+        options["vary"] = True
     given = {
         parameter.name: parameter.opts[-1]
         for parameter in context.command.params
@@ -226,6 +230,8 @@ def test(
         click.echo(f"note: {note}", err=True)
     plan = None if replay is None else _stored_plan(replay)
     shared = {name: value for name, value in given_in(context).items() if name in _OF_ANY_RUN}
+    if searches:
+        return perform_search(context, {**chosen, **shared, "seed": seed})
     if replay is not None and not (replay / "run.json").exists():
         replay = None  # there is only a plan, and no run to compare with
     if replay is not None and (stored := RunDirectory(replay).read_options()).virtual_time:

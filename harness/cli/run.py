@@ -10,16 +10,20 @@ import msgspec
 
 from gong.harness.cli import ExitCode
 from gong.harness.cli.conformance import check_conformance
-from gong.harness.cli.run_options import SectionedCommand, given_in, keep_option, run_options
+from gong.harness.cli.run_options import (
+    ALL_OPTIONS,
+    SectionedCommand,
+    given_in,
+    keep_option,
+    run_options,
+)
+from gong.harness.cli.search import is_search, perform_search, search_options
 from gong.harness.run.display import kept_cluster, summary
 from gong.harness.run.launch import FinishedRun, launch, launch_and_keep
-from gong.harness.run.options import OPTIONS
 from gong.harness.run.preparation import PreparedRun, prepare, prepare_replay
 from gong.harness.run.replay import replay_notices
 from gong.harness.run.result import RunResult
 
-_FIRST = ("system", "workload", "nemesis", "replicas", "clients", "time_limit_s", "seed")
-"""The order of the common options in the help."""
 _EXAMPLES = """\b
 Examples:
   gong run --nodes 5 --faults kill-leader --time-limit 20
@@ -28,6 +32,7 @@ Examples:
   gong run --system my_adapter.py:System --conformance
   gong run --system my_adapter.py:System --faults all --time-limit 60
   gong run bank_test.py --time-limit 60
+  gong run --system my_adapter.py:System --search 300
   gong run --replay runs/latest
 """
 _EPILOG = """\b
@@ -39,7 +44,9 @@ recover, 2 undecided (for example, too little happened to prove anything),
 
 @click.command("run", cls=SectionedCommand, examples=_EXAMPLES, epilog=_EPILOG)
 @click.argument("file", required=False, metavar="[FILE.py[:NAME]]")
-@run_options(*dict.fromkeys((*_FIRST, *OPTIONS)))
+@run_options(*ALL_OPTIONS)
+@search_options
+@click.option("--tried", multiple=True, hidden=True)  # a search passes `already_tried`
 @keep_option
 @click.option(
     "--replay",
@@ -56,6 +63,7 @@ recover, 2 undecided (for example, too little happened to prove anything),
 def command(
     *,
     file: str | None,
+    tried: tuple[str, ...],
     conformance: bool,
     keep: bool,
     replay: Path | None,
@@ -72,6 +80,7 @@ def command(
     fields.
     """
     context = click.get_current_context()
+    searches = is_search(context)
     if conformance:
         return check_conformance(context, options, as_json=as_json)
     given = given_in(context)
@@ -79,6 +88,10 @@ def command(
         if "test" in given:
             raise click.UsageError("name the test either as an argument or with --test")
         given["test"] = file
+    if searches:
+        return perform_search(context, given)
+    if tried:
+        given["already_tried"] = tried
     for notice in replay_notices(replay, given) if replay else ():
         click.echo(notice, err=True)
     run = prepare(given) if replay is None else prepare_replay(replay, given)

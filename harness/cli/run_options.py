@@ -1,6 +1,7 @@
 """Derive command-line options from the declarations in `gong.harness.run.options`."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
+from functools import cache
 from inspect import cleandoc
 from pathlib import Path
 from typing import Any, Final, Literal, TypeVar, get_args, get_origin
@@ -10,10 +11,14 @@ from click.core import ParameterSource
 
 from gong.harness.cli.common_options import list_option
 from gong.harness.cli.numbers import POSITIVE
-from gong.harness.run.options import OPTIONS, RUNS, SECTIONS, TYPES, flags_of
+from gong.harness.errors import InputError
+from gong.harness.run.options import OPTIONS, RUNS, SECTIONS, TYPES, flag_of, flags_of
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
+_FIRST: Final = ("system", "workload", "nemesis", "replicas", "clients", "time_limit_s", "seed")
+ALL_OPTIONS: Final = tuple(dict.fromkeys((*_FIRST, *OPTIONS)))
+"""The options of a run, in the order of the help."""
 _LISTS: Final = ("nemesis", "consistency", "hosts")
 """The options whose values are separated by commas, and add up if the option is repeated."""
 
@@ -61,6 +66,34 @@ def given_in(context: click.Context) -> dict[str, Any]:
         for name, value in context.params.items()
         if name in OPTIONS and context.get_parameter_source(name) is not ParameterSource.DEFAULT
     }
+
+
+@cache
+def parser() -> click.Command:
+    """Return a command that has only the options of a run."""
+    return click.command("run")(run_options(*ALL_OPTIONS)(lambda: None))
+
+
+def given_by(arguments: Sequence[str]) -> dict[str, Any]:
+    """Return the options of a run that these arguments set. Raises InputError."""
+    try:
+        return given_in(parser().make_context("run", list(arguments)))
+    except click.UsageError as error:
+        raise InputError(error.format_message()) from error
+
+
+def as_arguments(given: Mapping[str, Any]) -> list[str]:
+    """Return the arguments that set these options of a run. This is the inverse of `given_by`."""
+    arguments = []
+    for name, value in given.items():
+        flag = flag_of(name)
+        if isinstance(value, bool):
+            arguments.append(flag if value else f"--no-{flag[2:]}")
+        elif isinstance(value, tuple):
+            arguments += [f"{flag}={each}" for each in value]
+        elif value is not None:
+            arguments.append(f"{flag}={value}")
+    return arguments
 
 
 def _option(name: str) -> Callable[[_Function], _Function]:

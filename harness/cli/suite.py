@@ -10,23 +10,24 @@ import click
 import msgspec
 import trio
 
-from gong.harness.cli import ExitCode, InputError, run as run_command
+from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import out_option
 from gong.harness.cli.numbers import POSITIVE
-from gong.harness.cli.run_options import given_in
+from gong.harness.cli.run_options import given_by, parser
 from gong.harness.cli.scheduler import connect, scheduler_options
 from gong.harness.errors import WorkLost
+from gong.harness.futures import result_of
 from gong.harness.run.options import flags_of
 from gong.harness.run.preparation import prepare
 from gong.harness.run.result import CODES
 from gong.harness.suite.definition import ALIASES, read_definition
 from gong.harness.suite.execution import execute, place_runs
 from gong.harness.suite.formats import as_junit, as_markdown, as_text, printable
-from gong.harness.suite.on_workers import names_in
+from gong.harness.suite.on_workers import names_in, portable_arguments
 from gong.harness.suite.results import RunRecord
 from gong.harness.suite.store import SuiteDirectory, open_suite, prune_suites
 
-_NOT_FOR_CELLS: Final = ("seed", "out", "json", "replay", "conformance", "keep", "help")
+_NOT_FOR_CELLS: Final = ("seed", "out")
 _OUTPUT: Final = click.Path(dir_okay=False, writable=True, path_type=Path)
 
 _EPILOG = """\b
@@ -151,10 +152,14 @@ def command(
         name for cell in definition.cells for each in cell.arguments for name in names_in(each)
     )
     with ExitStack() as stack:
-        workers = None
-        if scheduler is not None:
+        cells = {cell.name: cell.arguments for cell in definition.cells}
+        if scheduler is None:
+            workers, shares_servers = None, _check(cells)
+        else:
             workers = stack.enter_context(connect(scheduler, dict.fromkeys(names), send))
-        perform, jobs = place_runs(definition, _check, workers, jobs)
+            cells = {name: portable_arguments(arguments) for name, arguments in cells.items()}
+            shares_servers = result_of(workers.submit(_check, cells))
+        perform, jobs = place_runs(workers, jobs, shares_servers=shares_servers)
         suite = stack.enter_context(open_suite(out, definition, resumes=resume))
         _announce(suite, jobs)
         run = partial(execute, jobs=jobs, on_run=partial(_show, suite), keep_passed=keep_passed)
@@ -179,7 +184,7 @@ def _run_options() -> dict[str, click.Option]:
     """Return the options of `gong run` that a cell may have, by their long names without aliases."""
     return {
         name: option
-        for option in run_command.command.params
+        for option in parser().params
         for name in (
             spelling.removeprefix("--") for spelling in option.opts + option.secondary_opts
         )
@@ -192,10 +197,7 @@ def _check(cells: Mapping[str, list[str]]) -> bool:
     shares_servers = False
     for name, arguments in cells.items():
         try:
-            context = run_command.command.make_context("run", list(arguments))
-            shares_servers |= prepare(given_in(context)).shares_servers
-        except click.UsageError as error:
-            raise InputError(f"{name}: {error.format_message()}") from error
+            shares_servers |= prepare(given_by(arguments)).shares_servers
         except InputError as error:
             raise InputError(f"{name}: {error}") from error
     return shares_servers

@@ -42,6 +42,17 @@ class _StoredPlan(msgspec.Struct):
     faults: Plan
 
 
+def _new_directory(out: Path, name: str) -> Path:
+    path = out / name
+    for number in range(2, 1000):  # two runs of one seed within a second
+        try:
+            path.mkdir(parents=True)
+            break
+        except FileExistsError:
+            path = out / f"{name}-{number}"
+    return path
+
+
 class RunDirectory:
     """One run's files. `create` makes a new one."""
 
@@ -56,14 +67,7 @@ class RunDirectory:
         """
         started = datetime.now(UTC)
         name = f"{options.workload}-{started:%Y%m%dT%H%M%SZ}-{options.seed}"
-        path = options.out / name
-        for number in range(2, 1000):  # two runs of one seed within a second
-            try:
-                path.mkdir(parents=True)
-                break
-            except FileExistsError:
-                path = options.out / f"{name}-{number}"
-        run = cls(path)
+        run = cls(_new_directory(options.out, name))
         run._write("run.json", run._description(options, model, started))
         run._link_latest()
         return run
@@ -103,6 +107,13 @@ class RunDirectory:
     def write_result(self, result: RunResult) -> None:
         """Store the object that `gong run --json` prints."""
         self._write("result.json", result.as_json())
+
+    def move_into(self, out: Path) -> "RunDirectory":
+        """Move the directory within its file system, and point `latest` in `out` at it."""
+        moved = RunDirectory(_new_directory(out, self.path.name))
+        self.path.replace(moved.path)
+        moved._link_latest()
+        return moved
 
     def remove_data(self) -> None:
         """Remove the replicas' data directories, which are not needed after a run has passed."""

@@ -1,7 +1,7 @@
 """Show the progress of a run on stderr, and format its final summary."""
 
 import errno
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict
 from textwrap import indent
@@ -20,7 +20,7 @@ from gong.harness.report.coverage import COVERAGE_COLUMNS, Coverage, coverage_ro
 from gong.harness.report.remarks import remarks_of
 from gong.harness.report.text import visible
 from gong.harness.run.observations import Progress
-from gong.harness.run.result import Latency, RunResult
+from gong.harness.run.result import Latency, RunResult, Searched
 
 REFRESH_S: Final = 0.25
 LINE_EVERY_S: Final = 5.0
@@ -32,35 +32,44 @@ MESSAGE_MAX: Final = 120
 
 
 async def show_progress(progress: Progress) -> None:
-    """Show `progress` until cancelled, as a live line on a terminal or else as periodic lines."""
+    """Show `progress` until cancelled, with the warnings of the streaming checker."""
+    await show_line(
+        lambda: progress_line(progress, trio.current_time()),
+        phase=lambda: progress.phase,
+        warnings=progress.streaming.notes,
+    )
+
+
+async def show_line(
+    line: Callable[[], str], *, phase: Callable[[], str] = str, warnings: Sequence[str] = ()
+) -> None:
+    """Until cancelled, update a line on a terminal, or else print it now and then.
+
+    It is also printed when the phase changes. Warnings are printed as they are appended.
+    """
+    console, shown = Console(stderr=True), 0
     try:
-        await _show_progress(progress)
+        if console.is_terminal:
+            with Live(console=console, auto_refresh=False, transient=True) as live:
+                while True:
+                    for warning in warnings[shown:]:
+                        console.print(Text(f"warning: {visible(warning)}"))
+                    shown = len(warnings)
+                    live.update(Text(line()), refresh=True)
+                    await trio.sleep(REFRESH_S)
+        while True:
+            for warning in warnings[shown:]:
+                click.echo(f"warning: {visible(warning)}", err=True)
+            shown = len(warnings)
+            click.echo(line(), err=True)
+            printed = phase()
+            with trio.move_on_after(LINE_EVERY_S):
+                while phase() == printed:  # noqa: ASYNC110 - the runner only sets an attribute
+                    await trio.sleep(REFRESH_S)
     except OSError as error:
         if error.errno != errno.EIO:
             raise
         discard_lost_output()  # the terminal has closed; SIGHUP decides whether the run ends
-
-
-async def _show_progress(progress: Progress) -> None:
-    console = Console(stderr=True)
-    notes, shown = progress.streaming.notes, 0
-    if console.is_terminal:
-        with Live(console=console, auto_refresh=False, transient=True) as live:
-            while True:
-                for note in notes[shown:]:
-                    console.print(Text(f"warning: {visible(note)}"))
-                shown = len(notes)
-                live.update(Text(progress_line(progress, trio.current_time())), refresh=True)
-                await trio.sleep(REFRESH_S)
-    while True:
-        for note in notes[shown:]:
-            click.echo(f"warning: {visible(note)}", err=True)
-        shown = len(notes)
-        click.echo(progress_line(progress, trio.current_time()), err=True)
-        phase = progress.phase
-        with trio.move_on_after(LINE_EVERY_S):
-            while progress.phase == phase:  # noqa: ASYNC110 - the runner only sets an attribute
-                await trio.sleep(REFRESH_S)
 
 
 @contextmanager
@@ -90,7 +99,11 @@ def progress_line(progress: Progress, now: float) -> str:
 def summary(result: RunResult) -> str:
     """Summarize a run: the verdict, the figures, the coverage of each fault and the errors."""
     remarks = [f"  {remark}" for remark in remarks_of(result.as_json())]
-    lines = [headline(result), *remarks, *[""] * bool(remarks), *_labelled(_figures(result))]
+    lines = [headline(result), *remarks, *[""] * bool(remarks)]
+    searched = [("search", _extent(result.search))] if result.search else []
+    if result.search and result.run is None:
+        return "\n".join([*lines, *_labelled([*searched, *_totals(result, result.search)])])
+    lines += _labelled(_figures(result))
     lines += _coverage(result.coverage)
     lines += _errors(result.errors, result.tracebacks)
     if result.counterexample:
@@ -98,7 +111,37 @@ def summary(result: RunResult) -> str:
     if result.summary:
         lines += ["", *(f"  {line}" for line in result.summary)]
     replay = [("replay", result.replay)] if result.replay and result.outcome != "passed" else []
-    return "\n".join([*lines, "", *_labelled([("report", f"{result.run}/report.html"), *replay])])
+    ending = [*searched, ("report", f"{result.run}/report.html"), *replay]
+    return "\n".join([*lines, "", *_labelled(ending)])
+
+
+def _extent(search: Searched) -> str:
+    undecided = f" ({search.undecided:,} undecided)" * bool(search.undecided)
+    return (
+        f"{count_of(search.runs, 'run')}{undecided} in {search.seconds:,.0f} s, "
+        f"starting with seed {search.first_seed}"
+    )
+
+
+def _totals(result: RunResult, search: Searched) -> Iterator[tuple[str, str]]:
+    """Say what a search has covered without finding a failure."""
+    if search.virtual_seconds:
+        yield "virtual time", f"{search.virtual_seconds:,.0f} s"
+    yield "operations", _operations(result)
+    if result.faults:
+        yield "faults", ", ".join(f"{name} {count:,}" for name, count in result.faults.items())
+        changes = result.leader_changes
+        yield "leader", f"changed {times(changes)}" if changes else "no change was observed"
+    if search.points_tried:
+        yield "aimed at", count_of(search.points_tried, "distinct point")
+    if total := len(result.satisfied) + len(result.unsatisfied):
+        yield "assertions", f"{len(result.satisfied):,} of {total:,} were satisfied at least once"
+        yield from (("", f"never satisfied: {visible(each)}") for each in result.unsatisfied)
+
+
+def _operations(result: RunResult) -> str:
+    outcomes = f"{result.ok:,} ok, {result.fail:,} failed, {result.info:,} unknown"
+    return f"{result.operations:,} ({outcomes})"
 
 
 def _labelled(figures: Iterable[tuple[str, str]]) -> list[str]:
@@ -108,9 +151,7 @@ def _labelled(figures: Iterable[tuple[str, str]]) -> list[str]:
 def _figures(result: RunResult) -> Iterator[tuple[str, str]]:
     if result.program:
         yield "program", result.program
-    outcomes = f"{result.ok:,} ok, {result.fail:,} failed, {result.info:,} unknown"
-    retries = count_of(result.retries, "retry", "retries")
-    yield "operations", f"{result.operations:,} ({outcomes}), {retries}"
+    yield "operations", f"{_operations(result)}, {count_of(result.retries, 'retry', 'retries')}"
     yield "throughput", f"{result.throughput:,.0f} per second for {result.seconds:.1f} s"
     ms = result.latency_ms or Latency()
     yield "latency", f"p50 {ms.p50:.1f} ms, p99 {ms.p99:.1f} ms, max {ms.max:.{ms.max < 10:d}f} ms"

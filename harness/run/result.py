@@ -65,6 +65,19 @@ class VirtualTime(Struct, frozen=True, kw_only=True):
     """Where a replay first differed, and the likely cause."""
 
 
+class Searched(Struct, frozen=True, kw_only=True):
+    """The extent of a search."""
+
+    runs: int
+    """The runs that have finished. Their seeds count up from `first_seed`."""
+    undecided: int
+    first_seed: int
+    seconds: float
+    virtual_seconds: float
+    points_tried: int
+    """The number of distinct names that the runs have listed under `tried`."""
+
+
 class RunResult(Struct, frozen=True, kw_only=True):
     """`docs/run-results.md` describes the fields. Results of earlier versions lack some of them."""
 
@@ -123,6 +136,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """The command that repeats the run. For a run in virtual time, JSON has it as "replay_command",
     because "replay" there may be the result of a comparison."""
     virtual_time: VirtualTime | None = None
+    search: Searched | None = None
+    """Set if this is the result of a search. If no run decided it, the counts are of all runs."""
     details: dict[str, Any] = {}
     """The fields that only some models or systems have. JSON has them next to the others."""
 
@@ -145,6 +160,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
         if (virtual := self.virtual_time) is not None:
             fields |= {"digest": virtual.digest, "replay_command": self.replay}
             fields["replay"] = virtual.replay or self.replay
+        if self.search is not None:
+            fields["runs"] = self.search.runs
         return fields | {name: value for name, value in details.items() if name not in fields}
 
     @property

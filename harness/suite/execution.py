@@ -1,6 +1,6 @@
 """Perform the runs that a suite still lacks, several at a time."""
 
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from functools import partial
 from itertools import count
 from pathlib import Path
@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, TypeAlias
 import trio
 
 from gong.harness.errors import InputError, WorkLost
-from gong.harness.futures import processors, result_of
+from gong.harness.futures import processors
 from gong.harness.interrupts import until_signal
 from gong.harness.run.result import RunResult
 from gong.harness.suite.child import run_in_child
-from gong.harness.suite.definition import Definition, seed_of
-from gong.harness.suite.on_workers import portable_arguments, run_on
+from gong.harness.suite.definition import seed_of
+from gong.harness.suite.on_workers import run_on
 from gong.harness.suite.results import RunRecord
 from gong.harness.suite.store import SuiteDirectory
 from gong.node.runtime.nursery import bare_errors
@@ -28,25 +28,21 @@ result."""
 
 
 def place_runs(
-    definition: Definition,
-    check: Callable[[Mapping[str, list[str]]], bool],
     workers: "Workers | None",
     jobs: int | None,
+    *,
+    shares_servers: bool,
+    local_jobs: int | None = None,
 ) -> tuple[Performer, int]:
-    """Check the cells where they will run. Return what performs a run, and how many may overlap.
+    """Return what performs a run, and how many runs may overlap.
 
-    `check` refuses invalid arguments, and returns whether any cell uses shared servers.
+    `jobs` is the user's choice, and `local_jobs` is the default on this machine. Without either, a
+    run has two processors, because it starts several servers.
     """
-    cells = {cell.name: cell.arguments for cell in definition.cells}
-    perform: Performer = run_in_child
-    if workers is None:
-        shares_servers, room = check(cells), max(1, processors() // 2)
-    else:
-        cells = {name: portable_arguments(arguments) for name, arguments in cells.items()}
-        shares_servers, room = result_of(workers.submit(check, cells)), workers.threads
-        perform = partial(run_on, workers)
     if shares_servers and (jobs or 1) > 1:
         raise InputError("--jobs: runs that share servers or hosts cannot overlap")
+    room = workers.threads if workers else local_jobs or max(1, processors() // 2)
+    perform = run_in_child if workers is None else partial(run_on, workers)
     return perform, jobs or (1 if shares_servers else room)
 
 

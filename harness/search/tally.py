@@ -1,0 +1,157 @@
+"""Add up what the runs of a search have covered, and decide its outcome."""
+
+import re
+from collections import Counter, deque
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Final
+
+from msgspec.structs import replace
+
+from gong.harness.plurals import count_of, times
+from gong.harness.run.result import RunResult, Searched
+
+_REMEMBERED_MAX: Final = 2000
+"""How many tries later runs learn about. They are passed on the command line."""
+_EMPTY_RUNS_MAX: Final = 4
+"""A search gives up if this many runs have finished, and no operation has ever succeeded."""
+_REMARKS_MAX: Final = 5
+
+
+@dataclass(slots=True)
+class _Remarks:
+    """Messages of many runs. Those that differ only in their numbers count as one."""
+
+    counts: Counter[str] = field(default_factory=Counter)
+    examples: dict[str, tuple[int, str]] = field(default_factory=dict)
+
+    def add(self, seed: int, messages: list[str]) -> None:
+        lines = [message.partition("\n")[0] for message in messages]
+        for shape, line in {re.sub(r"[\d.,]*\d", "0", line): line for line in lines}.items():
+            self.counts[shape] += 1
+            self.examples.setdefault(shape, (seed, line))
+
+    def most_common(self, what: str) -> Iterator[str]:
+        for shape, number in self.counts.most_common(_REMARKS_MAX):
+            seed, line = self.examples[shape]
+            example = "with" if number == 1 else "such as the one with"
+            yield f"{what} {count_of(number, 'run')}, {example} seed {seed}: {line}"
+
+
+@dataclass(slots=True, kw_only=True)
+class Tally:
+    """The state of a search."""
+
+    first_seed: int
+    limit_s: float
+    seconds: float = 0.0
+    problem: str | None = None
+    """Why the search could not use all of its time."""
+    outcomes: Counter[str] = field(default_factory=Counter)
+    faults: Counter[str] = field(default_factory=Counter)
+    virtual_s: float = 0.0
+    tried: deque[str] = field(default_factory=lambda: deque(maxlen=_REMEMBERED_MAX))
+    _sums: Counter[str] = field(default_factory=Counter)
+    _load_s: float = 0.0
+    _latest: dict[str, RunResult] = field(default_factory=dict)
+    """A run of each outcome: the first one that failed, and the last one otherwise."""
+    _points: set[str] = field(default_factory=set)
+    _skipped: dict[str, str] = field(default_factory=dict)
+    _assertions: dict[str, bool] = field(default_factory=dict)
+    """For each assertion that must sometimes hold, whether it did in any run."""
+    _undecided: _Remarks = field(default_factory=_Remarks)
+    _warnings: _Remarks = field(default_factory=_Remarks)
+
+    @property
+    def runs(self) -> int:
+        """The number of runs that have finished."""
+        return self.outcomes.total()
+
+    @property
+    def is_over(self) -> bool:
+        """Whether a run has failed, or the test evidently cannot run at all."""
+        is_hopeless = self.outcomes["undecided"] == self.runs >= _EMPTY_RUNS_MAX
+        return "failed" in self._latest or (is_hopeless and not self._sums["ok"])
+
+    def add(self, seed: int, result: RunResult) -> list[RunResult]:
+        """Count a run. Return the runs whose directories are no longer needed."""
+        self.outcomes[result.outcome] += 1
+        self.faults.update(result.faults)
+        self.virtual_s += result.virtual_time.seconds if result.virtual_time else 0.0
+        self.tried += result.tried
+        self._points.update(result.tried)
+        self._load_s += result.seconds
+        for name in ("operations", "ok", "fail", "info", "leader_changes"):
+            self._sums[name] += getattr(result, name)
+        self._skipped |= result.faults_skipped
+        self._assertions = (
+            dict.fromkeys(result.unsatisfied, False)
+            | self._assertions
+            | dict.fromkeys(result.satisfied, True)
+        )
+        earlier = self._latest.get(result.outcome)
+        if result.outcome == "failed":
+            self._latest["failed"] = earlier or result
+            return [result] if earlier else []
+        self._latest[result.outcome] = result
+        if result.outcome == "passed":
+            self._warnings.add(seed, result.warnings)
+            return [result]
+        self._undecided.add(seed, [str(result.reason)])
+        return [earlier] if earlier else []
+
+    def deciding_run(self) -> RunResult | None:
+        """Return the run that failed, or an undecided run if most runs were undecided."""
+        if "failed" in self._latest:
+            return self._latest["failed"]
+        is_mostly_undecided = self.outcomes["undecided"] > self.outcomes["passed"]
+        return self._latest["undecided"] if is_mostly_undecided and not self.problem else None
+
+    def result(self, deciding: RunResult | None) -> RunResult:
+        """Return the result of the search, which is that of its deciding run if it has one."""
+        searched = Searched(
+            runs=self.runs,
+            undecided=self.outcomes["undecided"],
+            first_seed=self.first_seed,
+            seconds=round(self.seconds, 1),
+            virtual_seconds=round(self.virtual_s, 1),
+            points_tried=len(self._points),
+        )
+        if deciding is not None:
+            return replace(deciding, search=searched)
+        passed = self._latest.get("passed") or RunResult(outcome="undecided")
+        return RunResult(
+            outcome="undecided" if self.problem else passed.outcome,
+            verdict="undecided" if self.problem else passed.verdict,
+            consistency=passed.consistency,
+            reason=self.problem,
+            program=passed.program,
+            operations=self._sums["operations"],
+            ok=self._sums["ok"],
+            fail=self._sums["fail"],
+            info=self._sums["info"],
+            leader_changes=self._sums["leader_changes"],
+            seconds=round(self._load_s, 3),
+            faults=dict(self.faults.most_common()),
+            faults_skipped={k: why for k, why in self._skipped.items() if k not in self.faults},
+            satisfied=sorted(name for name, held in self._assertions.items() if held),
+            unsatisfied=sorted(name for name, held in self._assertions.items() if not held),
+            warnings=[
+                *["no run injected a fault"] * bool(self.runs and not self.faults),
+                *self._undecided.most_common("no verdict for"),
+                *self._warnings.most_common("in"),
+            ],
+            search=searched,
+        )
+
+    def progress_line(self, elapsed_s: float) -> str:
+        """Describe how far the search has come."""
+        changes = self._sums["leader_changes"]
+        parts = [
+            f"{self.outcomes['passed']:,} passed",
+            *[f"{self.outcomes['undecided']:,} undecided"] * bool(self.outcomes["undecided"]),
+            *[f"{self.virtual_s:,.0f} virtual seconds"] * bool(self.virtual_s),
+            count_of(self.faults.total(), "fault"),
+            *[f"the leader changed {times(changes)}"] * bool(changes),
+        ]
+        return f"searching, {elapsed_s:.0f} of {self.limit_s:g} s: {', '.join(parts)}"

@@ -1,0 +1,143 @@
+"""Searches, with a stand-in for `gong run` that returns results at once."""
+
+import json
+import os
+import signal
+from pathlib import Path
+
+import pytest
+import trio
+
+from gong.harness.cli.run_options import as_arguments, given_by
+from gong.harness.run.result import RunResult
+from tests.support import small_store
+from tests.support.command_line import caller
+
+SYSTEM = f"{small_store.__file__}:System"
+SEARCH = ("run", "--system", SYSTEM, "--seed=1", "--no-virtual-time", "--jobs=1")
+
+
+class Runs:
+    """`fields` gives the result for a seed. After the seed `last`, runs never end."""
+
+    def __init__(self):
+        self.calls = []
+        self.fields = lambda seed: {}
+        self.last = 5
+        self.interrupts = False
+
+    async def __call__(self, arguments, out):
+        seed = int(next(each for each in arguments if each.startswith("--seed=")).partition("=")[2])
+        run = out / f"kv-{seed}"
+        run.mkdir()
+        if seed > self.last:
+            if self.interrupts:
+                os.kill(os.getpid(), signal.SIGINT)
+            await trio.sleep_forever()
+        self.calls.append(list(arguments))
+        result = {"outcome": "passed", "verdict": "linearizable", "run": str(run), "ok": 10}
+        result |= {"faults": {"kill": 2}, "leader_changes": 1, "tracebacks": f"{run}/errors.txt"}
+        return RunResult.of(result | self.fields(seed))
+
+
+@pytest.fixture
+def runs(monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("gong.harness.suite.execution.run_in_child", runs := Runs())
+    monkeypatch.setattr("gong.harness.search.running.write_run_report", lambda path: None)
+    return runs
+
+
+@pytest.fixture
+def gong(capsys):
+    return caller(capsys)
+
+
+def kept():
+    return sorted(path.name for path in Path("runs").iterdir())
+
+
+def test_only_the_first_failing_run_is_kept(runs, gong):
+    runs.fields = lambda seed: {"outcome": "failed"} if seed >= 3 else {}
+    done = gong(*SEARCH, "--search=60", "--json")
+    result = json.loads(done.out)
+    assert (done.code, result["runs"], kept()) == (1, 3, ["kv-3", "latest"])
+    assert result["replay"] == "gong run --replay runs/kv-3"
+    assert result["tracebacks"] == "runs/kv-3/errors.txt"
+    assert json.loads(Path("runs/latest/result.json").read_text()) == result
+
+
+def test_a_pass_says_what_was_covered_and_keeps_nothing(runs, gong):
+    runs.fields = lambda seed: {
+        "satisfied": ["an election"] * (seed == 2),
+        "unsatisfied": ["a snapshot", *["an election"] * (seed != 2)],
+        "faults_skipped": {"power-cut": "no FUSE", "kill": "not drawn"},
+        "warnings": [f"n{seed} was slow\nits log"],
+    }
+    done = gong(*SEARCH, "--search=0.05")
+    assert (done.code, kept()) == (0, [])
+    for text in ("5 runs in", "kill 10", "changed 5 times", "not tested: power-cut: no FUSE"):
+        assert text in done.out
+    assert "in 5 runs, such as the one with seed 1: n1 was slow\n" in done.out
+    assert "never satisfied: a snapshot" in done.out
+    assert "an election" not in done.out
+    assert "not drawn" not in done.out
+
+
+def test_later_runs_learn_what_earlier_ones_tried(runs, gong):
+    runs.fields = lambda seed: {"tried": [f"point {seed}"]}
+    gong(*SEARCH, "--search=0.05")
+    assert runs.calls[2][-3:] == ["--seed=3", "--tried=point 1", "--tried=point 2"]
+    assert "--vary" in runs.calls[0]
+
+
+@pytest.mark.parametrize(("undecided", "code"), [(2, 0), (3, 2)])
+def test_most_runs_must_be_decided(runs, gong, undecided, code):
+    quiet = {"outcome": "undecided", "reason": "too quiet"}
+    runs.fields = lambda seed: quiet if seed <= undecided else {}
+    done = gong(*SEARCH, "--search=0.05")
+    assert (done.code, kept()) == (code, ["kv-3", "latest"] if code else [])
+    assert "too quiet" in done.out
+
+
+def test_a_test_that_cannot_run_does_not_use_up_the_time(runs, gong):
+    runs.fields = lambda seed: {"outcome": "undecided", "reason": "n1 did not start", "ok": 0}
+    done = gong(*SEARCH, "--search=3600")
+    assert (done.code, len(runs.calls)) == (2, 4)
+    assert done.out.startswith("UNDECIDED: n1 did not start")
+
+
+def test_an_interrupted_search_is_undecided_and_leaves_nothing(runs, gong):
+    runs.interrupts = True
+    done = gong(*SEARCH, "--search=3600")
+    assert (done.code, kept()) == (2, [])
+    assert "5 runs" in done.out
+
+
+def test_real_time_is_never_chosen_in_silence(runs, gong, monkeypatch):
+    monkeypatch.setattr("gong.harness.run.preparation.why_no_virtual_time", lambda: "no ptrace")
+    done = gong("run", "--system", SYSTEM, "--seed=1", "--search=0.05")
+    assert "this search runs in real time: no ptrace" in done.err
+    assert "--no-virtual-time" in runs.calls[0]
+    assert gong("run", "--system", SYSTEM, "--search=1", "--virtual-time").code == 254
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (["--search=1", "--keep"], "cannot be combined with --keep"),
+        (["--search=1", "--replay=."], "cannot be combined with --replay"),
+        (["--jobs=2"], "needs --search"),
+        (["--search=0"], "--search"),
+        (["--search=1", "--faults=nonsense"], "nonsense"),
+    ],
+)
+def test_wrong_arguments_are_refused_before_any_run(runs, gong, arguments, message):
+    done = gong("run", *arguments)
+    assert (done.code, runs.calls) == (254, [])
+    assert message in done.err
+
+
+def test_options_survive_the_command_line():
+    given = {"nemesis": "kill,pause", "settings": ("a=1", "b=2"), "overlap": False, "rate": 0.5}
+    assert given_by(as_arguments(given)) == given
