@@ -32,6 +32,15 @@ def times_file(directory: Path) -> Path:
     return directory.parent / "log-times.jsonl"
 
 
+def log_sizes(directory: Path) -> dict[str, int]:
+    """Return the current size of each file `*.log` in `directory`."""
+    sizes = {}
+    for log in sorted(directory.glob("*.log")):
+        with suppress(FileNotFoundError):  # a server may rotate its log
+            sizes[log.name] = log.stat().st_size
+    return sizes
+
+
 @contextmanager
 def timing_logs(directory: Path, clock: Callable[[], int]) -> Iterator[None]:
     """Record the growth of the files `*.log` in `directory` during the block."""

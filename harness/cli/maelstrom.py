@@ -45,6 +45,7 @@ _OTHER_COMMANDS: Final = {
 _OF_ANY_RUN: Final = (
     "max_unavailable_s",
     "progress_within_s",
+    "known_failure",
     "fail_fast",
     "disk_model",
     "out",

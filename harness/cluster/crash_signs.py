@@ -11,8 +11,23 @@ from typing import Final
 
 _LINES_QUOTED: Final = 5
 _TRACEBACK: Final = "Traceback (most recent call last):"
-_MESSAGE: Final = re.compile(r"( +\| (?!Traceback|\w*Exception ?Group))?\S")
+_MESSAGE: Final = re.compile(r"( +\| )?(?!\w*ExceptionGroup|[A-Z]+:)[A-Za-z_][\w.<>]*(:( |$)|$)")
+"""The last line of a traceback. Other threads may log their own lines before it."""
+_CHAINED: Final = ("During handling of the above exception", "The above exception was the direct")
 _NODE_FOOTER: Final = "Node.js v"
+_NODE_MESSAGE: Final = re.compile(r"(?!Emitted 'error' event)[A-Za-z]")
+_STACK: Final = re.compile(r"\s|$|Caused by: |stack backtrace:|goroutine \d|\[signal |\S+\(.*\)$")
+_FRAME: Final = re.compile(r"\s(?! *\| \S)")
+_BROKEN_CONNECTION: Final = re.compile(
+    r"Connect(ion)?(Reset|Refused|Aborted|Closed|Error|Exception)|BrokenPipe|RemoteDisconnected"
+    r"|SocketException|ClosedChannel|NotConnected|IncompleteRead|EOF(Error|Exception)|UnexpectedEof"
+    r"|Timeout(Error|Exception)|TimedOut|ECONN|EPIPE|ETIMEDOUT"
+    r"|(?i:connection (reset|refused)|broken pipe|(host|network) ?(is )?unreachable|no ?route ?to)"
+)
+_UNCAUGHT: Final = "an uncaught exception"
+_ANY: Final = ""
+_ABOVE_TRACEBACK: Final = r"(?s)(Exception in thread|Process) .*Traceback"
+TRACEBACK: Final = "a Python traceback"
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,14 +38,33 @@ class Sign:
     word: str
     """A part of every matching line. Searching for it is much faster than matching the pattern."""
     pattern: str = ""
+    dead_thread: str | None = None
+    """What the start of the whole report must match to show that a thread or a task has died."""
 
     def is_in(self, line: str) -> bool:
         """Whether the line has this sign."""
         return self.word in line and re.search(self.pattern, line) is not None
 
 
+_PYTHON_HEADERS: Final = (
+    Sign(_UNCAUGHT, "Exception in thread ", r'Exception in thread [^"]*:$', _ABOVE_TRACEBACK),
+    Sign(_UNCAUGHT, "Exception ignored in thread started by", "", _ANY),
+    Sign(_UNCAUGHT, "Task exception was never retrieved", "", _ANY),
+    Sign(_UNCAUGHT, "Unhandled exception in client_connected_cb", "", _ANY),
+    Sign(_UNCAUGHT, "Process ", r"^Process \w*(Process|Worker)-[\d:]+:$", _ABOVE_TRACEBACK),
+    Sign(_UNCAUGHT, "Exception in callback "),
+    Sign(_UNCAUGHT, "exception calling callback for <"),
+    # Correct programs also abandon futures, and may fail them later.
+    Sign("an unretrieved exception", "Future exception was never retrieved"),
+)
+"""The lines that threading, asyncio, multiprocessing and executors print above a traceback."""
+
 SIGNS: Final = (
-    Sign("a panic", "panic", r"^panic: |http2?: panic serving |' (\(\d+\) )?panicked at "),
+    *_PYTHON_HEADERS,
+    # A Go program that recovers may print the same lines, but from within debug.Stack.
+    Sign("a panic", "panic: ", r"^panic: ", r"(?s)(?!.*debug\.Stack).*\ngoroutine \d+ "),
+    Sign("a panic", ": panic serving ", r"http2?: panic serving "),
+    Sign("a panic", " panicked at ", r"' (\(\d+\) )?panicked at ", _ANY),  # Rust
     Sign("a fatal runtime error", "fatal ", r"^fatal (runtime )?error: "),  # Go, Rust
     Sign("a fatal runtime error", "A fatal error has been detected by the Java Runtime"),
     Sign("a fatal runtime error", "Fatal Python error: "),
@@ -43,22 +77,61 @@ SIGNS: Final = (
     Sign("a sanitizer report", "Sanitizer: ", r"(ERROR|WARNING): \w+Sanitizer: "),
     Sign("a sanitizer report", ": runtime error: ", r":\d+:\d+: runtime error: "),
     Sign("a sanitizer report", "WARNING: DATA RACE"),
-    Sign("an uncaught exception", 'Exception in thread "'),  # Java
-    Sign("an uncaught exception", "terminate called ", r"^terminate called "),  # libstdc++
-    Sign("an uncaught exception", "uncaught exception of type "),  # libc++
-    Sign("an uncaught exception", "Unhandled exception. ", r"^Unhandled"),  # .NET
-    Sign("an uncaught exception", "terminated with exception (report_on_exception"),  # Ruby
-    Sign("an uncaught exception", _NODE_FOOTER, r"^Node\.js v[\d.]+$"),
-    Sign("a Python traceback", _TRACEBACK, r"^(  \+ Exception Group )?Traceback"),
+    Sign(_UNCAUGHT, 'Exception in thread "', "", 'Exception in thread "'),  # Java
+    Sign(_UNCAUGHT, "terminate called ", r"^terminate called ", _ANY),  # libstdc++
+    Sign(_UNCAUGHT, "uncaught exception of type ", "", r"libc\+\+"),
+    Sign(_UNCAUGHT, "Unhandled exception. ", r"^Unhandled", _ANY),  # .NET
+    Sign(_UNCAUGHT, "terminated with exception (report_on_exception", "", _ANY),  # Ruby
+    Sign(_UNCAUGHT, _NODE_FOOTER, r"^Node\.js v[\d.]+$", r"(?s).*(\n +at |trace-uncaught)"),
+    Sign("an unhandled rejection", "UnhandledPromiseRejectionWarning: ", r"Warning: (?!Unhandled)"),
+    # The main thread's uncaught exception looks exactly like one that was handled and printed.
+    Sign(TRACEBACK, _TRACEBACK, r"^(  \+ Exception Group )?Traceback"),
 )
 
 
 def report_at(lines: Sequence[str], sign: int) -> list[int]:
     """Return the indices of the most telling lines of the report that has a sign at this index."""
+    whole = whole_report(lines, sign)
+    if _traceback_at(lines, sign) is not None:  # the message is at the end
+        return [sign, *whole[1:][1 - _LINES_QUOTED :]]
+    numbers = range(len(lines))[whole.start : whole.start + 2 * _LINES_QUOTED]
+    return [n for n in numbers if lines[n]][:_LINES_QUOTED]
+
+
+def whole_report(lines: Sequence[str], sign: int) -> range:
+    """Return the indices of the message and the stack of the report that has a sign at this index."""
     numbers = range(len(lines))
     if lines[sign].startswith(_NODE_FOOTER):  # the message is above the indented stack
-        sign = next((n for n in reversed(numbers[:sign]) if lines[n][:1].isalpha()), sign)
-    elif _TRACEBACK in lines[sign]:  # the message is below it, or ends a group's first member
-        end = next((n for n in numbers[sign + 1 :] if _MESSAGE.match(lines[n])), numbers[-1])
-        return [sign, *numbers[sign + 1 : end + 1][1 - _LINES_QUOTED :]]
-    return [n for n in numbers[sign : sign + 2 * _LINES_QUOTED] if lines[n]][:_LINES_QUOTED]
+        above = (n for n in reversed(numbers[:sign]) if _NODE_MESSAGE.match(lines[n]))
+        return numbers[next(above, sign) : sign + 1]
+    if (end := _traceback_at(lines, sign)) is not None:
+        while True:  # the message is below the stack, or ends a group's first member
+            end = next((n for n in numbers[end + 1 :] if _MESSAGE.match(lines[n])), numbers[-1])
+            if not any(line.startswith(_CHAINED) for line in lines[end + 1 : end + 3]):
+                return numbers[sign : end + 1]
+            end += 2
+    below = numbers[sign + 1 + lines[sign].endswith(":") :]  # Rust's message has its own line
+    return numbers[sign : next((n for n in below if not _STACK.match(lines[n])), None)]
+
+
+def shows_dead_thread(sign: Sign, report: Sequence[str]) -> bool:
+    """Return whether a whole report shows that a thread died, and not of a broken connection.
+
+    Faults break connections, and a thread that serves one has nothing left to do afterwards.
+    """
+    text = "\n".join(report)
+    if sign.dead_thread is None or not re.match(sign.dead_thread, text):
+        return False
+    if _TRACEBACK in text and not _MESSAGE.match(report[-1]):  # a kill has cut off the message
+        return False
+    return not any(_BROKEN_CONNECTION.search(line) for line in report if not _FRAME.match(line))
+
+
+def _traceback_at(lines: Sequence[str], sign: int) -> int | None:
+    """Return the index at which the Python traceback of a report begins, if it has one."""
+    if _TRACEBACK in lines[sign]:
+        return sign
+    if not any(each.is_in(lines[sign]) for each in _PYTHON_HEADERS):
+        return None
+    below = range(len(lines))[sign : sign + _LINES_QUOTED]
+    return next((n for n in below if _TRACEBACK in lines[n]), None)

@@ -1,21 +1,33 @@
 """Search whole logs for signs of a crash, and for the patterns that an adapter forbids."""
 
 import re
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, TypeAlias
 
-from gong.harness.cluster.crash_signs import SIGNS, report_at
+from gong.harness.cluster.crash_signs import (
+    SIGNS,
+    TRACEBACK,
+    Sign,
+    report_at,
+    shows_dead_thread,
+    whole_report,
+)
 from gong.harness.cluster.log_excerpt import WIDTH_MAX, plain_text
 from gong.harness.plurals import times
 
 Excuse: TypeAlias = Callable[[Path, int], str | None]
 """Returns the fault that allowed a server to crash when it wrote this byte of its log, if any."""
+Counts: TypeAlias = Callable[[Path, int, str], bool]
+"""Returns whether a dead thread counts, given the offset and the text of its report in this log."""
 
 _BLOCK_BYTES: Final = 1 << 20
 """A log is read in blocks of whole lines. A line that is longer than a block may be split."""
 _CONTEXT_BYTES: Final = 1 << 15
+_REPORTS_MAX: Final = 1000
+"""The number of reports with one sign that are read in each log. Later ones are only counted."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -32,6 +44,8 @@ class LogFinding:
     """The number of the first of these lines."""
     quote: list[str]
     count: int = 0
+    is_dead_thread: bool = False
+    """Whether the lines show that a thread has died, and nothing excuses that."""
 
     def __str__(self) -> str:
         often = f" {times(self.count)}, first" if self.count > 1 else ""
@@ -42,19 +56,41 @@ class LogFinding:
 
 
 def scan_logs(
-    directory: Path, patterns: Sequence[str] = (), excuse: Excuse | None = None
+    directory: Path,
+    patterns: Sequence[str] = (),
+    excuse: Excuse | None = None,
+    counts: Counts | None = None,
 ) -> list[LogFinding]:
     """Return what the files `*.log` show. `excuse` does not apply to the adapter's `patterns`."""
     compiled = [re.compile(pattern) for pattern in patterns]
     found: dict[object, LogFinding] = {}
     for log in sorted(filter(Path.is_file, directory.glob("*.log"))):
-        for number, offset, what, forbidden in _matches(log, compiled):
-            fails = forbidden is not None
-            during = None if fails or excuse is None else excuse(log, offset)
-            if (key := (log, what, during)) not in found:
-                quote = _report(log, offset) if forbidden is None else [forbidden]
+        reported_until, reports = 0, Counter[Sign]()
+        for number, offset, match in _matches(log, compiled):
+            during, is_dead, quote = None, False, []
+            if isinstance(match, Sign):
+                if match.what == TRACEBACK and number <= reported_until:
+                    continue
+                what, during = match.what, None if excuse is None else excuse(log, offset)
+                reports[match] += 1
+                if what != TRACEBACK and reports[match] <= _REPORTS_MAX:
+                    lines, index = _lines_around(log, offset)
+                    whole = whole_report(lines, index)
+                    reported_until = number + whole[-1] - index
+                    report = lines[whole.start : whole.stop]
+                    is_dead = during is None and shows_dead_thread(match, report)
+                    is_dead = is_dead and (counts is None or counts(log, offset, "\n".join(report)))
+            else:
+                what, quote = f'"{match.re.pattern}"', [_matching_part(match)]
+            if (key := (log, what, during, is_dead)) not in found:
                 found[key] = LogFinding(
-                    log=log.name, what=what, fails=fails, during=during, line=number, quote=quote
+                    log=log.name,
+                    what=what,
+                    fails=not isinstance(match, Sign),
+                    during=during,
+                    line=number,
+                    quote=quote or _quote(log, offset),
+                    is_dead_thread=is_dead,
                 )
             found[key].count += 1
     return list(found.values())
@@ -62,8 +98,8 @@ def scan_logs(
 
 def _matches(
     log: Path, patterns: Sequence[re.Pattern[str]]
-) -> Iterator[tuple[int, int, str, str | None]]:
-    """Yield each matching line's number, offset and description, and its text if it is forbidden."""
+) -> Iterator[tuple[int, int, re.Match[str] | Sign]]:
+    """Yield the number and the offset of each line that matches a pattern or has a sign."""
     first = 1
     with log.open("rb") as file:
         while block := file.read(_BLOCK_BYTES) + file.readline(_BLOCK_BYTES):
@@ -73,18 +109,27 @@ def _matches(
             for number, raw in enumerate(lines, start=first):
                 line = plain_text(raw)
                 if match := next(filter(None, (each.search(line) for each in patterns)), None):
-                    start = max(0, min(match.start(), match.end() - WIDTH_MAX))
-                    yield number, offset, f'"{match.re.pattern}"', line[start : start + WIDTH_MAX]
+                    yield number, offset, match
                 elif sign := next((sign for sign in signs if sign.is_in(line)), None):
-                    yield number, offset, sign.what, None
+                    yield number, offset, sign
                 offset += len(raw) + 1
             first += block.count(b"\n")
 
 
-def _report(log: Path, offset: int) -> list[str]:
+def _matching_part(match: re.Match[str]) -> str:
+    start = max(0, min(match.start(), match.end() - WIDTH_MAX))
+    return match.string[start : start + WIDTH_MAX]
+
+
+def _quote(log: Path, offset: int) -> list[str]:
     """Quote the crash report that has a sign in the line at this offset."""
+    lines, index = _lines_around(log, offset)
+    return [lines[number].rstrip()[:WIDTH_MAX] for number in report_at(lines, index)]
+
+
+def _lines_around(log: Path, offset: int) -> tuple[list[str], int]:
+    """Return the lines around the one at this offset, and its index among them."""
     with log.open("rb") as file:
         start = file.seek(max(0, offset - _CONTEXT_BYTES))
         before = plain_text(file.read(offset - start)).split("\n")[:-1]
-        lines = before + plain_text(file.read(_CONTEXT_BYTES)).split("\n")
-    return [lines[number].rstrip()[:WIDTH_MAX] for number in report_at(lines, len(before))]
+        return before + plain_text(file.read(_CONTEXT_BYTES)).split("\n"), len(before)

@@ -83,6 +83,8 @@ class Observed:
     warnings: list[str] = field(default_factory=list)
     log_patterns: Sequence[str] = ()
     """The adapter's regular expressions for log lines that fail the run."""
+    final_log_sizes: dict[str, int] = field(default_factory=dict)
+    """The size of each log when gong began to stop the system."""
     virtual_time: VirtualTime | None = None
 
     def add_problems(self, problems: Sequence[str]) -> None:

@@ -3,6 +3,7 @@
 `gong.Test`, the flags of `gong run`, suites and `run.json` all derive from these declarations.
 """
 
+import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, fields
 from math import inf
@@ -160,6 +161,13 @@ class Options:
         "other nodes are broken.",
         shown_default="what the adapter declares, or else a warning after 10",
     )
+    known_failure: str | None = option(
+        None,
+        VERDICT,
+        "Only warn about a server's dead thread or broken assertion if its report matches this "
+        "regular expression.",
+        metavar="REGEX",
+    )
     fail_fast: bool = option(
         False,
         VERDICT,
@@ -315,6 +323,11 @@ def validate(given: Mapping[str, Any], *, without_range: Collection[str] = ()) -
 
 def _expected(name: str, value: Any) -> str | None:  # noqa: ANN401 - it has the type of its field
     """Describe the range of an option if the value is outside it."""
+    if name == "known_failure":
+        try:
+            re.compile(value)
+        except (re.error, OverflowError, RecursionError) as why:
+            return f"a regular expression ({why})"
     if TYPES[name] in (float, float | None):
         return None if 0 < value < inf else "a finite number greater than 0"
     if TYPES[name] not in (int, int | None):

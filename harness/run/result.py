@@ -19,6 +19,9 @@ CODES: Final[Mapping[Outcome, ExitCode]] = {
     "passed": ExitCode.VALID,
 }
 """The exit status of each outcome, from the worst to the best."""
+_NAMED_FAILURES: Final = frozenset(
+    {"stuck", "log pattern", "dead thread", "broken assertion", "unavailable", "no progress"}
+)
 
 
 class Latency(Struct, frozen=True):
@@ -172,8 +175,7 @@ class RunResult(Struct, frozen=True, kw_only=True):
         if self.outcome != "failed":
             return None
         kind = str(self.reason).partition(":")[0]
-        is_named = kind in {"stuck", "log pattern", "unavailable", "no progress"}
-        return kind if is_named else "server exited"
+        return kind if kind in _NAMED_FAILURES else "server exited"
 
 
 def _outcome_in_first_version(stored: Mapping[str, Any]) -> Outcome:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from gong.harness.cluster.clocks import Clock, open_clocks, why_clock_faults_are_unavailable
 from gong.harness.cluster.disk.mount import Disk, open_disks
 from gong.harness.faults.fault import Need
+from gong.harness.log_times import log_sizes
 from gong.harness.run.system_under_test import RunContext, SystemFactory, SystemUnderTest
 
 
@@ -49,4 +50,7 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
             ) as disks,
             system.open(context) as tested,
         ):
-            yield Testbed(tested, disks, clocks)
+            try:
+                yield Testbed(tested, disks, clocks)
+            finally:
+                observed.final_log_sizes = log_sizes(run / "logs")

@@ -65,3 +65,59 @@ def test_the_quote_of_a_long_line_contains_the_match(tmp_path):
     (found,) = scan(tmp_path, f"{'x' * 5000}gap{'x' * 5000}", "gap")
     assert "gap" in found.quote[0]
     assert len(str(found)) < 500
+
+
+def traceback(message):
+    frame = '  File "a.py", line 2, in on_timeout\n    raise TimeoutError if x else y\n'
+    return f"Traceback (most recent call last):\n{frame * 3}{message}\n"
+
+
+THREAD = "Exception in thread Thread-1 (run):\n"
+CHAIN = "\nDuring handling of the above exception, another exception occurred:\n\n"
+GO = "panic: CAUSE\n\ngoroutine 18 [running]:\n"
+DEAD = {
+    "python thread": THREAD + traceback("ValueError: CAUSE"),
+    "python chain": THREAD + traceback("KeyError: 1") + CHAIN + traceback("a.Stop: CAUSE"),
+    "python among other lines": THREAD + traceback("INFO: sent\nn1 sent 7\nKeyError: CAUSE"),
+    "python _thread": "Exception ignored in thread started by: <f>\n" + traceback("Stop: CAUSE"),
+    "python child": "Process Process-1:\n" + traceback("Stop: CAUSE"),
+    "asyncio": "ERROR:asyncio:Task exception was never retrieved\nfuture: <Task finished>\n"
+    + traceback("Stop: CAUSE"),
+    "go": GO + "main.main.func2()\n\t/a.go:3 +0x27",
+    "node worker": "TypeError: CAUSE\n    at f (a.js:1:1)\n"
+    "Emitted 'error' event on Worker instance at:\n    at g (b.js:1:1)\n\nNode.js v20.1.0",
+    **{name: CRASHES[name] for name in ("rust", "rust with thread ID", "java", "node", "c++")},
+}
+SURVIVED = {
+    "python": "ERROR:root:Exception in thread pool:\n" + traceback("ValueError: x"),
+    "python future": "Future exception was never retrieved\nfuture: <F>\n" + traceback("Stop"),
+    "python executor": "exception calling callback for <Future>\n" + traceback("Stop"),
+    "python connection": THREAD + traceback("ConnectionResetError: [Errno 104]"),
+    "python cause": THREAD + traceback("BrokenPipeError: x") + CHAIN + traceback("Gone: n2"),
+    "python killed": THREAD + traceback("").rstrip(),
+    "go": GO + "runtime/debug.Stack()\n\t/stack.go:24 +0x65",
+    "go http": "http: panic serving 127.0.0.1:5: x\ngoroutine 7 [running]:",
+    "rust connection": "thread 'a' panicked at a.rs:2:5:\nOs { code: 32, kind: BrokenPipe }",
+    "java connection": 'Exception in thread "a" java.lang.RuntimeException\n\tat A.a(A.java:2)\n'
+    "Caused by: java.net.SocketException: x",
+    "node": "(node:4) UnhandledPromiseRejectionWarning: TypeError: x\n    at a.js:1:1",
+    "node version": "starting\nNode.js v20.1.0",
+}
+
+
+@pytest.mark.parametrize("runtime", DEAD)
+def test_a_dead_thread_is_reported_once_with_its_cause(tmp_path, runtime):
+    (found,) = scan(tmp_path, f"{HEALTHY}{DEAD[runtime]}\n{HEALTHY}")
+    assert (found.is_dead_thread, found.count) == (True, 1)
+    assert "CAUSE" in str(found)
+
+
+@pytest.mark.parametrize("runtime", SURVIVED)
+def test_what_a_correct_server_may_log_is_reported_but_is_not_a_dead_thread(tmp_path, runtime):
+    (found,) = scan(tmp_path, f"{SURVIVED[runtime]}\n")
+    assert not found.is_dead_thread
+
+
+def test_a_harmless_report_does_not_hide_a_dead_thread(tmp_path):
+    found = scan(tmp_path, SURVIVED["python connection"] + DEAD["python thread"])
+    assert [each.is_dead_thread for each in found] == [False, True]

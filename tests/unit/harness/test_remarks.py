@@ -8,6 +8,7 @@ import pytest
 import trio
 
 from gong.harness.cluster.clocks import UNHANDLED_CALLS
+from gong.harness.errors import InputError
 from gong.harness.faults import KINDS
 from gong.harness.faults.interface import FaultStats
 from gong.harness.report import write_run_report
@@ -16,6 +17,7 @@ from gong.harness.run.checks.logs import log_findings
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import show_progress, showing_phase
 from gong.harness.run.observations import Progress
+from gong.harness.run.options import validate
 from gong.harness.run.result import RunResult
 from gong.harness.suite.definition import SuiteFile, define
 from gong.harness.suite.execution import execute
@@ -28,12 +30,12 @@ from tests.unit.harness.test_verdicts import CAS, GET, OPTIONS, PUT, STALE, obse
 CRASH = "n1 exited unexpectedly with status 2: n1.log says:\n    panic: bad page"
 
 
-def judged(out, *, log="", last_read="v2", **seen):
+def judged(out, *, log="", last_read="v2", options=OPTIONS, **seen):
     run = RunDirectory.create(replace(OPTIONS, out=out))
     (run.path / "logs").mkdir()
     (run.path / "logs/n1.log").write_text(log)
     write(run, PUT, GET, CAS, read_finally=last_read)
-    result, _ = result_of_run(OPTIONS, run, observed(**seen))
+    result, _ = result_of_run(options, run, observed(**seen))
     run.write_result(RunResult.of(result))
     return result
 
@@ -112,6 +114,48 @@ def test_a_panic_is_a_warning_unless_the_adapter_forbids_it(tmp_path):
     result = judged(tmp_path, log="panic: bad page\n", log_patterns=["bad p"])
     assert (result["outcome"], result["warnings"]) == ("failed", [])
     assert RunResult.of(result).anomaly == "log pattern"
+
+
+DEAD = 'Exception in thread "a" java.lang.IllegalStateException\n\tat A.replicate(A.java:2)\n'
+
+
+def test_a_dead_thread_fails_a_run_of_a_search(tmp_path):
+    result = RunResult.of(judged(tmp_path, log=DEAD, options=replace(OPTIONS, vary=True)))
+    assert (result.anomaly, result.warnings) == ("dead thread", [])
+    assert "A.replicate" in result.reason
+
+
+@pytest.mark.parametrize(
+    ("options", "seen"),
+    [
+        ({}, {}),
+        ({"vary": True, "known_failure": r"other|A\.replicate"}, {}),
+        ({"vary": True}, {"final_log_sizes": {"n1.log": 0}}),
+    ],
+)
+def test_a_dead_thread_is_a_warning_outside_a_search_or_if_known_or_stopping(
+    tmp_path, options, seen
+):
+    result = judged(tmp_path, log=DEAD, options=replace(OPTIONS, **options), **seen)
+    assert result["outcome"] == "passed"
+    assert "A.replicate" in result["warnings"][0]
+
+
+def test_a_known_failure_must_be_a_regular_expression():
+    with pytest.raises(InputError, match="expected a regular expression"):
+        validate({"known_failure": "("})
+
+
+@pytest.mark.parametrize("fault", ["disk-full", "kill-main", "membership", "upgrade", "kill"])
+def test_a_thread_may_die_while_a_fault_stops_its_server_but_not_in_recovery(tmp_path, fault):
+    with Recorder(tmp_path / "h.jsonl", iter(range(10, 99, 10)).__next__) as recorder:
+        recorder.annotate("nemesis", KINDS[fault].name, {"starts": 1, "node": "n1"})
+        recorder.annotate("nemesis", "restart", {"ends": 1})
+    (tmp_path / "logs").mkdir()
+    (tmp_path / "logs/n1.log").write_text(DEAD)
+    (tmp_path / "log-times.jsonl").write_text('{"log": "n1.log", "time": 15, "size": 99}\n')
+    (found,) = log_findings(tmp_path / "logs", load(tmp_path / "h.jsonl"), ())
+    assert found.is_dead_thread == (fault == "kill")
 
 
 def test_a_failing_disk_excuses_only_its_own_node_and_only_while_it_fails(tmp_path):
