@@ -21,6 +21,7 @@ from random import Random
 from typing import Final
 
 import trio
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.harness.cluster.network.traffic import traffic_of
@@ -98,6 +99,8 @@ class Schedule:
         """The index of the first fault that has been neither injected nor left out."""
         self._length_max_s = _LENGTH_MAX_S
         self._startup_s = 0.0
+        self._holds: list[trio.CancelScope] = []
+        self._has_ended = False
 
     async def run(self, end: float, *, startup_s: float = 0.0) -> None:
         """Inject the faults that are due before the time `end`, and wait until they are healed.
@@ -118,7 +121,7 @@ class Schedule:
                 self._downtime = Downtime(self._successes, end)
                 faults.start_soon(self._downtime.measure, done)
             for index in range(len(self._plan)):
-                if await self._wait_turn(index, began, end):
+                if await self._wait_turn(index, began, end) and not self._has_ended:
                     self._running.append(index)
                     faults.start_soon(self._inject, index, began)
                 else:
@@ -126,6 +129,20 @@ class Schedule:
                     missed, advice = self._plan[index], " in time; raise --time-limit"
                     self._target.fault_stats.note_missed(missed.kind, missed.crashes or (), advice)
             done.set()
+
+    async def end_early(self) -> None:
+        """Start no more planned faults, and wait until those that are in place have been healed."""
+        self._has_ended = True
+        while self._running:
+            for hold in self._holds:
+                hold.cancel()
+            await trio.sleep(_LOOK_AGAIN_S)
+
+    def redraw(self, random: Random) -> None:
+        """Give each fault that has not started a new seed, and let it choose its moment again."""
+        for index in range(self._next, len(self._plan)):
+            if index not in self._running:
+                self._amend(index, seed=random.randrange(2**31), crashes=UNSET, event=UNSET)
 
     async def heal(self) -> None:
         """Undo every fault that is still in place. Nodes restart last, on a healed network."""
@@ -239,7 +256,8 @@ class Schedule:
         began = trio.current_time()
         self._origin, self._next = began - self._plan[index].start_s, index + 1
         is_on_time = self._share_s(index, began) == inf
-        with trio.move_on_at(self._target.end):
+        with trio.move_on_at(self._target.end) as hold:
+            self._holds.append(hold)
             if self._plan[index].awaits_failover and active.causes_failover and is_on_time:
                 await self._await_failover(index, active, began)
             length_s = min(self._plan[index].length_s, self._share_s(index, began) / 2)

@@ -1,6 +1,7 @@
 """Run a workload's load and final reads with the clients of any kind of system."""
 
 from collections.abc import Sequence
+from contextlib import AbstractContextManager, nullcontext
 from random import Random
 from typing import Any, Final
 
@@ -8,6 +9,7 @@ import trio
 
 from gong.harness.cluster.interface import System
 from gong.harness.faults.interface import ClientBarrier
+from gong.harness.run.changes import filtering_requests
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.workloads import Gate, Load, Played, Request, Worker, Workload, play, stagger
 from gong.harness.workloads.per_client import READS
@@ -52,15 +54,16 @@ class Loading:
         Without `counts`, the workers count their operations themselves.
         """
         context, observed = self._context, self._context.observed
-        await play(
-            stagger(load, rate=self._rate) if self._rate else load,
-            [self._counted(worker) for worker in workers] if counts else workers,
-            random=context.random,
-            stop=self._stop,
-            gate=self._gate,
-            log=self._log,
-            played=self.played,
-        )
+        with self._filtered([*map(self._counted, workers)] if counts else workers) as filtered:
+            await play(
+                stagger(load, rate=self._rate) if self._rate else load,
+                filtered,
+                random=context.random,
+                stop=self._stop,
+                gate=self._gate,
+                log=self._log,
+                played=self.played,
+            )
         if dropped := self.played.given_up:
             observed.warnings.append(f"no client was free in time for {dropped:,} of the requests")
         observed.asked = workload.operations or tuple(self.played.sent)
@@ -69,6 +72,15 @@ class Loading:
         elif context.test.own_workload is not None:
             sent = ", ".join(f"{f} {count:,}" for f, count in self.played.sent.items())
             observed.notes.append(f"The load sent these requests: {sent}.")
+
+    def _filtered(self, workers: Sequence[Worker]) -> AbstractContextManager[Sequence[Worker]]:
+        """In virtual time, leave out the requests that `gong shrink` has removed."""
+        run, progress = self._context.directory.path, self._context.progress
+        if not self._context.options.virtual_time:
+            return nullcontext(workers)
+        return filtering_requests(
+            run, workers, played=self.played, progress=progress, stop=self._stop
+        )
 
     def _write_once_keys(self, workload: Workload) -> list[str]:
         """Return the keys. The last is a spare one, with which gong tries out an adapter."""

@@ -51,6 +51,8 @@ class PreparedRun:
     """The stored run that this one replays."""
     is_repetition: bool = False
     """Whether it is in virtual time, and has exactly the options and the plan of the stored run."""
+    stop_at: int | None = None
+    """The time on the history's clock at which a run in virtual time is killed."""
 
     @property
     def shares_servers(self) -> bool:

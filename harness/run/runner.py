@@ -12,6 +12,7 @@ The history is written as the run proceeds. This module only reports what it did
 import signal
 import time
 from collections.abc import Awaitable, Callable, Sequence
+from math import inf
 from random import Random
 from typing import Final, TypeAlias
 
@@ -21,11 +22,13 @@ from gong.harness.cluster.disk.mount import DiskError
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.errors import StartError, UserCodeError
 from gong.harness.faults import Target
+from gong.harness.faults.plan import Plan
 from gong.harness.faults.progress import ProgressWait
 from gong.harness.faults.schedule import Schedule
 from gong.harness.faults.selection import never_injected
 from gong.harness.interrupts import until_signal
 from gong.harness.log_times import timing_logs
+from gong.harness.run.changes import follow_branches, read_changes
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fail_fast import Watch, open_watch
 from gong.harness.run.observations import Observed, Progress
@@ -54,7 +57,7 @@ async def run_cluster(
     """
     observed = Observed(fault_stats=progress.fault_stats, streaming=progress.streaming)
     options = run.options
-    directory.write_plan(run.plan)
+    directory.write_plan(_faults_of(run, directory))
     header = {
         "workload": options.workload,
         "seed": options.seed,
@@ -91,6 +94,12 @@ async def run_cluster(
     return observed
 
 
+def _faults_of(run: PreparedRun, directory: RunDirectory) -> Plan:
+    """Return the faults to inject. A shrunk run is set up for its original plan, but has fewer."""
+    fewer = read_changes(directory.path).faults
+    return run.plan if fewer is None else fewer
+
+
 async def _open_and_run(
     prepared: PreparedRun, context: RunContext, watch: Watch, keep: Keep | None
 ) -> None:
@@ -100,7 +109,10 @@ async def _open_and_run(
                 tested = testbed.tested
                 run = _Run(prepared, testbed, context, watch, keeps=keep is not None)
                 try:
-                    await run.all_phases()
+                    async with trio.open_nursery() as branching:
+                        branching.start_soon(follow_branches, run.changes, run.schedule.redraw)
+                        await run.all_phases()
+                        branching.cancel_scope.cancel()
                     watch.end()
                     tested.end()
                     if (observed := context.observed).problem is None and watch.alarm is None:
@@ -125,6 +137,7 @@ class _Run:
         self, run: PreparedRun, testbed: Testbed, context: RunContext, watch: Watch, *, keeps: bool
     ) -> None:
         self._plan = run.plan
+        self.changes = read_changes(context.directory.path)
         self._watch = watch
         self._keeps = keeps
         self._startup_s = 0.0
@@ -146,9 +159,9 @@ class _Run:
             disks=testbed.disks,
             clocks=testbed.clocks,
         )
-        self._schedule = Schedule(
+        self.schedule = Schedule(
             target,
-            run.plan,
+            _faults_of(run, context.directory),
             required=context.options.named_faults,
             kinds=run.kinds,
             writes=lambda: context.progress.writes,
@@ -198,8 +211,12 @@ class _Run:
                     end = await self._time_to_end()
                     async with trio.open_nursery() as injecting:
                         injecting.start_soon(self._inject_faults, end)
-                        await trio.sleep_until(end)
+                        early = end - self._options.time_limit_s + (self.changes.load_s or inf)
+                        await trio.sleep_until(min(end, early))
                         self._stop_loading()  # undoing the last fault counts as healing
+                        if early < end:
+                            await self.schedule.end_early()
+                            injecting.cancel_scope.cancel()
                 if self._watch.alarm is not None:
                     loading.cancel_scope.cancel()
                     if not self._keeps:
@@ -241,14 +258,14 @@ class _Run:
         """Carry out the plan. A node that cannot be restarted ends it."""
         try:
             with bare_errors(StartError):
-                await self._schedule.run(end, startup_s=self._startup_s)
+                await self.schedule.run(end, startup_s=self._startup_s)
         except StartError as error:
             self._observed.unexpected_ends.append(str(error))
 
     async def _heal_and_read(self) -> str | None:
         """Heal, wait until the system serves, and do the final reads. Return any problem."""
         try:
-            await self._schedule.heal()
+            await self.schedule.heal()
         except StartError as error:
             return str(error)
         self._context.recorder.annotate("nemesis", "heal")

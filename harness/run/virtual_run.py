@@ -21,6 +21,7 @@ from gong.harness.cluster.network.listeners import listening_ports, open_table
 from gong.harness.errors import InputError
 from gong.harness.interrupts import until_signal
 from gong.harness.run import virtual_child as child
+from gong.harness.run.changes import CHANGES, read_changes
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.preparation import PreparedRun
@@ -72,6 +73,8 @@ async def run_virtually(
     folder = directory.virtual_inputs.parent
     folder.mkdir()
     directory.virtual_inputs.write_bytes(_inputs(run))
+    if run.is_repetition and run.replayed is not None and (run.replayed / CHANGES).exists():
+        (directory.path / CHANGES).write_bytes(msgspec.json.encode(read_changes(run.replayed)))
     if test is not None:
         (folder / child.TEST).write_bytes(test)
     signals = await _supervise(run, folder, progress)
@@ -119,6 +122,8 @@ async def _supervise(run: PreparedRun, folder: Path, progress: Progress) -> list
             [sys.executable, "-P", "-c", _PROGRAM],
             seed=run.options.seed,
             output=output.fileno(),
+            branches=[(each.at, each.seed) for each in read_changes(folder.parent).branches],
+            stop_at=run.stop_at,
             directory=folder.parent,
             report=folder / _REPORT,
             trace=folder / _TRACE,

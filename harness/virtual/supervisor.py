@@ -16,6 +16,9 @@ import msgspec
 MOUNT_POINT: Final = Path("/dev/shm/gong-run")  # noqa: S108 - the run has its own /dev/shm
 """Where the processes of a run see its directory, so that their paths are the same in every run."""
 
+START: Final = 1000 * 10**9
+"""The monotonic clock at the start of a run, in nanoseconds. Histories use this clock."""
+
 _MARK: Final = "GONG_VIRTUAL_TIME"
 _OF_THE_SESSION: Final = re.compile(
     r"_|PWD|OLDPWD|SHLVL|LINES|COLUMNS|WINDOWID|STY|DISPLAY|LS_COLORS|COLORTERM|INVOCATION_ID"
@@ -98,7 +101,13 @@ def environment() -> dict[str, str]:
 
 
 def start(
-    command: Sequence[str], *, seed: int, output: int, **files: Path | None
+    command: Sequence[str],
+    *,
+    seed: int,
+    output: int,
+    branches: Sequence[tuple[int, int]] = (),
+    stop_at: int | None = None,
+    **files: Path | None,
 ) -> subprocess.Popen[bytes]:
     """Start a command under the supervisor. The run ends at the latest when this thread does.
 
@@ -106,10 +115,16 @@ def start(
         command: the program and its arguments.
         seed: decides the schedule and all random bytes.
         output: the descriptor of a file, for the standard output and error of the command.
+        branches: times of the monotonic clock, each with the seed that decides from then on.
+        stop_at: the time at which all processes are killed, except those of gong's disks.
         files: the options of `native/main.cpp` that are paths, such as `report`.
     """
     options = [f"--{name}={path}" for name, path in files.items() if path is not None]
     options += [f"--seed={seed % 2**64}", f"--mount-point={MOUNT_POINT}"]
+    if branches:
+        options.append(f"--branches={','.join(f'{at}:{new}' for at, new in branches)}")
+    if stop_at is not None:
+        options.append(f"--stop-at={stop_at}")
     return subprocess.Popen(  # noqa: S603
         [str(program()), *options, "--", *command],
         stdin=subprocess.DEVNULL,

@@ -9,6 +9,8 @@
 //     --log=FILE        receives a line for each call at which a thread stops
 //     --directory=PATH  a directory that the command sees as --mount-point, which must be in /dev/shm
 //     --patience=N      the seconds of real time for which one thread may keep the others from running
+//     --branches=LIST   pairs TIME:SEED, with commas; from that monotonic time in nanoseconds, that seed decides
+//     --stop-at=TIME    kills all processes at that time, except those that serve file systems, and waits for these
 //
 // The exit status is that of the command, or 125 if the supervisor had to end the run.
 #include <sys/wait.h>
@@ -93,13 +95,18 @@ int supervise(char** words) {
   std::string problem;
   int status = kRefused;
   try {
-    std::map<std::string, std::string> options{{"--seed", "0"},   {"--report", ""},    {"--trace", ""},
-                                               {"--compare", ""}, {"--directory", ""}, {"--mount-point", ""},
-                                               {"--log", ""},     {"--patience", "20"}};
+    std::map<std::string, std::string> options{
+        {"--seed", "0"},       {"--report", ""}, {"--trace", ""},      {"--compare", ""},  {"--directory", ""},
+        {"--mount-point", ""}, {"--log", ""},    {"--patience", "20"}, {"--branches", ""}, {"--stop-at", ""}};
     char** command = parse(words, options);
     report = create(options["--report"]);
     world.random = Random(std::strtoull(options["--seed"].c_str(), nullptr, 10));
     world.patience = std::atoi(options["--patience"].c_str()) * kSecond;
+    for (const std::string& branch : split(options["--branches"] + ",", ',')) {
+      uint64_t time, seed;
+      if (std::sscanf(branch.c_str(), "%" SCNu64 ":%" SCNu64, &time, &seed) == 2) world.branches[time] = seed;
+    }
+    if (!options["--stop-at"].empty()) world.stop_at = std::atoll(options["--stop-at"].c_str());
     if (!options["--compare"].empty()) world.trace.compare_with(read_file(options["--compare"]));
     world.trace.write_to(create(options["--trace"]));
     world.trace.log_to(create(options["--log"]));

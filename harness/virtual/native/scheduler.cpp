@@ -56,6 +56,26 @@ Refusal deadlock(const World& world) {
   return {message};
 }
 
+// Gives the schedule and the random bytes of each process a new seed, if the run branches before `time`.
+void take_branches(World& world, Time time) {
+  for (; !world.branches.empty() && world.branches.begin()->first <= time;
+       world.branches.erase(world.branches.begin())) {
+    world.random = Random(world.branches.begin()->second ^ world.random.next());
+    for (const auto& thread : world.threads) thread->process->random = Random(world.random.next());
+  }
+}
+
+// Kills all processes before any of them runs again. The servers of file systems remain, so that they can save the
+// files.
+void stop_run(World& world) {
+  world.time = std::max(world.now(), std::exchange(world.stop_at, kNever));
+  for (const auto& thread : world.threads) {
+    const auto serves = [&](const Device& device) { return device.server == thread->process; };
+    if (std::ranges::none_of(world.devices, serves)) kill(thread->process->id, SIGKILL);
+  }
+  reap_dying(world);
+}
+
 }  // namespace
 
 Time cost_of(World& world, Thread& thread, Cost cost) {
@@ -81,8 +101,8 @@ void wake(World& world, Thread& thread) {
 
 void run_until_root_exits(World& world) {
   Time polled_at = 0;
-  bool has_run_since_poll = false;
-  while (!world.root_status) {
+  bool has_run_since_poll = false, was_stopped = false;
+  while (!world.root_status || (was_stopped && !world.devices.empty())) {
     if (const int signal = take_stop_request()) {
       kill(world.root, signal);
       notice_signals(world);
@@ -98,8 +118,11 @@ void run_until_root_exits(World& world) {
       if (wake_ready_threads(world)) continue;
     }
     if (time >= kNever) throw deadlock(world);
-    world.time = std::max(world.now(), time);
-    if (next != nullptr) {
+    take_branches(world, time);
+    if (time >= world.stop_at) {
+      stop_run(world);
+      was_stopped = true;
+    } else if (world.time = std::max(world.now(), time); next != nullptr) {
       run_thread(world, *next);
     } else {
       fire_timers(world);

@@ -40,6 +40,8 @@ struct Device {
 struct World {
   Random random;  // decides the costs, and with them the order of the threads
   Trace trace;
+  std::map<Time, uint64_t> branches;  // the moments at which the run continues with another seed
+  Time stop_at = kNever;
   Time patience = 0;  // the real time for which one thread may keep the others from running
 
   Time time = kStart;  // the monotonic clock at the start of the current turn
