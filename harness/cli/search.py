@@ -38,8 +38,8 @@ def search_options(command: _Command) -> _Command:
         "--search",
         type=POSITIVE,
         metavar="SECONDS",
-        help="Try one seed after another on all cores, until a run fails or this much real time has "
-        "passed. It implies --virtual-time and --vary. Only the failing run is kept.",
+        help="Try one seed after another on all cores, until a run fails or this much real time "
+        "has passed. It implies --virtual-time and --vary. Only the failing run is kept.",
     )(jobs_option(scheduler_options(command)))
 
 

@@ -134,6 +134,19 @@ async def test_a_suite_redoes_the_run_of_a_killed_worker(cluster, tmp_path):
     assert not any("/values" in c for c in processes_naming(cluster.scratch).values())
 
 
+async def test_a_search_on_workers_brings_back_only_the_failing_run(cluster, tmp_path):
+    cluster.start_worker(2)
+    (user := tmp_path / "user").mkdir()
+    shutil.copy(small_store.__file__, user / "store.py")
+    command = ["run", "--system", "store.py:Stale", "--search=120", "--no-vary", "--json"]
+    command += ["--time-limit=2", "--rate=100", "--clients=3", "--keys=2"]
+    done = await gong(*command, "--scheduler", cluster.address, cwd=user)
+    assert done.code == 1, done.err
+    run = user / json.loads(done.out)["run"]
+    assert {path.resolve() for path in (user / "runs").iterdir()} == {run}
+    assert (run / "report.html").exists()
+
+
 async def test_a_worker_with_another_version_is_refused(cluster, tmp_path):
     (other := tmp_path / "other" / "gong-0.0.1.dist-info").mkdir(parents=True)
     (other / "METADATA").write_text("Metadata-Version: 2.1\nName: gong\nVersion: 0.0.1\n")

@@ -215,3 +215,15 @@ def test_what_virtual_time_cannot_do_is_refused_before_the_run(tmp_path, fields,
     with pytest.raises(InputError, match=message):
         gong.run(gong.Test(virtual_time=True, **fields), out=tmp_path)
     assert list(tmp_path.iterdir()) == []
+
+
+def test_a_search_ends_with_a_run_that_fails_again_in_the_same_way(command, tmp_path):
+    (node := tmp_path / "node.py").write_text(NODE.replace('"id": random.random()', '"id": 1'))
+    options = ("-w", "unique-ids", "--node-count", "2", "--time-limit", "3", "--rate", "5")
+    program = ("--bin", sys.executable, "--", node)
+    found = command(
+        "maelstrom", "test", *options, "--search=60", "--out", tmp_path / "runs", *program
+    )
+    assert (found["outcome"], found["runs"] > 0) == ("failed", True)
+    again = command("run", f"--replay={tmp_path}/runs/latest")
+    assert (again["outcome"], again["replay"]) == ("failed", "identical")
