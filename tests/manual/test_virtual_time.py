@@ -10,3 +10,8 @@ from tests.support.pages import Step, follows
 )
 def test_a_failure_repeats_exactly(page):
     page.follow()
+
+
+@follows("search.md", Step("--search", seconds=None, prints=r"search +\d+ runs? "))
+def test_a_search_finds_a_bug_of_the_scoreboard(page):
+    page.follow()
