@@ -21,6 +21,7 @@ ROOT = Path(__file__).resolve().parents[2]
 class Server(gong.System):
     """What the two servers have in common."""
 
+    cluster_sizes: ClassVar[Sequence[int]] = (3, 3, 5)
     module: str
     bug = "none"
 

@@ -277,6 +277,7 @@ class System(adapters.System):
 
     definite: ClassVar = (Unreachable, Declined)
     interruptible = True
+    cluster_sizes: ClassVar[Sequence[int]] = (3, 3, 5)
     options: ClassVar[Sequence[str]] = ()
     """Additional command-line arguments."""
     is_serializable: ClassVar[bool] = False

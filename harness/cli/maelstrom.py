@@ -50,6 +50,7 @@ _OF_ANY_RUN: Final = (
     "disk_model",
     "out",
     "virtual_time",
+    "vary",
 )
 """The options of `gong run` that Maelstrom does not have."""
 _COUNT: Final = click.IntRange(min=1)

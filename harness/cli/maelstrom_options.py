@@ -12,7 +12,7 @@ from gong.harness.adapters.maelstrom.settings import DEFAULT_NODES, Settings
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS, Binding
 from gong.harness.errors import InputError
 from gong.harness.faults.selection import ALL, SWARM
-from gong.harness.run.maelstrom.options import as_options, check_names, levels
+from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE, as_options, check_names, levels
 from gong.harness.run.maelstrom.planning import FAULTS, kinds_of
 
 CLIENTS_MAX: Final = 1000
@@ -25,6 +25,13 @@ _OF_SOME_WORKLOADS: Final = (
     "max_writes_per_key",
     "recovery_s",
 )
+_DRAWN: Final = {
+    "replicas": {"node_count", "nodes", "node", "nodes_file"},
+    "clients": {"concurrency"},
+    "keys": {"key_count"},
+    **{name: {name} for name in ("rate", "time_limit_s", "nemesis", "nemesis_interval_s")},
+}
+"""The options that a varied run may draw, each with the parameters that give it."""
 
 
 def read_settings(
@@ -58,7 +65,24 @@ def read_settings(
         del run["keys"]
     if {ALL, SWARM} & {*settings.nemesis}:
         del run["nemesis_interval_s"]
+    if options.get("vary"):
+        run = _without_defaults(run, options, given)
     return run, [*_notes(settings, binding, given)]
+
+
+def _without_defaults(
+    run: Mapping[str, Any], options: Mapping[str, Any], given: Mapping[str, str]
+) -> dict[str, Any]:
+    """Leave out what the user did not pass, so that a varied run draws it."""
+    kept = {n: value for n, value in run.items() if n not in _DRAWN or given.keys() & _DRAWN[n]}
+    settings = [*run["settings"]]
+    if "latency_ms" in given and not options["latency_ms"]:
+        settings.append("latency=0")
+    if "latency_distribution" in given:
+        settings.append(f"latency-dist={options['latency_distribution']}")
+    if "clients" in kept and "replicas" not in kept and options["concurrency"].endswith("n"):
+        settings.append(f"{CLIENTS_PER_NODE}={kept.pop('clients') // run['replicas']}")
+    return kept | {"settings": tuple(dict.fromkeys(settings))}
 
 
 def _notes(settings: Settings, binding: Binding, given: Mapping[str, str]) -> Iterator[str]:

@@ -138,6 +138,8 @@ class System(ABC):
 
     nodes: ClassVar[int] = 3
     """The default number of nodes. `--nodes` overrides it."""
+    cluster_sizes: ClassVar[Sequence[int]] = ()
+    """The numbers of nodes from which each run of a search draws one. By default, it has `nodes`."""
     start_timeout_s: ClassVar[float] = 30.0
     """The time within which a node must become healthy after it is started. It also limits each
     call of a hook."""

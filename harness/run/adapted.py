@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator, Collection, Iterator, Mapping
 from contextlib import asynccontextmanager
 from random import Random, SystemRandom
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Final
 
 import trio
 
@@ -19,6 +19,8 @@ from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.cluster.nodes import SystemCluster, open_system
 from gong.harness.errors import InputError, UserCodeError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
+from gong.harness.faults.kinds import KINDS
+from gong.harness.faults.selection import SWARM
 from gong.harness.run.adapter_run import AdapterRun, concurrency_of
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import long_value_hints
@@ -29,6 +31,9 @@ from gong.harness.run.fault_selection import NO_MESSAGES, best_network, lacks_of
 from gong.harness.run.host_requirements import count_nodes, lacks_of_hosts
 from gong.harness.run.options import RunOptions, validate
 from gong.harness.run.system_under_test import RunContext, SystemFactory
+
+_NOT_IN_MAELSTROM: Final = frozenset({Need.KILL, Need.DISK, Need.CLOCK, Ability.DUPLICATE})
+"""Correct Maelstrom nodes need not survive faults with these needs."""
 
 
 def _hints(run: EndedRun) -> Iterator[Finding]:
@@ -56,11 +61,15 @@ class Adapted(SystemFactory):
             self.adapter = adapter or adapter_of(test.system)
         self.checks = (_hints,)
         self.operation_timeout_s = self.adapter.operation_timeout_s
+        self.cluster_sizes = self.adapter.cluster_sizes
+        if isinstance(self.adapter, Program):
+            beyond = [name for name, kind in KINDS.items() if _NOT_IN_MAELSTROM & {*kind.needs}]
+            self.varied_faults = (SWARM, *(f"-{name}" for name in beyond))
 
     def configure(self, given: Mapping[str, Any]) -> RunOptions:
         """Use the adapter's recommendations, and as many nodes as there are hosts."""
         adapter = self.adapter
-        recommended = {"replicas": adapter.nodes, **self._recommended()}
+        recommended = {"replicas": adapter.nodes, **self.recommended}
         if given.get("hosts") not in (None, ()):
             if "network" in given:
                 raise InputError("--network: with --hosts, the nodes use the network between them")
@@ -75,7 +84,9 @@ class Adapted(SystemFactory):
         self.shares_servers = bool(options.hosts) or not adapter.implements("command")
         return options
 
-    def _recommended(self) -> Mapping[str, Any]:
+    @property
+    def recommended(self) -> Mapping[str, Any]:
+        """The adapter's recommendations, and its promise of progress."""
         promise = {"progress_within_s": self.adapter.progress_within_s}
         validate(promise)
         return {**promise, **self.adapter.recommended}

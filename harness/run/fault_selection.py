@@ -16,6 +16,7 @@ from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.planning import Settings, make_plan
 from gong.harness.faults.selection import ALL, SWARM
+from gong.harness.faults.traits import why_not as why_not_kind
 from gong.harness.faults.when import standing_plan, with_parsed
 from gong.harness.run.options import RunOptions
 from gong.harness.run.system_under_test import SystemFactory
@@ -57,12 +58,15 @@ def select_faults(
     if plan is not None:
         has_all = bool(plan) and options.mixes_faults
         options = replace(options, nemesis=_names_for(planned, options.nemesis, has_all=has_all))
-    asked = selection.requested(options.nemesis, registry)
+    mix = (
+        (*options.named_faults, *options.drawn_faults) if options.drawn_faults else options.nemesis
+    )
+    asked = selection.requested(mix, registry)
     lacks = _lacks(options, system, network, _needs([*asked, *planned], registry))
     selection.check_plan(plan or (), registry, lacks, options.replicas)
-    skipped = selection.unavailable(options.nemesis, registry, lacks, options.replicas)
+    skipped = selection.unavailable(mix, registry, lacks, options.replicas)
     available = {name: registry[name] for name in asked if name not in skipped}
-    skipped |= selection.not_drawn(options.nemesis, available, options.seed)
+    skipped |= selection.not_drawn(mix, available, options.seed)
     names = [name for name in available if name not in skipped]
     if plan is not None:
         skipped |= dict.fromkeys(
@@ -88,6 +92,14 @@ def select_faults(
     )
 
 
+def available_kinds(
+    kinds: Sequence[fault.Kind], options: RunOptions, system: SystemFactory, network: Kind | None
+) -> list[fault.Kind]:
+    """Return those of the kinds that the run can inject. Raises InputError."""
+    lacks = _lacks(options, system, network, {need for kind in kinds for need in kind.needs})
+    return [k for k in kinds if options.replicas >= k.nodes_min and not why_not_kind(k, lacks)]
+
+
 def registry_for(options: RunOptions, custom: Sequence[fault.Kind]) -> dict[str, fault.Kind]:
     """Return every kind of fault that the options can name."""
     return selection.registry_with(with_parsed(custom, options.nemesis), options.nemesis)
@@ -110,7 +122,7 @@ def plan_for(
         interval_s=options.nemesis_interval_s,
         timeout_s=timeout_s,
         shuffles=options.mixes_faults,
-        is_dense=SWARM in options.nemesis,
+        is_dense=SWARM in options.nemesis or bool(options.drawn_faults),
         named=tuple(name for name in options.nemesis if name in kinds),
         overlaps=options.mixes_faults if options.overlap is None else options.overlap,
     )

@@ -264,6 +264,8 @@ class RunOptions(Options):
     """The FILE.py:NAME of the workload, if `--workload` gave one."""
     fault_files: tuple[str, ...] = ()
     """The FILE.py:NAME of each fault that `--faults` gave in that form."""
+    drawn_faults: tuple[str, ...] = ()
+    """The kinds that a varied run injects in addition to the named ones, instead of a whole mix."""
     already_tried: tuple[str, ...] = ()
     """What earlier runs of a search have listed in `RunResult.tried`. This run prefers the rest."""
 
@@ -286,7 +288,7 @@ class RunOptions(Options):
     @property
     def limits_downtime(self) -> bool:
         """Whether faults are delayed so that the system serves for half of the run."""
-        return self.mixes_faults and self.nemesis_interval_s is None
+        return self.mixes_faults and self.nemesis_interval_s is None and not self.vary
 
 
 TYPES: Final[Mapping[str, Any]] = {each.name: each.type for each in fields(RunOptions)}

@@ -25,6 +25,7 @@ from gong.harness.run.options import OWN_OPTIONS, RunOptions
 from gong.harness.run.references import PYTEST, UNNAMED, is_reference, load_reference
 from gong.harness.run.replay import replayed_options, replayed_plan
 from gong.harness.run.system_under_test import SystemFactory
+from gong.harness.run.variation import varied
 from gong.harness.virtual.supervisor import why_not as why_no_virtual_time
 from gong.harness.workloads import Workload
 
@@ -83,7 +84,7 @@ def prepare(
         resolved, given = _resolve(test, {**test.options, **given})
         system = (factory or _factory_of(given["system"]))(resolved)
         _refuse_misplaced(given, system)
-        options = system.configure(given)
+        options = system.configure(varied(given, system))
         if options.virtual_time:
             _refuse_virtual_time(options, system)
         faults = select_faults(

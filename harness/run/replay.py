@@ -35,6 +35,8 @@ def restated(options: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, 
     stored["write_once_keys"] = stored["write_once_keys"] or 0  # earlier versions had none
     if "keys" in given:
         del stored["write_once_keys"]
+    if given.keys() & {"nemesis", "replicas"}:
+        stored["drawn_faults"] = ()
     if "workload" in given:
         del stored["workload_file"]
     for name in OWN_OPTIONS:  # other systems refuse these

@@ -15,6 +15,7 @@ from gong.harness.cluster.network.opening import Kind as NetworkKind
 from gong.harness.faults.fault import Kind, Lacks
 from gong.harness.faults.interface import ClientBarrier, Cluster
 from gong.harness.faults.plan import Plan
+from gong.harness.faults.selection import SWARM
 from gong.harness.run.checks.findings import Check, EndedRun
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
@@ -106,11 +107,26 @@ class SystemFactory(ABC):
     shares_servers: bool = False
     """Whether the servers or their hosts exist apart from the run, so that no other run may use
     them meanwhile."""
+    cluster_sizes: Sequence[int] = (3, 3, 5)
+    """The numbers of nodes from which a varied run draws one. If there are none, it draws nothing."""
+    varied_faults: tuple[str, ...] = (SWARM,)
+    """The value of `--faults` for a varied run that was given none."""
 
     def __init__(self, test: Test) -> None:
         self.test = test
         self.left_out: dict[str, str] = {}
         """The kinds of fault that `configure` has excluded, each with the reason."""
+
+    @property
+    def recommended(self) -> Mapping[str, Any]:
+        """The options that the system's adapter recommends."""
+        return {}
+
+    def varied(self, given: Mapping[str, Any], random: Random) -> dict[str, Any]:
+        """Return `given` with the options of a varied run that depend on the kind of system."""
+        if self.cluster_sizes and not given.get("hosts"):
+            return {"replicas": random.choice(self.cluster_sizes), **given}
+        return dict(given)
 
     @abstractmethod
     def configure(self, given: Mapping[str, Any]) -> RunOptions:

@@ -30,9 +30,11 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     options, stats, operations = run.options, run.observed.fault_stats, run.history.operations
     yield from findings(Level.INCONCLUSIVE, [too_few_successes(operations, run.observed.asked)])
     first = min((band.start for band in read_faults(run.history.annotations).bands), default=None)
+    # A varied run may draw a rate at which only a few requests precede the first fault.
+    rate_min = 0.0 if options.vary else min(1.0, (options.rate or inf) / 2)
     too_light = (
         too_little_contention(operations)
-        or too_slow_before(operations, first, rate=min(1.0, (options.rate or inf) / 2))
+        or too_slow_before(operations, first, rate=rate_min)
         or why_faults_proved_nothing(options, stats)
     )
     gaps = [*run_warnings(run.coverage, run.history), *effect_warnings(options, stats)]

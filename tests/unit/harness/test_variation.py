@@ -1,0 +1,128 @@
+"""What a run with `--vary` draws from its seed."""
+
+import sys
+from dataclasses import asdict
+
+import pytest
+
+import gong
+from gong.harness.cli import maelstrom
+from gong.harness.faults.fault import Need
+from gong.harness.run import fault_selection
+from gong.harness.run.preparation import prepare
+from gong.harness.run.replay import restated
+
+SEEDS = range(20)
+
+
+class Server(gong.System):
+    def command(self, node):
+        return ["server"]
+
+    def client(self, node):
+        raise NotImplementedError
+
+    def leads(self, node):
+        return False
+
+
+@pytest.fixture(autouse=True)
+def capable_machine(monkeypatch):
+    for name in ("why_no_disks", "why_no_clocks", "why_not"):
+        monkeypatch.setattr(fault_selection, name, lambda *_: None)
+
+
+def runs(system=Server, **given):
+    test = gong.Test(system)
+    return [prepare({"vary": True, "seed": seed, **given}, test=test) for seed in SEEDS]
+
+
+def maelstrom_runs(monkeypatch, *words):
+    prepared = []
+
+    def keep(run, **_):
+        prepared.append(run)
+        return maelstrom.FinishedRun
+
+    monkeypatch.setattr(maelstrom.FinishedRun, "code", maelstrom.ExitCode.VALID)
+    monkeypatch.setattr(maelstrom, "perform_and_announce", keep)
+    words = ["--bin", sys.executable, "--vary", "--seed", "0", "--test-count", "20", *words]
+    maelstrom.test.main(words, standalone_mode=False)
+    return prepared
+
+
+def values(prepared, name):
+    return {getattr(run.options, name) for run in prepared}
+
+
+def needs(run):
+    return {need for kind in run.kinds.values() for need in kind.needs}
+
+
+def test_seeds_differ_in_their_load_and_their_faults():
+    prepared = runs()
+    for name in ("rate", "time_limit_s", "clients", "keys", "drawn_faults"):
+        assert len(values(prepared, name)) > 2, name
+    assert None not in values(prepared, "rate")
+    assert [run.options for run in runs()] == [run.options for run in prepared]
+
+
+def test_what_was_given_is_kept():
+    prepared = runs(rate=7.0, time_limit_s=9.0, clients=3, nemesis="pause")
+    assert {(o.rate, o.time_limit_s, o.clients) for o in (r.options for r in prepared)} == {
+        (7, 9, 3)
+    }
+    assert {kind for run in prepared for kind in run.kinds} == {"pause"}
+
+
+def test_only_the_sizes_that_an_adapter_declares_are_drawn():
+    class Scalable(Server):
+        cluster_sizes = (3, 5)
+
+    assert values(runs(), "replicas") == {3}
+    assert values(runs(Scalable), "replicas") == {3, 5}
+
+
+def test_only_some_runs_pay_for_the_file_system_or_the_network():
+    prepared = runs()
+    assert {Need.DISK in needs(run) for run in prepared} == {True, False}
+    assert "direct" in values(prepared, "network")
+
+
+def test_a_kind_that_is_left_out_is_never_drawn():
+    kinds = {kind for run in runs(nemesis="all,-partition") for kind in run.kinds}
+    assert kinds
+    assert not [kind for kind in kinds if "partition" in kind]
+
+
+def test_the_recommended_faults_get_some_runs_and_the_recommended_keys_all():
+    class Advised(Server):
+        recommended = {"nemesis": ("slow",), "keys": 3}  # noqa: RUF012
+
+    prepared = runs(Advised)
+    assert values(prepared, "nemesis") == {("slow",), ("swarm",)}
+    assert values(prepared, "keys") == {3}
+
+
+def test_a_replay_draws_nothing_again():
+    for run in runs():
+        again = prepare(restated(asdict(run.options), {"seed": 99}), test=gong.Test(Server))
+        assert asdict(again.options) == asdict(run.options) | {"seed": 99}
+
+
+def test_maelstrom_nodes_are_not_killed_and_get_no_duplicates(monkeypatch):
+    prepared = maelstrom_runs(monkeypatch)
+    assert values(prepared, "replicas") == {3, 5}
+    assert len(values(prepared, "settings")) > 1
+    for run in prepared:
+        assert run.plan
+        assert not needs(run) & {Need.KILL, Need.DISK, Need.CLOCK}
+        assert "duplicate" not in run.kinds
+
+
+def test_maelstrom_options_that_equal_their_defaults_count_as_given(monkeypatch):
+    words = ["--latency", "0", "--rate", "5", "--concurrency", "2n", "--time-limit", "60"]
+    for run in maelstrom_runs(monkeypatch, *words):
+        settings = run.system.settings
+        assert (settings.latency_ms, settings.rate, settings.time_limit_s) == (0, 5, 60)
+        assert settings.clients == 2 * len(settings.nodes)
