@@ -22,6 +22,8 @@ constexpr std::string_view kLockWaits[] = {"rwsem", "d_alloc_parallel"};
 constexpr std::string_view kPageWaits[] = {"folio_", "wait_on_page", "lock_page"};
 
 constexpr Time kPause = 100 * kMicrosecond;
+// When no request is pending, a new one ends the pause. Setting a timer before the kernel's next tick would be slow.
+constexpr Time kLongPause = 20 * kMillisecond;
 // A wait that nothing else explains is taken to depend on a device after this much real time.
 constexpr Time kRealDiskTime = 200 * kMillisecond;
 
@@ -47,10 +49,12 @@ int stop_notifications() {
 
 void note_requests(World& world) {
   world.unexplained_sleep = 0;
-  for (Device& device : world.devices) {
-    pollfd state{*device.copy, POLLIN, 0};
-    device.had_requests = poll(&state, 1, 0) != 0;
-  }
+  if (world.devices.empty()) return;
+  stop_notifications();  // they must begin before the thread can stop
+  std::vector<pollfd> states;
+  for (const Device& device : world.devices) states.push_back({*device.copy, POLLIN, 0});
+  while (poll(states.data(), states.size(), 0) < 0) check(errno == EINTR ? 0 : -1, "poll");
+  for (size_t index = 0; index < states.size(); ++index) world.devices[index].had_requests = states[index].revents != 0;
 }
 
 pid_t await_change_or_sleep(World& world, const Thread& running, pid_t id, int& status) {
@@ -70,7 +74,7 @@ pid_t await_change_or_sleep(World& world, const Thread& running, pid_t id, int& 
       world.unexplained_sleep = is_lock || is_page ? world.unexplained_sleep + kPause : 0;
       if (world.unexplained_sleep >= kRealDiskTime && (is_device_busy || has_company)) return 0;
     }
-    const timespec pause{0, is_device_busy || has_company || has_new_request ? kPause : 10 * kPause};
+    const timespec pause{0, is_device_busy || has_company || has_new_request ? kPause : kLongPause};
     if (ppoll(events.data(), events.size(), &pause, nullptr) < 0) return -1;
     signalfd_siginfo notification;
     may_sleep = events[0].revents == 0 || read(events[0].fd, &notification, sizeof notification) < 0;

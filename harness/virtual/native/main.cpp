@@ -115,6 +115,7 @@ int supervise(char** words) {
     create_vdso(world);
     start_root(world, command);
     start_watchdog();
+    trap_own_instructions();
     run_until_root_exits(world);
     world.trace.flush();
     status = WIFEXITED(*world.root_status) ? WEXITSTATUS(*world.root_status) : 128 + WTERMSIG(*world.root_status);

@@ -57,6 +57,9 @@ long inject_call(Thread& thread, long number, uint64_t first, uint64_t second, u
 
 // Makes `cpuid` fault in a program that has just been loaded, if the processor can do that.
 void trap_processor_identification(Thread& thread);
+// Makes `rdtsc` and `cpuid` fault in the supervisor too, which must not read a real clock afterwards. Otherwise each
+// switch to or from a thread would reconfigure the processor, which is slow in a virtual machine.
+void trap_own_instructions();
 
 // If the thread has faulted at `rdtsc`, `rdtscp` or `cpuid`, executes the instruction for it and returns true.
 bool emulate_instruction(Thread& thread, ClockPage& clock);

@@ -110,16 +110,17 @@ void mount_file_systems(const std::string& directory, const std::string& mount_p
 
 // A stop is several times cheaper if the thread and the supervisor share a core. The kernel then also handles the
 // packets of the loopback interface in the order in which they were sent.
-// The returned socket has an abstract name that reserves the core, so that parallel runs prefer different cores.
+// The returned socket has an abstract name that reserves a place on the core, so that parallel runs spread evenly.
 Descriptor stay_on_one_core() {
+  constexpr int kPlacesPerCore = 8;
   cpu_set_t cores;
   check(sched_getaffinity(0, sizeof cores, &cores), "find its cores");
   Descriptor claim(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
   int chosen = check(sched_getcpu(), "find its core");
-  for (int offset = 0; offset < CPU_SETSIZE; ++offset) {
+  for (int offset = 0; offset < kPlacesPerCore * CPU_SETSIZE; ++offset) {
     const int core = (chosen + offset) % CPU_SETSIZE;
     sockaddr_un name{AF_UNIX, {}};
-    std::snprintf(name.sun_path + 1, sizeof name.sun_path - 1, "gong-core-%d", core);
+    std::snprintf(name.sun_path + 1, sizeof name.sun_path - 1, "gong-core-%d-%d", core, offset / CPU_SETSIZE);
     if (!CPU_ISSET(core, &cores) || bind(*claim, reinterpret_cast<sockaddr*>(&name), sizeof name) < 0) continue;
     chosen = core;
     break;
@@ -127,6 +128,9 @@ Descriptor stay_on_one_core() {
   CPU_ZERO(&cores);
   CPU_SET(chosen, &cores);
   check(sched_setaffinity(0, sizeof cores, &cores), "stay on one core");
+  // With this policy, a thread that is woken does not preempt its waker, which is about to sleep anyway.
+  const sched_param no_priority{};
+  sched_setscheduler(0, SCHED_BATCH, &no_priority);
   return claim;
 }
 

@@ -1,6 +1,7 @@
 // The machine code, registers and instructions of x86-64.
 #include <asm/prctl.h>
 #include <cpuid.h>
+#include <sys/prctl.h>
 #include <sys/ptrace.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -120,7 +121,10 @@ std::array<uint32_t, 4> identification(uint32_t leaf, uint32_t subleaf) {
   auto [entry, is_new] = known.try_emplace(uint64_t{leaf} << 32 | subleaf);
   auto& [a, b, c, d] = entry->second;
   if (is_new) {
+    const long was_allowed = syscall(SYS_arch_prctl, ARCH_GET_CPUID, 0);
+    syscall(SYS_arch_prctl, ARCH_SET_CPUID, 1);
     __cpuid_count(leaf, subleaf, a, b, c, d);
+    syscall(SYS_arch_prctl, ARCH_SET_CPUID, was_allowed);
     if (leaf == 1) b &= 0x00ffffff, c &= ~bit_RDRND;
     if (leaf == 7 && subleaf == 0) b &= ~(bit_RDSEED | bit_RTM | bit_HLE), c &= ~bit_RDPID;
     if (leaf == 0xb || leaf == 0x1f) d = 0;
@@ -161,6 +165,13 @@ long inject_call(Thread& thread, long number, uint64_t first, uint64_t second, u
 }
 
 void trap_processor_identification(Thread& thread) { inject_call(thread, SYS_arch_prctl, ARCH_SET_CPUID, 0, 0); }
+
+void trap_own_instructions() {
+#ifndef __SANITIZE_ADDRESS__  // its allocator reads the clock
+  prctl(PR_SET_TSC, PR_TSC_SIGSEGV);
+  syscall(SYS_arch_prctl, ARCH_SET_CPUID, 0);
+#endif
+}
 
 bool emulate_instruction(Thread& thread, ClockPage& clock) {
   Registers registers = thread.registers();
