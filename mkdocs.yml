@@ -52,6 +52,7 @@ nav:
           - clock-faults.md
           - virtual-time.md
           - search.md
+          - assertions.md
           - custom-faults.md
           - transactions.md
           - embedded-stores.md

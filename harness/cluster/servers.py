@@ -21,7 +21,7 @@ from typing import Any, Final, Protocol
 
 import trio
 
-from gong.harness.cluster import keeper
+from gong.harness.cluster import assertions, keeper
 from gong.harness.cluster.calling import ask
 from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.interface import DEFECTS, Node, System, search_path
@@ -142,6 +142,7 @@ class LocalServer:
         self._logged_before = 0
         """The size of the log when the server was last launched."""
         self._inside = inside
+        self._launches = 0
         self._keeper: trio.Process | None = None
         """The keeper of the last launch, until it is reaped."""
         self._of_orphans: list[trio.Process] = []
@@ -158,6 +159,11 @@ class LocalServer:
         self.program = server_program(found or command[0])
         if self.clock is not None:
             environment |= self.clock.environment(environment.get("LD_PRELOAD", ""))
+        self._launches += 1
+        if environment.get(name := assertions.VARIABLE) == os.environ.get(
+            name
+        ):  # not the adapter's
+            environment[name] = str(assertions.output_file(self._log, self._launches).absolute())
         self._logged_before = self._log.stat().st_size if self._log.exists() else 0
         try:
             self._keeper = await trio.lowlevel.open_process(

@@ -5,6 +5,7 @@
         plan.json        the planned faults; written again if the run lengthens them
         history.jsonl    written during the run
         logs/            one file for each server process
+        assertions.jsonl what the servers reported through the Antithesis SDKs, if anything
         virtual-time/    for a run in virtual time, what a replay starts from and is compared with
         result.json      written after the check
         report.html      built from the files above; `gong report` rebuilds it

@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 
+from gong.harness.cluster.assertions import collecting_assertions
 from gong.harness.cluster.clocks import Clock, open_clocks, why_clock_faults_are_unavailable
 from gong.harness.cluster.disk.mount import Disk, open_disks
 from gong.harness.faults.fault import Need
@@ -45,6 +46,7 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
     with open_clocks(run / "clocks", with_clock) as clocks:
         model, observed = options.disk_model, context.observed
         async with (
+            collecting_assertions(run),
             open_disks(
                 places, run / "disks.log", model, observed.notes, observed.warnings
             ) as disks,

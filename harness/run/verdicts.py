@@ -12,10 +12,12 @@ from msgspec.structs import replace
 
 from gong.checker import Invalid, NotLinearizable, Verdict
 from gong.harness.client_errors import error_groups, write_tracebacks
+from gong.harness.cluster.assertions import read_assertions
 from gong.harness.report.coverage import coverage
 from gong.harness.report.faults import read_faults
 from gong.harness.report.outages import outages_of
 from gong.harness.run.checks import CHECKS
+from gong.harness.run.checks.assertions import satisfaction
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.checks.history import check_run
 from gong.harness.run.directory import RunDirectory
@@ -58,6 +60,7 @@ def judge(
             history, timings, time_limit_s=options.time_limit_s, limit_s=options.max_unavailable_s
         ),
         coverage=coverage(history, timings),
+        assertions=read_assertions(directory.path),
     )
     found = [finding for check in (*CHECKS, *run.system.checks) for finding in check(ended)]
     errors = error_groups(history.operations)
@@ -119,6 +122,7 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
     observed, stats, outages = run.observed, run.observed.fault_stats, run.outages
     tally, percentiles, load_s = counts(run.timings), latency(run.timings), observed.load_s
     elections = [kill.new_leader_s for kill in stats.kills if kill.new_leader_s is not None]
+    satisfied, unsatisfied = satisfaction(run.assertions)
     return replace(
         result,
         operations=tally.total,
@@ -138,6 +142,8 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         affects={name: each.affects for name, each in stats.traits.items()},
         crash_points=stats.crash_points.as_json(),
         events=stats.events.as_json(),
+        satisfied=satisfied,
+        unsatisfied=unsatisfied,
         kills=stats.kills,
         slowest_election_s=round(max(elections), 3) if elections else None,
         served_share=round(max(0.0, 1 - outages.total_s / load_s), 3)

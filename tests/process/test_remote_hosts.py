@@ -68,6 +68,29 @@ def test_a_host_with_an_unknown_key_is_refused_without_a_prompt(hosts, tmp_path)
     assert hosts.leftovers() == []
 
 
+ASSERTING = """
+import json
+from gong.harness.adapters import redis_single
+
+BROKEN = dict(assert_type="always", message="a \\n b", hit=True, must_hit=True, condition=False)
+
+
+class System(redis_single.System):
+    def command(self, node):
+        script = 'printf "%s\\n" "$0" >"$ANTITHESIS_SDK_LOCAL_OUTPUT"; exec "$@"'
+        line = json.dumps({"antithesis_assert": BROKEN})
+        return ["sh", "-c", script, line, *super().command(node)]
+"""
+
+
+def test_assertions_are_fetched_from_a_host(hosts, tmp_path):
+    needs("redis-server", "redis-server")
+    (tmp_path / "adapter.py").write_text(ASSERTING)
+    options = ("--system", tmp_path / "adapter.py", "--hosts", "a", "--out", tmp_path, "--json")
+    result = result_of(hosts.run(*RUN, *options, *LIGHT, "--time-limit", 1))
+    assert result["reason"].startswith('broken assertion: always "a \n b" was false on n1'), result
+
+
 ADAPTER = """
 from gong.harness.adapters import redis_single
 from gong.harness.cluster.hosts import shell

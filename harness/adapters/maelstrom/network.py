@@ -42,6 +42,8 @@ _LINE_BYTES_MAX: Final = 64 * 1024 * 1024
 _STDOUT_BYTES: Final = 512 * 1024
 """A pause cuts short a write to a full pipe, and unbuffered Python then drops the rest of the line."""
 _SHOWN: Final = 120
+_SDK_ANNOUNCEMENT: Final = b'Assertion output will be sent to: "'
+"""The Antithesis SDK for Python prints this, because gong gives it a file for its assertions."""
 _STARTER: Final = "c0"
 """The sender of `init`."""
 
@@ -255,7 +257,7 @@ class Messages(OnLoopback):
         while chunk := await stdout.receive_some(_CHUNK_BYTES):
             *lines, rest = (rest + chunk).split(b"\n")
             for line in lines:
-                if line.strip():
+                if line.strip() and not line.startswith(_SDK_ANNOUNCEMENT):
                     self._hear(life, line)
             if len(rest) > _LINE_BYTES_MAX:
                 self.complain(life.node, f"printed a line longer than {_LINE_BYTES_MAX:,} bytes")

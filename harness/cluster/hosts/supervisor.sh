@@ -173,6 +173,12 @@ find_program() {
     done
 }
 
+# Print the assertions in the files with this prefix, which the Antithesis SDKs write.
+assertions() {
+    grep -ahs antithesis_assert "$1"*
+    return 0
+}
+
 receive() {
     printf %s "$1" >>"$scratch/archive"
 }

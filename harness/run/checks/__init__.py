@@ -5,6 +5,7 @@ To add a check, write a function from an `EndedRun` to its findings, and put it 
 
 from typing import Final
 
+from gong.harness.run.checks.assertions import check_assertions
 from gong.harness.run.checks.coverage import check_coverage
 from gong.harness.run.checks.findings import Check
 from gong.harness.run.checks.history import check_history
@@ -21,6 +22,7 @@ from gong.harness.run.checks.virtual_time import remark_on_virtual_time
 CHECKS: Final[tuple[Check, ...]] = (
     check_history,
     check_completion,
+    check_assertions,
     check_servers,
     check_logs,
     check_outages,

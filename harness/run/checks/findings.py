@@ -6,6 +6,7 @@ from enum import IntEnum, auto
 from typing import Final, TypeAlias
 
 from gong.checker import Invalid, NotLinearizable, Verdict
+from gong.harness.cluster.assertions import Assertion
 from gong.harness.report.coverage import Coverage
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
@@ -33,6 +34,7 @@ class EndedRun:
     timings: Timings
     outages: Unavailability
     coverage: list[Coverage]
+    assertions: Sequence[Assertion] = ()
 
     @property
     def is_violated(self) -> bool:

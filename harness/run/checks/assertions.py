@@ -1,0 +1,84 @@
+"""Check the assertions that the servers have reported through the Antithesis SDKs."""
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from gong.harness.cluster.assertions import DELAY_MAX_S, Assertion
+from gong.harness.cluster.log_excerpt import WIDTH_MAX
+from gong.harness.plurals import count_of
+from gong.harness.report.coverage import Fault, faults_of
+from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.history.analysis import NS_PER_S
+
+_LISTED_MAX: Final = 5
+
+
+def check_assertions(run: EndedRun) -> Iterator[Finding]:
+    """No `always` may be broken, and no `unreachable` may be reached."""
+    broken: dict[str, list[Assertion]] = {}
+    for each in run.assertions:
+        if each.result == "broken":
+            broken.setdefault(each.message, []).append(each)
+        elif each.result == "unreadable":
+            yield Finding(
+                Level.WARNING,
+                f"gong may have missed assertions of {each.node}, whose SDK output has a line that "
+                f"gong cannot read: {each.details[:80]!r}. If the node has several processes, give "
+                "each its own file; see docs/assertions.md",
+            )
+    faults = faults_of(run.history) if broken else []
+    for reports in broken.values():
+        excuses = {each: _excuse(each, run.options.known_failure, faults) for each in reports}
+        if failed := [each for each in reports if excuses[each] is None]:
+            yield Finding(
+                Level.FAILURE, f"broken assertion: {_describe(failed, run.timings.calls)}"
+            )
+        else:
+            text = _describe(reports, run.timings.calls)
+            yield Finding(Level.WARNING, f"{excuses[reports[0]]}: {text}")
+    if messages := {each.message for each in run.assertions if each.result != "unreadable"}:
+        yield Finding(Level.NOTE, _coverage(len(messages), run.assertions), UNLESS_FAILED)
+
+
+def satisfaction(assertions: Sequence[Assertion]) -> tuple[list[str], list[str]]:
+    """Return the messages of the assertions that some node satisfied, and of those that none did."""
+    satisfied = {each.message for each in assertions if each.result == "satisfied"}
+    unsatisfied = {each.message for each in assertions if each.result == "unsatisfied"}
+    return sorted(satisfied), sorted(unsatisfied - satisfied)
+
+
+def _excuse(broken: Assertion, known: str | None, faults: Sequence[Fault]) -> str | None:
+    """Return why a broken assertion does not fail the run, or None."""
+    if known and re.search(known, f"{broken.message}\n{broken.place}\n{broken.details}"):
+        return "known failure"
+    for fault in faults:
+        is_active = fault.start <= broken.time <= fault.end + DELAY_MAX_S * NS_PER_S
+        if is_active and fault.declared.excuses_crashes and broken.node in fault.nodes:
+            return f"during {fault.name}, when a server is allowed to stop"
+    return None
+
+
+def _describe(reports: Sequence[Assertion], calls: Sequence[float]) -> str:
+    first, *later = reports
+    what = "was reached" if first.kind in {"Unreachable", "reachability"} else "was false"
+    seconds = (first.time - calls[0]) / NS_PER_S if calls else -1
+    when = f" at about {seconds:.1f} s" if seconds >= 0 else " before the first request"
+    others = dict.fromkeys(each.node for each in later if each.node != first.node)
+    lines = [
+        f'{first.kind} "{first.message}" {what} on {first.node}{when}'
+        + f", and also on {', '.join(others)}" * bool(others),
+        first.place and f"at {first.place}",
+        first.details
+        and f"details: {first.details[:WIDTH_MAX]}" + "…" * (len(first.details) > WIDTH_MAX),
+    ]
+    return "\n    ".join(filter(None, lines))
+
+
+def _coverage(count: int, assertions: Sequence[Assertion]) -> str:
+    text = f"The servers reported {count_of(count, 'assertion')}."
+    if unsatisfied := satisfaction(assertions)[1]:
+        listed = ", ".join(f'"{message}"' for message in unsatisfied[:_LISTED_MAX])
+        more = len(unsatisfied) - _LISTED_MAX
+        text += f" This run never satisfied {listed}" + f" and {more} more" * (more > 0) + "."
+    return text
