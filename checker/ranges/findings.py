@@ -13,6 +13,7 @@ from gong.history import Operation
 INCONSISTENT_SNAPSHOT: Final = "inconsistent snapshot"
 MALFORMED_RANGE: Final = "malformed range"
 DUPLICATE_REVISION: Final = "duplicate revision"
+SKIPPED_REVISION: Final = "skipped revision"
 MISSED_EVENT: Final = "missed event"
 DUPLICATE_EVENT: Final = "duplicate event"
 REORDERED_EVENTS: Final = "reordered events"

@@ -5,18 +5,21 @@ when a key has vanished, or when a watch shows a delete that has no response. Th
 latest write that fits, is nearly always good enough. If a guess leads to a mismatch, the search returns
 to the latest guess that had a part in it (conflict-directed backjumping; Prosser 1993). A mismatch in
 which no guess has a part is therefore reported at once.
+
+If the store must use every revision, the replay also asks for a write at each revision that no client saw.
 """
 
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Final
 
 from msgspec.structs import replace
 
 from gong.checker.guarantees.tally import Tally
 from gong.checker.limits import check_limits
-from gong.checker.ranges.replay import Mismatch, Replay
+from gong.checker.ranges.replay import Mismatch, Repair, Replay
 from gong.checker.ranges.writers import Kind, Writers
 
 _STEPS_MIN: Final = 300_000
@@ -61,7 +64,7 @@ class Search:
                 return
             if (mismatch := self._resolve(self._guess_for(obstacle))) is not None:
                 finding = mismatch.finding
-                if mismatch.repair is not None and self._writers.deleting(mismatch.repair.key):
+                if any(map(self._kinds_for, mismatch.repairs)):
                     reason = f"{finding.reason} No write with unknown outcome explains the result."
                     finding = replace(finding, reason=reason)
                 finding.report(tally)
@@ -69,19 +72,27 @@ class Search:
 
     def _guess_for(self, obstacle: Mismatch | int) -> _Guess:
         writers = self._writers
+        if isinstance(obstacle, int) and obstacle not in writers.open:
+            guess = _Guess(Mismatch(writers.unwritten(obstacle), obstacle), obstacle)
+            guess.options = self._any_write(guess, obstacle)
+            return guess
         if isinstance(obstacle, int):
             guess = _Guess(None, obstacle)
             guess.options = self._options(guess, [obstacle], [*writers.kinds_for(obstacle)])
             return guess
-        guess, repair = _Guess(obstacle, obstacle.revision), obstacle.repair
-        guess.options = iter(())
+        guess = _Guess(obstacle, obstacle.revision)
         for cause in obstacle.causes:
             guess.blamed.update(self._between(cause - 1, cause))
-        if repair is not None:
-            guess.blamed.update(self._between(repair.low, repair.high))
-            if kinds := (writers.deleting if repair.removes else writers.putting)(repair.key):
-                guess.options = self._options(guess, self._replay.unused(repair), kinds)
+        options = []
+        for repair in obstacle.repairs:
+            if kinds := self._kinds_for(repair):
+                guess.blamed.update(self._between(repair.low, repair.high))
+                options.append(self._options(guess, self._replay.unused(repair), kinds))
+        guess.options = chain(*options)
         return guess
+
+    def _kinds_for(self, repair: Repair) -> list[Kind]:
+        return (self._writers.deleting if repair.removes else self._writers.putting)(repair.key)
 
     def _between(self, low: int, high: int) -> list[int]:
         """Return the guessed revisions above `low`, up to `high`."""
@@ -100,6 +111,14 @@ class Search:
                     guess.blamed |= kind.revisions
             latest.sort(key=lambda pair: -pair[0])
             yield from ((revision, kind) for _, kind in latest)
+
+    def _any_write(self, guess: _Guess, revision: int) -> Iterator[tuple[int, Kind]]:
+        deadline = self._writers.deadline(revision)
+        for kind in self._writers.latest_kinds(deadline):
+            if kind.count_before(deadline):
+                yield revision, kind
+            else:
+                guess.blamed |= kind.revisions
 
     def _resolve(self, guess: _Guess) -> Mismatch | None:
         """Take the next option of this guess or of one that it blames. Without one, return why."""

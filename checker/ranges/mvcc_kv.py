@@ -10,7 +10,8 @@ A history is valid if there is one log of changes, with one write at each used r
 - no operation returned a change before the write of that change had started.
 
 Strict serializability adds the rules of `gong.checker.ranges.real_time`, and a write that returned no
-revision is subject to the rule of `gong.checker.ranges.unlocated`.
+revision is subject to the rule of `gong.checker.ranges.unlocated`. A gapless store must also have a
+write at every revision after the first one that it returned, and each write must change a key.
 """
 
 from typing import ClassVar, Final
@@ -20,6 +21,7 @@ from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.rows import Row, RowStream
 from gong.checker.guarantees.tally import Tally
 from gong.checker.ranges.findings import Finding, line
+from gong.checker.ranges.gaps import unseen_revisions
 from gong.checker.ranges.guesses import Search
 from gong.checker.ranges.real_time import Frontier, check_real_time
 from gong.checker.ranges.records import Records
@@ -31,6 +33,8 @@ from gong.checker.verdict import Invalid, Undecided, Valid
 from gong.history import History
 
 _STRICT: Final = "strict-serializable"
+_GAPLESS: Final = "gapless-strict-serializable"
+"""What etcd guarantees if the history contains all of its writes."""
 
 
 class MvccStore(GuaranteeModel):
@@ -40,7 +44,7 @@ class MvccStore(GuaranteeModel):
     operations: ClassVar[tuple[str, ...]] = (
         "put", "delete", "delete-range", "write-many", "get", "range", "watch", "compact", "set",
     )  # fmt: skip
-    guarantees: ClassVar[tuple[str, ...]] = (_STRICT, "serializable")
+    guarantees: ClassVar[tuple[str, ...]] = (_STRICT, "serializable", _GAPLESS)
     needs_revisions: ClassVar[bool] = True
     """Whether every acknowledged write must return its revision."""
 
@@ -52,14 +56,15 @@ class MvccStore(GuaranteeModel):
         for row, revision in records.premature:
             _future_read(row, revision).report(tally)
         segments = segments_of(records.watches, tally)
-        frontier = Frontier(records.reached) if guarantee == _STRICT else None
+        frontier = Frontier(records.reached) if guarantee in (_STRICT, _GAPLESS) else None
         writers = Writers(records, frontier, tally)
         if frontier is not None:
             check_real_time(records, frontier, tally)
         for finding in skipped_puts(records):
             finding.report(tally)
+        unseen = unseen_revisions(records, writers, tally) if guarantee == _GAPLESS else None
         if not tally.examples:
-            Search(Replay(records, segments, writers), writers).run(tally)
+            Search(Replay(records, segments, writers, unseen), writers).run(tally)
         _summarize(records, segments, writers, tally)
         if (reason := self.lacks(tally)) is not None:
             tally.cannot_pass(None, reason)

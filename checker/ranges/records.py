@@ -102,6 +102,8 @@ class Snapshot(Struct, gc=False, eq=False):
     rows: tuple[Change, ...] | None
     """None says only that the key `start` exists."""
     limit: int | None = None
+    count: int | None = None
+    """The number of keys in the range, including those beyond the limit."""
 
 
 class Watch(Struct, gc=False, eq=False):
@@ -211,7 +213,7 @@ class Records:
         if not row.is_ok or not isinstance(row.output, list | tuple):
             self._write(write)
             return
-        revision, rows = self._result(row)
+        revision, rows = self._result(row, row.output)
         if rows:
             self.acknowledged.append((revision, write))
         else:
@@ -232,21 +234,27 @@ class Records:
     def _read(self, row: Row) -> None:
         start, end, query = self._bounds(row, "limit", "revision")
         if row.is_ok:
-            revision, rows = self._result(row)
-            self._add(query.revision or revision, Snapshot(row, start, end, rows, query.limit))
+            result, count = row.output, None
+            if isinstance(result, list | tuple) and len(result) == 3:
+                *result, count = result
+                if type(count) is not int or count < 0:
+                    raise refusal(row, "return a count that is an integer from 0 up", count)
+            revision, rows = self._result(row, result)
+            snapshot = Snapshot(row, start, end, rows, query.limit, count)
+            self._add(query.revision or revision, snapshot)
             self.reached.append((row, revision))
             if revision < (query.revision or 0):
                 self.premature.append((row, revision))
             if query.revision is None:
                 self.current.append(self.reached[-1])
 
-    def _result(self, row: Row) -> tuple[int, tuple[Change, ...]]:
+    def _result(self, row: Row, result: Value) -> tuple[int, tuple[Change, ...]]:
         expected = "return [revision, [[key, value, revision], …]]"
         try:
-            revision, rows = _read_as(self._forms.plain_result, row.output)
+            revision, rows = _read_as(self._forms.plain_result, result)
         except ValidationError:
             try:
-                revision, rows = _read_as(self._forms.result, row.output)
+                revision, rows = _read_as(self._forms.result, result)
             except ValidationError as why:
                 raise self._refusal(row, expected, row.output) from why
             rows = [(key, token(value), made) for key, value, made in rows]

@@ -5,13 +5,15 @@ A batch of a watch costs time for the changes in the revisions that it covers.
 """
 
 from bisect import bisect_left, bisect_right, insort
-from collections.abc import Iterator, Sequence
-from itertools import pairwise
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain, pairwise
 from operator import itemgetter
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
+from gong.checker.explain.wording.phrases import count_of
 from gong.checker.limits import watched
 from gong.checker.ranges import findings
 from gong.checker.ranges.findings import Finding, describe_change, line, line_of_write
@@ -47,19 +49,29 @@ class Mismatch(Struct, frozen=True):
     revision: int
     causes: tuple[int, ...] = ()
     """The revisions whose writes contradict the result."""
-    repair: Repair | None = None
+    repairs: tuple[Repair, ...] = ()
+    """If those writes stay, at least one of these is needed."""
 
 
 class Replay:
     """A store that can move forward and backward through the revisions."""
 
-    def __init__(self, records: Records, segments: Sequence[Segment], writers: Writers) -> None:
+    def __init__(
+        self,
+        records: Records,
+        segments: Sequence[Segment],
+        writers: Writers,
+        unseen: Sequence[int] | None,
+    ) -> None:
+        """`unseen` is None if the store may skip revisions. Otherwise each needs a write."""
+        self._unseen = unseen
+        self._required: set[int] = set()
         self._writers, self._snapshots = writers, records.snapshots
         self._segments: dict[int, list[Segment]] = {}
         for segment in watched(segments):
             self._segments.setdefault(segment.last, []).append(segment)
         self.stops: Final = sorted({
-            *writers.at, *writers.open, *self._snapshots, *self._segments,
+            *writers.at, *writers.open, *self._snapshots, *self._segments, *(unseen or ()),
             *(segment.first - 1 for segment in segments), *map(itemgetter(1), records.reached),
         })  # fmt: skip
         """The revisions at which something happens. Those between two stops are interchangeable."""
@@ -72,16 +84,31 @@ class Replay:
         self._log: list[Change] = []
         self._replaced: list[Change | None] = []
         """For each change of the log, the row that it replaced."""
+        self._deletions: dict[Key, list[int]] = {}
+        """The revisions at which the log deletes each key."""
 
     def advance(self) -> Mismatch | int | None:
-        """Go on until a result differs, or until an open revision has no write. None is the end."""
+        """Go on until a result differs, or until a revision lacks its write. None is the end.
+
+        The unseen revisions come last, because the writes that results call for fill many of them.
+        """
+        if (obstacle := self._advance()) is None and self._unseen and not self._required:
+            self._required.update(self._unseen)
+            self.rewind(self._unseen[0])
+            return self._advance()
+        return obstacle
+
+    def _advance(self) -> Mismatch | int | None:
         stops, at, unwritten = self.stops, self._writers.at, self._writers.open
         for place in watched(range(self._next, len(stops))):
             self.steps += 1
             revision, self._next = stops[place], place
             if (write := at.get(revision)) is not None:
+                length = len(self._log)
                 self._apply(write, revision)
-            elif revision in unwritten:
+                if self._unseen is not None and len(self._log) == length:
+                    return self._changed_nothing(write, revision)
+            elif revision in unwritten or revision in self._required:
                 return revision
             for snapshot in self._snapshots.get(revision, ()):
                 if (found := self._compare(snapshot, revision)) is not None:
@@ -95,7 +122,10 @@ class Replay:
         """Go back, so that `advance` continues at this revision or earlier."""
         revision = min(revision, self.stops[self._next])
         while self._log and self._log[-1][2] >= revision:
-            self._store(self._log.pop()[0], self._replaced.pop())
+            key, value, _ = self._log.pop()
+            self._store(key, self._replaced.pop())
+            if value is None:
+                self._deletions[key].pop()
         self._next = bisect_left(self.stops, revision)
 
     def unused(self, repair: Repair) -> Iterator[int]:
@@ -124,6 +154,8 @@ class Replay:
                 self._log.append(change)
                 self._replaced.append(old)
                 self._store(key, None if value is None else change)
+                if value is None:
+                    self._deletions.setdefault(key, []).append(revision)
 
     def _store(self, key: Key, row: Change | None) -> None:
         if row is None:
@@ -137,17 +169,20 @@ class Replay:
         if snapshot.rows is None:
             return None if snapshot.start in self._rows else self._absent(snapshot, revision)
         start, end = bisect_left(self._keys, snapshot.start), bisect_left(self._keys, snapshot.end)
-        if snapshot.limit is not None:
-            end = min(end, start + snapshot.limit)
-        expected = tuple(map(self._rows.__getitem__, self._keys[start:end]))
-        if expected == snapshot.rows:
+        cut = end if snapshot.limit is None else min(end, start + snapshot.limit)
+        expected = tuple(map(self._rows.__getitem__, self._keys[start:cut]))
+        if expected == snapshot.rows and snapshot.count in (None, max(0, end - start)):
             return None
         if (problem := _malformed(snapshot)) is not None:
-            lines = [line(snapshot.row, f"returned the keys {show([r[0] for r in snapshot.rows])}")]
+            words = f"returned the keys {show([row[0] for row in snapshot.rows])}"
+            words += "" if snapshot.count is None else f" and the count {snapshot.count}"
+            lines = [line(snapshot.row, words)]
             reason = "A read must return keys of its range, in ascending order, up to its limit."
             return Mismatch(
                 Finding(findings.MALFORMED_RANGE, None, problem, lines, reason), revision
             )
+        if expected == snapshot.rows:
+            return self._miscounted(snapshot, revision, self._keys[cut:end])
         for row in snapshot.rows:
             if self._rows.get(row[0]) != row:
                 return self._outdated(snapshot, revision, row)
@@ -156,7 +191,7 @@ class Replay:
         summary = f"the key is missing from the state at revision {revision}"
         words = f"did not find key {show(key)} at revision {revision}"
         finding = self._wrong(snapshot, key, summary, words, made)
-        return Mismatch(finding, revision, (made,), Repair(key, made, revision, row))
+        return Mismatch(finding, revision, (made,), (Repair(key, made, revision, row),))
 
     def _outdated(self, snapshot: Snapshot, revision: int, row: Change) -> Mismatch:
         key, value, made = row
@@ -172,11 +207,54 @@ class Replay:
 
     def _absent(self, snapshot: Snapshot, revision: int) -> Mismatch:
         key = snapshot.start
-        deleted = next(((c[2],) for c in reversed(self._log) if c[0] == key), ())
+        deleted, repairs = self._creations([key], revision)
         summary = f"the key did not exist before revision {revision + 1}"
         words = f"said that key {show(key)} existed at revision {revision}"
         finding = self._wrong(snapshot, key, summary, words, *deleted)
-        return Mismatch(finding, revision, deleted, Repair(key, sum(deleted), revision, None))
+        return Mismatch(finding, revision, deleted, repairs)
+
+    def _miscounted(self, snapshot: Snapshot, revision: int, beyond: list[Key]) -> Mismatch:
+        """The rows are right, and the store has the keys `beyond` after them."""
+        assert snapshot.rows
+        assert snapshot.count is not None
+        actual = len(snapshot.rows) + len(beyond)
+        if actual > snapshot.count:
+            rows = [self._rows[key] for key in beyond]
+            causes = tuple(map(_REVISION, rows))
+            repairs = tuple(Repair(row[0], row[2], revision, row) for row in rows)
+        else:
+            absent = self._absent_keys(snapshot.rows[-1][0], snapshot.end)
+            causes, repairs = self._creations(absent, revision)
+        summary = f"a range had {count_of(actual, 'key')} at revision {revision}"
+        words = f"returned the count {snapshot.count}"
+        finding = self._wrong(snapshot, None, summary, words, *sorted(causes)[-1:])
+        reason = "The count must include every key of the range, even those beyond the limit."
+        return Mismatch(replace(finding, reason=reason), revision, causes, repairs)
+
+    def _changed_nothing(self, write: Write, revision: int) -> Mismatch:
+        keys = [key for key, _ in write.changes]
+        absent = keys if write.cleared is None else self._absent_keys(*write.cleared)
+        deleted, repairs = self._creations(absent, revision - 1)
+        finding = Finding(
+            findings.SKIPPED_REVISION, write.row.key,
+            f"revision {revision} belongs to a write that found nothing to delete",
+            [line_of_write(self._writers.at[r], r) for r in (*sorted(deleted)[-1:], revision)],
+            "A write that changes nothing must not get a revision of its own.",
+        )  # fmt: skip
+        return Mismatch(finding, revision, (*deleted, revision), repairs)
+
+    def _absent_keys(self, start: Key, end: Key) -> list[Key]:
+        """Return the keys of a range that are absent, but that other guesses could make present."""
+        keys = chain(self._deletions, self._writers.creatable_keys())
+        return sorted({key for key in keys if start <= key < end and key not in self._rows})
+
+    def _creations(
+        self, absent: Iterable[Key], revision: int
+    ) -> tuple[tuple[int, ...], tuple[Repair, ...]]:
+        """Return the revisions that deleted these keys, and the repairs that create one of them."""
+        latest = {key: (self._deletions.get(key) or [0])[-1] for key in absent}
+        repairs = (Repair(key, deleted, revision, None) for key, deleted in latest.items())
+        return tuple(filter(None, latest.values())), tuple(repairs)
 
     def _wrong(self, snapshot: Snapshot, key: Key, summary: str, words: str, *made: int) -> Finding:
         lines = [line_of_write(self._writers.at[r], r) for r in made if r in self._writers.at]
@@ -204,7 +282,7 @@ class Replay:
         assert row is not None
         # There is no event if the key was already absent.
         repair = Repair(key, row[2], revision - 1, row)
-        return Mismatch(finding, segment.last, (revision, row[2]), repair)
+        return Mismatch(finding, segment.last, (revision, row[2]), (repair,))
 
 
 def _malformed(snapshot: Snapshot) -> str | None:
@@ -213,7 +291,11 @@ def _malformed(snapshot: Snapshot) -> str | None:
         return "a read returned a key outside its range"
     if any(one >= other for one, other in pairwise(keys)):
         return "a read returned keys twice or out of order"
-    return "a read exceeded its limit" if len(keys) > (snapshot.limit or len(keys)) else None
+    if len(keys) > (snapshot.limit or len(keys)):
+        return "a read exceeded its limit"
+    if (count := snapshot.count) is not None and len(keys) != min(count, snapshot.limit or count):
+        return "the count of a read contradicts its rows"
+    return None
 
 
 def _missed(segment: Segment, change: Change, write: Write) -> Finding:

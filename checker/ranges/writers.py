@@ -1,8 +1,9 @@
 """Find the write that made each revision, as far as the results leave no choice."""
 
 from bisect import bisect_left, insort
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 from math import inf
+from operator import itemgetter
 from typing import Final
 
 from gong.checker.explain.explanation import Anomaly
@@ -10,6 +11,7 @@ from gong.checker.guarantees.tally import Line, Tally
 from gong.checker.limits import watched
 from gong.checker.ranges.findings import (
     DUPLICATE_REVISION,
+    SKIPPED_REVISION,
     Finding,
     describe_change,
     line,
@@ -17,6 +19,8 @@ from gong.checker.ranges.findings import (
 )
 from gong.checker.ranges.real_time import Frontier
 from gong.checker.ranges.records import Change, Key, Records, Write
+
+_FIRST: Final = itemgetter(0)
 
 
 class Kind:
@@ -61,7 +65,7 @@ class Writers:
         self._by_change: dict[tuple[Key, Hashable], list[Kind]] = {}
         self._putting: dict[Key, list[Kind]] = {}
         self._clearing: list[Kind] = []
-        self._index(records.unplaced)
+        kinds = self._index(records.unplaced)
         for revision, write in watched(records.acknowledged):
             if (other := self.at.setdefault(revision, write)) is not write:
                 Finding(
@@ -74,12 +78,14 @@ class Writers:
             if change[2] not in self.at:
                 self.open.setdefault(change[2], []).append(change)
         self._place_unique_writes()
+        self._unplaced = [(write.row.call, kind) for kind in kinds for write in kind.unused]
+        self._unplaced.sort(key=_FIRST)
         for change, reader in watched(records.shown.items()):
             maker = self.at.get(change[2])
             if maker and not (maker.makes(change[0], change[1]) and maker.row.call < reader.end):
                 self._mismatch(change, maker).report(tally)
 
-    def _index(self, unplaced: list[Write]) -> None:
+    def _index(self, unplaced: list[Write]) -> Iterable[Kind]:
         kinds: dict[Hashable, Kind] = {}
         for write in watched(unplaced):
             if (kind := kinds.get((write.changes, write.cleared))) is None:
@@ -91,6 +97,7 @@ class Writers:
                 if write.cleared is not None:
                     self._clearing.append(kind)
             kind.unused.append(write)
+        return kinds.values()
 
     def _place_unique_writes(self) -> None:
         """Place each write that is the only source of a value that a client saw."""
@@ -116,6 +123,22 @@ class Writers:
         kinds = self.deleting(key) if value is None else self._by_change.get((key, value), [])
         return (k for k in kinds if all(k.example.makes(c[0], c[1]) for c in changes))
 
+    def count_unplaced(self, deadline: float) -> int:
+        """Return the number of writes that a guess can use, and that started before the deadline."""
+        return bisect_left(self._unplaced, deadline, key=_FIRST)
+
+    def latest_kinds(self, deadline: float) -> Iterator[Kind]:
+        """Yield each kind of those writes once, beginning with the one that started last."""
+        seen: set[Kind] = set()
+        for place in reversed(range(self.count_unplaced(deadline))):
+            if (kind := self._unplaced[place][1]) not in seen:
+                seen.add(kind)
+                yield kind
+
+    def creatable_keys(self) -> Iterable[Key]:
+        """Return the keys for which `putting` has a kind."""
+        return self._putting.keys()
+
     def deleting(self, key: Key) -> list[Kind]:
         """Return the kinds of write that delete a key."""
         clearing = (kind for kind in self._clearing if kind.example.makes(key, None))
@@ -130,7 +153,16 @@ class Writers:
         return line(self._shown[change], f"returned {describe_change(change)}")
 
     def unwritten(self, revision: int) -> Finding:
-        """Return the finding for an open revision that no write is left to fill."""
+        """Return the finding for a revision that no write is left to fill."""
+        if revision not in self.open:
+            assert self._frontier is not None
+            row = self._frontier.first_showing(revision)
+            return Finding(
+                SKIPPED_REVISION, None, f"no write made revision {revision}",
+                [line(row, f"showed that the store had reached revision {revision}")],
+                "Every revision must belong to a write of the history. No acknowledged write "
+                "returned it, and no write with unknown outcome is left that can have made it.",
+            )  # fmt: skip
         changes = self.open[revision]
         return Finding(
             Anomaly.NEVER_WRITTEN, changes[0][0],

@@ -121,12 +121,13 @@ class Client:
         """Return the keys of a range, each with its value."""
         return [row[:2] for row in self.versioned_range(query)[1]]
 
-    def versioned_range(self, query: Mapping[str, Any]) -> tuple[int, list[list[Any]]]:
-        """Return the store's revision, and the keys of a range with their values and revisions."""
+    def versioned_range(self, query: Mapping[str, Any]) -> tuple[int, list[list[Any]], int]:
+        """Return the store's revision, the rows of a range, and their number without the limit."""
         options = {name: query[name] for name in ("limit", "revision") if name in query}
         question = _range(query) | options | {"serializable": self._is_serializable}
         answer = self.ask("/v3/kv/range", question)
-        return int(answer["header"]["revision"]), [*map(_row, answer.get("kvs", ()))]
+        rows = [*map(_row, answer.get("kvs", ()))]
+        return int(answer["header"]["revision"]), rows, int(answer.get("count", 0))
 
     def delete_range(self, query: Mapping[str, Any]) -> None:
         """Delete the keys of a range."""

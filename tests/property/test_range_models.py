@@ -6,7 +6,7 @@ sweep.
 
 import os
 from collections import Counter
-from itertools import permutations
+from itertools import permutations, product
 from random import Random
 
 import pytest
@@ -18,6 +18,7 @@ from gong.history import Outcome
 from tests.support.range_histories import PlainStore, Store, covers, history_of, with_wrong_result
 
 SEEDS = int(os.environ.get("GONG_SEEDS", "300"))
+GAPLESS = "gapless-strict-serializable"
 
 
 def histories(kind, **options):
@@ -76,6 +77,7 @@ def revision_of(o):
 
 def is_write(o):
     found_nothing = isinstance(o.output, list) and not (o.output and o.output[1:] != [[]])
+    found_nothing |= o.output is False
     return o.f not in ("get", "range", "watch") and not found_nothing
 
 
@@ -98,11 +100,13 @@ class Log:
         return is_made and write.call < reader.return_
 
     def explains_read(self, o):
-        query, (revision, rows) = o.value or {}, o.output
+        query, (revision, rows, *count) = o.value or {}, o.output
         if query.get("revision", 0) > revision:
             return False
         state = self.states[query.get("revision", revision - is_write(o))]
         expected = [state[key] for key in sorted(state) if covers(o.key, query, key)]
+        if count not in ([], [len(expected)]):
+            return False
         return rows == expected[: query.get("limit")] and all(self.has(row, o) for row in rows)
 
     def explains_watch(self, o):
@@ -158,7 +162,7 @@ def respects_real_time(log, done):
         for revision, write in log.writes.items():
             if earlier.return_ < write.call and revision <= revision_of(earlier):
                 return False
-        for read in done:
+        for read in (o for o in done if o.output is not False):
             is_current = (
                 read.f != "watch" and not is_write(read) and "revision" not in (read.value or {})
             )
@@ -166,6 +170,13 @@ def respects_real_time(log, done):
             if is_current and is_after and revision_of(read) < revision_of(earlier):
                 return False
     return True
+
+
+def is_gapless(log, done):
+    """Return whether each revision after the first that was returned, and each write, changes a key."""
+    returned = [revision_of(o) for o in done if o.f != "watch" and o.output is not False]
+    later = range(min(returned, default=len(log.states)) + 1, len(log.states))
+    return all(log.states[r] != log.states[r - 1] for r in (*later, *log.writes))
 
 
 def skips_a_put_without_revision(history):
@@ -190,12 +201,13 @@ def skips_a_put_without_revision(history):
     return False
 
 
-def has_log(history, *, is_strict):
+def has_log(history, guarantee):
     done = [o for o in history if o.outcome is Outcome.OK]
     return not skips_a_put_without_revision(history) and any(
         all(log.explains_watch(o) for o in done if o.f == "watch")
         and all(log.explains_read(o) for o in done if o.f != "watch" and isinstance(o.output, list))
-        and (not is_strict or respects_real_time(log, done))
+        and (guarantee in (None, "serializable") or respects_real_time(log, done))
+        and (guarantee != GAPLESS or is_gapless(log, done))
         for log in logs(history)
     )
 
@@ -218,12 +230,17 @@ def test_range_kv_agrees_with_trying_every_order_and_its_certificates_verify():
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "guarantee", "silent"),
-    [("mvcc-kv", "strict-serializable", 0), ("mvcc-kv", "serializable", 0), ("watch", None, 0.15)],
+    [
+        ("mvcc-kv", "strict-serializable", 0),
+        ("mvcc-kv", "serializable", 0),
+        ("mvcc-kv", GAPLESS, 0),
+        ("watch", None, 0.15),
+    ],
 )
 def test_verdicts_agree_with_trying_every_log(name, guarantee, silent):
     model, seen = gong.find_model(name), Counter()
-    for seed, history in histories(Store, silent=silent):
-        seen[expected := has_log(history, is_strict=guarantee == "strict-serializable")] += 1
+    for seed, history in histories(Store, silent=silent, is_gapless=guarantee == GAPLESS):
+        seen[expected := has_log(history, guarantee)] += 1
         assert expected or seed % 4, "the oracle rejects a correct store"
         verdict = gong.check(history, model, consistency=guarantee)
         if isinstance(verdict, gong.Undecided):
@@ -233,10 +250,22 @@ def test_verdicts_agree_with_trying_every_log(name, guarantee, silent):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["mvcc-kv", "watch"])
-@pytest.mark.parametrize("gaps", [0, 0.5])
-def test_long_histories_with_many_timeouts_are_decided(name, gaps):
+def test_the_gaps_of_a_store_that_has_some_are_found_as_by_trying_every_log():
+    model, seen = gong.find_model("mvcc-kv"), Counter()
+    for seed, history in histories(Store):
+        seen[expected := has_log(history, GAPLESS)] += 1
+        verdict = gong.check(history, model, consistency=GAPLESS)
+        assert isinstance(verdict, gong.Invalid) != expected, seed
+    assert min(seen[True], seen[False]) > SEEDS // 10
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "guarantee", "gaps"),
+    [*product(["mvcc-kv", "watch"], [None], [0, 0.5]), ("mvcc-kv", GAPLESS, 0)],
+)
+def test_long_histories_with_many_timeouts_are_decided(name, guarantee, gaps):
     for seed in range(1 + SEEDS // 1000):
-        store = Store(Random(seed), keys=list("abcdefgh"), gaps=gaps)
+        store = Store(Random(seed), keys=list("abcdefgh"), gaps=gaps, is_gapless=bool(guarantee))
         history = history_of(store, operations=1500, clients=20, unknown=0.1)
-        assert gong.check(history, gong.find_model(name)), seed
+        assert gong.check(history, gong.find_model(name), consistency=guarantee), seed

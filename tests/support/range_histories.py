@@ -31,11 +31,12 @@ class Store:
         "watch",
         "watch",
     )
+    LIMITED = 0.4
 
-    def __init__(self, random, *, keys, values=None, gaps=0.0, silent=0.0):
+    def __init__(self, random, *, keys, values=None, gaps=0.0, silent=0.0, is_gapless=False):
         """`gaps` is the share of skipped revisions, and `silent` that of writes without a result."""
         self.random, self.keys, self.values = random, keys, values
-        self.gaps, self.silent = gaps, silent
+        self.gaps, self.silent, self.is_gapless = 0 if is_gapless else gaps, silent, is_gapless
         self.numbers, self.revision, self.rows, self.log = count(), 0, {}, []
 
     def value(self):
@@ -55,7 +56,7 @@ class Store:
             keys = random.sample(self.keys, 2)
             return f, None, [[k, random.choice((None, self.value()))] for k in keys]
         query = self.bounds()
-        if f == "range" and random.random() < 0.2:
+        if f == "range" and random.random() < self.LIMITED:
             query["limit"] = random.randint(1, 2)
         if self.revision and random.random() < {"range": 0.2, "watch": 0.8}.get(f, 0):
             query["revision"] = random.randint(max(1, self.revision - 5), self.revision)
@@ -74,7 +75,10 @@ class Store:
         if f == "watch":
             return self.watch(value)
         if f in ("get", "range"):
-            return [self.revision, self.read(key, value or {})]
+            query = value or {}
+            count = len(self.read(key, query | {"limit": None}))
+            has_count = self.random.random() < (0.8 if "limit" in query else 0.1)
+            return [self.revision, self.read(key, query), count][: 2 + has_count]
         if f in ("put", "write-many"):
             return self.write([(key, value)] if f == "put" else value)
         rows = self.read(key, value or {})
@@ -85,6 +89,8 @@ class Store:
         return [self.revision, rows]
 
     def write(self, changes):
+        if self.is_gapless and all(v is None and k not in self.rows for k, v in changes):
+            return False
         self.revision += 1 + (self.random.random() < self.gaps)
         for key, value in changes:
             old = self.rows.pop(key, None)
@@ -116,6 +122,7 @@ class PlainStore(Store):
     """The same store, with the operations and the results of `range-kv`."""
 
     KINDS = ("put", "put", "put", "delete", "delete-range", "get", "range", "range")
+    LIMITED = 0.2
 
     def request(self):
         f, key, value = super().request()
@@ -125,7 +132,8 @@ class PlainStore(Store):
 
     def perform(self, f, key, value):
         rows = [] if f == "put" else self.read(key, value or {})
-        super().perform(f, key, value)
+        if f not in ("get", "range"):
+            super().perform(f, key, value)
         results = {"range": [row[:2] for row in rows], "get": rows[0][1] if rows else None}
         return results.get(f, bool(rows) if f == "delete" else None)
 
@@ -165,6 +173,8 @@ def with_wrong_result(history, random):
     choice = random.random()
     if victim.outcome is Outcome.OK and choice < 0.8:
         others = [o.output for o in history if o.f == victim.f and o.outcome is Outcome.OK]
+        if victim.f == "write-many":  # only a write of nothing but deletes may return false
+            others = [output for output in others if output is not False] or others
         output = random.choice(others) if choice < 0.15 else _altered(victim, random)
         changed = replace(victim, output=output)
     elif choice < 0.9:
@@ -181,8 +191,10 @@ def _altered(operation, random):
     if operation.f == "watch":
         lists = [output, *(batch for batch in output if isinstance(batch, list))]
     elif output and isinstance(output[0], int):
+        if output[2:] and random.random() < 0.6:
+            return [*output[:2], max(0, output[2] + step)]
         if random.random() < 0.3:
-            return [max(1, output[0] + step), output[1]]
+            return [max(1, output[0] + step), *output[1:]]
         lists = [output[1]]
     else:
         lists = [output]

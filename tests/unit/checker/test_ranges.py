@@ -19,6 +19,7 @@ WRITES = [
     {"f": "write-many", "value": [["b", "y"], ["c", "z"]], "output": 2},
 ]
 DELETE = {"f": "delete", "key": "a", "output": 3}
+GAPLESS = "gapless-strict-serializable"
 UNREQUESTED = 'Unrequested event on key "a": a watch delivered an event'
 
 
@@ -70,6 +71,55 @@ def check(tmp_path):
 )
 def test_each_anomaly_is_named(check, records, headline):
     assert check("mvcc-kv", *WRITES, *records).counterexample.explanation.startswith(headline)
+
+
+def counted(count, *rows, revision=2, **query):
+    return {"f": "range", "value": query, "output": [revision, rows, count]}
+
+
+def test_a_count_includes_the_keys_beyond_the_limit(check):
+    assert check("mvcc-kv", *WRITES, counted(3, A, limit=1), counted(3, A, B, C))
+    for count in 2, 4:
+        explanation = check(
+            "mvcc-kv", *WRITES, counted(count, A, limit=1)
+        ).counterexample.explanation
+        assert explanation.startswith("Inconsistent snapshot: a range had 3 keys at revision 2")
+    assert (
+        check("mvcc-kv", *WRITES, counted(4, A, B, C)).counterexample.anomaly == "malformed range"
+    )
+
+
+def test_a_count_can_be_the_only_trace_of_a_write_with_unknown_outcome(check):
+    put, delete = {"f": "put", "key": "d", "value": "w"}, {"f": "delete", "key": "c"}
+    for write, count in (put, 4), (delete, 2):
+        assert check("mvcc-kv", *WRITES, write | UNKNOWN, counted(count, A, limit=1, revision=3))
+        assert not check("mvcc-kv", *WRITES, write | UNKNOWN, counted(count, A, limit=1))
+
+
+@pytest.mark.parametrize(
+    ("records", "summary"),
+    [
+        ([read(3, A, B, C)], "no write made revision 3"),
+        ([read(10**15, A, B, C)], "no write made revision 3"),
+        ([DELETE | {"output": 4}, read(4, B, C)], "no write made revision 3"),
+        ([DELETE | UNKNOWN, read(3, A, B, C)], "no write made revision 3"),
+        ([DELETE | UNKNOWN | {"key": "d"}, read(3, A, B, C)], "no write made revision 3"),
+        ([DELETE | {"key": "d"}, read(3, A, B, C)], "revision 3 belongs to a write that found"),
+    ],
+)
+def test_only_a_gapless_store_must_use_every_revision(check, records, summary):
+    assert check("mvcc-kv", *WRITES, *records)
+    counterexample = check("mvcc-kv", *WRITES, *records, consistency=GAPLESS).counterexample
+    assert counterexample.anomaly == "skipped revision"
+    assert summary in counterexample.explanation
+
+
+def test_a_write_that_no_client_saw_fills_a_gap_and_the_first_revision_is_free(check):
+    lost = {"f": "put", "key": "a", "value": "w"} | UNKNOWN
+    assert check(
+        "mvcc-kv", *WRITES, lost, DELETE | {"output": 4}, read(4, B, C), consistency=GAPLESS
+    )
+    assert check("mvcc-kv", read(70), consistency=GAPLESS)
 
 
 def test_a_stale_snapshot_is_serializable_but_a_torn_one_is_not(check):
@@ -147,6 +197,7 @@ def test_a_history_without_evidence_is_undecided(check):
         ("mvcc-kv", {"f": "write-many", "value": [["a", 1], ["a", 2]]}, "distinct keys"),
         ("mvcc-kv", read(2, prefix="a"), "members start, end, limit, revision"),
         ("mvcc-kv", read(2, limit=-1), "a limit that is an integer from 0 up, not -1"),
+        ("mvcc-kv", counted("1", A), 'a count that is an integer from 0 up, not "1"'),
         ("watch", watch(revision="2"), 'a revision that is an integer from 0 up, not "2"'),
         ("range-kv", {"f": "range", "value": {"limit": 0}, "output": []}, "from 1 up, not 0"),
         ("watch", watch(A), "a list of batches"),
