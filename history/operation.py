@@ -32,7 +32,9 @@ WITH_ARGUMENT: Final = WRITES | {"cas"}
 TRANSACTION: Final = "txn"
 """The operation whose value is a list of micro-operations, such as `[["r", 9, null], ["w", 9, 1]]`."""
 
-_MICRO_OPERATIONS: Final = ("r", "w", "append", ":r", ":w", ":append")
+_MICRO_OPERATIONS: Final = tuple(
+    colon + name for name in ("r", "w", "append", "rp", "insert", "delete") for colon in ("", ":")
+)
 
 _MICRO_WRITES: Final = {"w": "w", "write": "w", "append": "append"}
 
@@ -57,6 +59,15 @@ def is_log_transaction(value: object) -> bool:
             return True
         case _:
             return False
+
+
+def may_continue_after_info(f: str | None, value: object) -> bool:
+    """Whether a process may be used again after this operation had an unknown outcome.
+
+    Elle and Jepsen's `kafka` checker accept such histories, and the models for them allow for it.
+    """
+    is_assignment = f in ("assign", "subscribe") and isinstance(value, list)
+    return is_assignment or is_transaction(value) or is_log_transaction(value)
 
 
 def conflicting_writes(requested: object, completed: object) -> str | None:

@@ -36,8 +36,8 @@ from gong.history.operation import (
     Outcome,
     cas_output,
     conflicting_writes,
-    is_log_transaction,
     is_transaction,
+    may_continue_after_info,
 )
 
 NEMESIS: Final = "nemesis"
@@ -326,7 +326,7 @@ class Pairing:
             call = call._replace(argument=event.value)
         self._check_writes(call, event, line)
         if isinstance(event, Info):
-            if not (is_transaction(call.argument) or is_log_transaction(call.argument)):
+            if not may_continue_after_info(asked.f, call.argument):
                 self._retired_processes[process] = line
             self._operations[call.slot] = _operation(
                 call, Outcome.UNKNOWN, return_time=time, error=event.error, node=event.node

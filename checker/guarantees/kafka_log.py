@@ -8,11 +8,18 @@ of a transaction become visible when it commits, all of them or none.
 
 from typing import ClassVar, Final
 
+from gong.checker.errors import OperationError
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.kafka.contents import find_duplicates, find_uncommitted, place_messages
 from gong.checker.guarantees.kafka.cycles import Dependencies
 from gong.checker.guarantees.kafka.delivery import find_lost
-from gong.checker.guarantees.kafka.order import check_commits, check_polls, check_sends
+from gong.checker.guarantees.kafka.order import (
+    NONMONOTONIC_POLL,
+    NONMONOTONIC_SEND,
+    check_commits,
+    check_polls,
+    check_sends,
+)
 from gong.checker.guarantees.kafka.reading import OPERATIONS, logs_of
 from gong.checker.guarantees.tally import Tally
 from gong.checker.verdict import Invalid, Undecided, Valid
@@ -50,6 +57,8 @@ class KafkaLog(GuaranteeModel):
             check_commits(log, tally)
             dependencies.add(log, committed)
         dependencies.report_cycles(tally)
+        if logs.contradiction is not None:
+            return _despite(logs.contradiction, tally).verdict(guarantee, len(logs.by_key))
         if not tally.count("polled"):
             tally.cannot_pass(None, "no poll returned a message, so the history proves nothing")
         tally.summarize("Messages", "attempted", "acknowledged", "polled", "lost", "unobserved")
@@ -59,6 +68,22 @@ class KafkaLog(GuaranteeModel):
                 "than once."
             )
         return tally.verdict(guarantee, len(logs.by_key))
+
+
+def _despite(contradiction: str, tally: Tally) -> Tally:
+    """Keep only the offsets that go backwards, which a missing or an extra step cannot explain.
+
+    Raises:
+        OperationError: there are none. Any other verdict would depend on what was really sent.
+    """
+    kept = [name for name in tally.examples if name in (NONMONOTONIC_POLL, NONMONOTONIC_SEND)]
+    if not kept:
+        raise OperationError(contradiction)
+    return Tally(
+        summary=[f"Not checked: anything but the order of the offsets. See {contradiction}."],
+        counts={name: tally.counts[name] for name in kept},
+        examples={name: tally.examples[name] for name in kept},
+    )
 
 
 MODEL: Final = KafkaLog()

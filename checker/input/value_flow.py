@@ -42,7 +42,8 @@ def may_update(operation: Operation) -> bool:
     """Whether the operation could change what other operations return."""
     if is_transaction(operation.value):
         names = ("w", "write", "append", "insert", "delete")
-        return any(_steps(operation.value, *names))
+        steps = filter(None, map(_items, operation.value))
+        return any(str(name).removeprefix(":") in names for name, *_ in steps)
     return operation.f not in _OBSERVERS
 
 

@@ -86,6 +86,8 @@ class Logs:
     """The sends of each operation that has more than one."""
     mixed: set[Row] = field(default_factory=set)
     """The operations that both send and poll."""
+    contradiction: str | None = None
+    """Describes the first `ok` completion that has other steps than its invocation."""
     _witnesses: dict[Row, tuple[Log, int] | None] = field(default_factory=dict)
 
     def __iter__(self) -> Iterator[Log]:

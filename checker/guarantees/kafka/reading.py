@@ -10,7 +10,6 @@ from dataclasses import dataclass, field
 from itertools import zip_longest
 from typing import Final
 
-from gong.checker.errors import OperationError
 from gong.checker.explain.wording.timeline import place
 from gong.checker.guarantees.final_reads import marked
 from gong.checker.guarantees.kafka.logs import Log, Logs, Send
@@ -142,7 +141,9 @@ class _Reader:
     def _assign(self, operation: Row) -> None:
         if operation.outcome is Outcome.FAILED:
             return
-        consumer = _Consumer(is_subscribed=operation.f == "subscribe")
+        old = self._consumers.get(operation.process, _Consumer())
+        # After an assign with unknown outcome, a subscriber may still be subscribed.
+        consumer = _Consumer(is_subscribed=operation.f == "subscribe" or old.is_subscribed)
         if operation.f == "assign" and operation.is_ok:
             if not isinstance(operation.value, list | tuple | set | frozenset | None):
                 raise refusal(operation, "take a list of keys", operation.value)
@@ -150,8 +151,8 @@ class _Reader:
             if operation.index in self._rewinds:
                 consumer = _Consumer(dict.fromkeys(keys, -1), is_final=True)
             else:  # a consumer keeps its position on the keys that it already had
-                old = self._consumers.get(operation.process, consumer).previous
-                consumer = _Consumer({key: old[key] for key in keys if key in old})
+                kept = old.previous
+                consumer = _Consumer({key: kept[key] for key in keys if key in kept})
         self._consumers[operation.process] = consumer
 
     def _transaction(self, operation: Row) -> None:
@@ -170,8 +171,8 @@ class _Reader:
                     results.append(None)
                 case _:
                     raise refusal(operation, _STEPS, step)
-        if operation.is_ok and operation.value is not None:
-            _refuse_other_steps(operation)
+        if operation.is_ok and operation.value is not None and self.logs.contradiction is None:
+            self.logs.contradiction = _contradiction(operation)
         if len(sends) > 1:
             self.logs.transactions[operation] = sends
         if results:
@@ -236,16 +237,17 @@ class _Reader:
             consumer.previous.clear()
 
 
-def _refuse_other_steps(operation: Row) -> None:
-    """Refuse a completion that does more than add results to the steps of its invocation."""
+def _contradiction(operation: Row) -> str | None:
+    """Describe a completion that does more than add results to the steps of its invocation."""
     requested = operation.value if isinstance(operation.value, list) else [operation.value]
     completed = operation.output
-    if len(requested) != len(completed) or not all(map(_completes, completed, requested)):
-        raise OperationError(
-            f"{place(operation.operation)}: {operation.f} was invoked as {show(operation.value)} "
-            f"but completed as {show(completed)}; a completion may only add the offsets of sends "
-            "and the results of polls"
-        )
+    if len(requested) == len(completed) and all(map(_completes, completed, requested)):
+        return None
+    return (
+        f"{place(operation.operation)}: {operation.f} was invoked as {show(operation.value)} "
+        f"but completed as {show(completed)}; a completion may only add the offsets of sends "
+        "and the results of polls"
+    )
 
 
 def _completes(done: Value, step: Value) -> bool:

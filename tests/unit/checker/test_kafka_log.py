@@ -319,6 +319,22 @@ def test_a_process_may_continue_after_a_transaction_with_unknown_outcome(check):
     assert check(txn(0, (1, 0, 10)), txn(1, HALF, outcome="info"), txn(1, HALF))
 
 
+def test_a_consumer_has_no_known_position_after_an_assign_with_unknown_outcome(check):
+    sends = txn(0, (1, 0, 10), (1, 1, 11))
+    first, second, lost = "{1 [[0 10]]}", "{1 [[1 11]]}", op(1, "assign", "[1]", "info")
+    assert check(sends, txn(1, first), lost, txn(1, first), txn(1, second))
+    polls = txn(1, first), txn(1, first), txn(1, second)
+    assert outcome(check(sends, lost, *polls)) == "nonmonotonic poll"
+    assert check(sends, op(1, "subscribe", "[1]"), lost, *polls)
+
+
+def test_offsets_that_go_backwards_are_reported_despite_a_contradicting_completion(check):
+    other = op(0, "send", "[[:send 1 7]]", result="[[:send 1 [2 11]]]")
+    verdict = check(txn(0, (1, 3, 10)), other, final("{1 [[2 7] [3 10]]}", "{}"))
+    assert verdict.findings.counts == {"nonmonotonic send": 1}
+    assert "See line 3: send was invoked as" in verdict.findings.summary[0]
+
+
 @pytest.mark.parametrize(
     "completion",
     [

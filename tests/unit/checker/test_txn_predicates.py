@@ -199,3 +199,13 @@ def test_a_report_draws_predicate_reads_and_the_init():
     ]
     (drawing,) = drawings(certified(SKEW, "serializable").findings.as_json())
     assert all(cell.is_marked for box in drawing.boxes for cell in box.cells)
+
+
+@pytest.mark.parametrize("step", ['["insert", 1, 2]', '["delete", 1]', '["rp", true, []]'])
+def test_a_transaction_without_a_name_may_begin_with_any_micro_operation(step, tmp_path):
+    path = tmp_path / "history.jsonl"
+    events = (
+        f'{{"type": "{kind}", "process": 0, "value": [{step}]}}\n' for kind in ("invoke", "ok")
+    )
+    path.write_text("".join(events))
+    assert [operation.f for operation in load(path).operations] == ["txn"]
