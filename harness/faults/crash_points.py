@@ -13,6 +13,7 @@ from signal import SIGKILL
 from typing import Final
 
 import trio
+from msgspec import UNSET, UnsetType
 
 from gong.harness.cluster.disk.tripwire import follows_metadata
 from gong.harness.faults.control import ClusterControl
@@ -24,6 +25,14 @@ _CRASHES_MAX: Final = 5
 """One crash under load, and the rest in the recoveries that follow it."""
 _SLOW_RECOVERY_S: Final = 2.0
 """Nodes that have been down for this long are not crashed again. A minority gets twice as long."""
+_RELAPSE_SHARE: Final = 1 / 3
+"""The share of the recoveries after which the nodes crash again, once they have written a little.
+That shows a recovery that appends to a torn log, or that leaves its records to be replayed again."""
+_RELAPSE_CHANGES: Final = (2, 4, 8, 16)
+"""How many changes and syncs each node makes between its recovery and such a crash."""
+_RELAPSE_WAIT_S: Final = 2.0
+_RELAPSE_HASTE: Final = 100.0
+"""Such a crash spares the tried points only for a moment."""
 _IDLE_S: Final = 1.0
 """Among other faults, this one gives up its turn if no node has touched a file for this long."""
 _FEW_POINTS: Final = 4
@@ -39,7 +48,7 @@ _NO_WRITES: Final = "gong saw no file operations under node.data; store the serv
 
 
 class CrashPoints(Fault):
-    """Kills nodes or cuts their power at a crash point, preferring rare and untried ones."""
+    """Kills nodes or cuts their power at a crash point, preferring those that are untried."""
 
     needs = (Need.KILL, Need.DISK)
     # A node that catches up after another fault has crash points of its own.
@@ -62,7 +71,9 @@ class CrashPoints(Fault):
         self._stored = (cluster.planned.crashes or ()) if cluster.planned else ()
         self._done: list[Crash] = []
         self._may_crash = True
-        self._spared_in_recovery: list[str] = []
+        self._spared_in_recovery: list[str] | None = None
+        """None unless the nodes are recovering."""
+        self._changes_since_recovery: int | UnsetType = UNSET
         nodes, point = cluster.colocated(*cluster.targets or cluster.nodes), None
         wait_s = (cluster.planned and cluster.planned.wait_s) or None
         await self._learn()
@@ -82,7 +93,7 @@ class CrashPoints(Fault):
                     nodes, may_yield=bool(wait_s and not self._stored)
                 )
             while point is not None and (nodes := await self._crash(point, nodes)):
-                point = await self._recover(nodes)
+                point = await self._recover(nodes) or await self._relapse(nodes)
         finally:
             with trio.CancelScope(shield=True):  # a server that is held cannot even be killed
                 await self._aim(self._disks, ())
@@ -116,14 +127,20 @@ class CrashPoints(Fault):
         if reached := {n: point for n in nodes if (point := await self._disks[n].reached())}:
             await self._learn()
             # A disk also stops at a point that it has not seen before, which may not qualify.
-            spared = [] if self._stored or self._done else self._coverage.spared(waited_s)
+            is_exact = self._stored or self._spared_in_recovery is not None
+            spared = [] if is_exact else self._coverage.spared(waited_s)
             if wanted := {node: point for node, point in reached.items() if point not in spared}:
                 return wanted
         done, coverage = len(self._done), self._coverage
         if self._stored:
-            await self._aim(nodes, [crash.point for crash in self._stored[done : done + 1]])
+            is_recovering = self._spared_in_recovery is not None
+            due = self._stored[done : done + 1]
+            await self._aim(
+                nodes, [c.point for c in due if not (is_recovering and c.changes_since_recovery)]
+            )
         elif self._may_crash and trio.current_time() < self._cluster.deadline:
-            spared = self._spared_in_recovery if done else coverage.spared(waited_s)
+            in_recovery = self._spared_in_recovery
+            spared = coverage.spared(waited_s) if in_recovery is None else in_recovery
             await self._aim(nodes, spared, is_inverted=True)
         return {}
 
@@ -138,13 +155,14 @@ class CrashPoints(Fault):
         if self._stored:
             return self._stored[len(self._done)]
         # A power cut may undo a change to a name, so a kill shows more there.
-        cuts_power = (self._coverage.tried[point] + follows_metadata(point)) % 2 == 0
+        cuts_power = (self._coverage.tries(point) + follows_metadata(point)) % 2 == 0
         cuts_power &= self.cuts_power
         return Crash(
             point=point,
             how="power cut" if cuts_power else "kill",
             together=not self._coverage.tried[point] or self._random.random() < 0.5,
             seed=self._random.choice([None, self._random.getrandbits(32)]) if cuts_power else None,
+            changes_since_recovery=self._changes_since_recovery,
         )
 
     async def _gather(self, crash: Crash, nodes: Sequence[int]) -> list[int]:
@@ -199,7 +217,7 @@ class CrashPoints(Fault):
 
     async def _recover(self, nodes: Sequence[int]) -> str | None:
         """Start the nodes. Return the next point if one reaches it before all are healthy."""
-        point = None
+        point, self._changes_since_recovery = None, UNSET
 
         async def watch() -> None:
             nonlocal point
@@ -220,6 +238,34 @@ class CrashPoints(Fault):
             self._coverage.unrecovered = ""
             starting.cancel_scope.cancel()
         return point
+
+    async def _relapse(self, nodes: Sequence[int]) -> str | None:
+        """Sometimes let recovered nodes make a few changes, and return the point that follows."""
+        if self._stored:
+            due = self._stored[len(self._done) :]
+            changes = due[0].changes_since_recovery if due else UNSET
+        else:
+            is_first = not any(crash.changes_since_recovery for crash in self._done)
+            is_wanted = is_first and self._random.random() < _RELAPSE_SHARE
+            changes = self._random.choice(_RELAPSE_CHANGES) if is_wanted else UNSET
+        if not changes:
+            return None
+        await self._aim(nodes, ())
+        for node in nodes:
+            await self._disks[node].note_recovered()
+        self._changes_since_recovery, self._haste = changes, _RELAPSE_HASTE
+        self._may_crash, self._spared_in_recovery = True, None
+        limit_s = _REPLAY_WAIT_S if self._stored else _RELAPSE_WAIT_S
+        with trio.move_on_at(min(self._cluster.deadline, trio.current_time() + limit_s)):
+            wanted = await self._changes(nodes) + changes * len(nodes)
+            while await self._changes(nodes) < wanted:  # noqa: ASYNC110 - the disks only count
+                await trio.sleep(_LOOK_AGAIN_S)
+            return await self._wait_for_point(nodes)
+        return None
+
+    async def _changes(self, nodes: Sequence[int]) -> int:
+        """Return the number of changes and syncs that these nodes have made so far."""
+        return sum([(await self._disks[node].crash_points()).total() for node in nodes])
 
 
 class KillPoints(CrashPoints):

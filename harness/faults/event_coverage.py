@@ -1,11 +1,11 @@
 """The events that a run has seen and tried, and which of them to try next."""
 
-from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from random import Random
 from typing import Any, Final
 
+from gong.harness.faults.point_coverage import PointCoverage
 from gong.harness.plurals import count_of
 
 _WANTED_SHARE: Final = 1 / 3
@@ -16,11 +16,10 @@ _COMMON: Final = 30
 
 
 @dataclass(slots=True)
-class EventCoverage:
+class EventCoverage(PointCoverage):
     """The events of all nodes, by their signatures."""
 
-    seen: Counter[str] = field(default_factory=Counter)
-    tried: Counter[str] = field(default_factory=Counter)
+    kind = "event"
     log_offsets: dict[int, int] = field(default_factory=dict)
     """How far each node's log has been counted."""
 
@@ -29,12 +28,12 @@ class EventCoverage:
 
         Some of the rare events that have been tried least qualify at once. The others follow.
         """
-        salt, tries = random.random(), [self.tried[signature] for signature in self.seen] or [0]
+        salt, tries = random.random(), [self.tries(signature) for signature in self.seen] or [0]
         least = min(tries)
         share = max(_WANTED_SHARE, _CHOICES_MIN / tries.count(least))
 
         def is_wanted(signature: str, waited: float) -> bool:
-            if self.tried[signature] > least:
+            if self.tries(signature) > least:
                 return waited >= 0.9
             if self.seen[signature] >= _COMMON:
                 return waited >= 0.8

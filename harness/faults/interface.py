@@ -17,6 +17,7 @@ from gong.harness.cluster.network.interface import Network
 from gong.harness.faults.crash_coverage import CrashCoverage
 from gong.harness.faults.event_coverage import EventCoverage
 from gong.harness.faults.plan import Crash, FaultTimes, PlannedFault
+from gong.harness.faults.point_coverage import PointCoverage
 from gong.harness.faults.traits import Traits
 from gong.history import Recorder
 from gong.old_members import with_old_members
@@ -60,6 +61,11 @@ class FaultStats:
     """The planned faults that were injected, in the order of their ends."""
     traits: dict[str, Traits | type[Traits]] = field(default_factory=dict)
     """What each injected fault declares."""
+
+    @property
+    def points(self) -> tuple[PointCoverage, ...]:
+        """The coverage of each kind of point at which faults are aimed."""
+        return self.crash_points, self.events
 
     def count(self, fault: str) -> None:
         """Count one injection of this fault."""

@@ -22,9 +22,13 @@ class Crash(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """Whether all nodes that reach the point at about the same time crash, or only one."""
     seed: int | None = None
     """Chooses the unsynced data that survives a power cut. With None, all of it is lost."""
+    changes_since_recovery: Annotated[int, Meta(ge=1)] | UnsetType = UNSET
+    """If the crash closely follows a complete recovery, the least number of changes in between."""
 
     def __str__(self) -> str:
-        return f"{self.how} {self.point}"
+        return f"{self.how} {self.point}" + (
+            ", soon after a recovery" if self.changes_since_recovery else ""
+        )
 
 
 class PlannedFault(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):

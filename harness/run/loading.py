@@ -13,7 +13,7 @@ from gong.harness.run.changes import filtering_requests
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.workloads import Gate, Load, Played, Request, Worker, Workload, play, stagger
 from gong.harness.workloads.per_client import READS
-from gong.harness.workloads.write_once import VALUE_BYTES, positions, value_of, with_writes
+from gong.harness.workloads.write_once import VALUE_BYTES, positions, with_writes, writes_of
 from gong.history import MISMATCH, Fail, Info, Ok, Response
 
 _FAR_KEY: Final = 10**8
@@ -93,11 +93,12 @@ class Loading:
         keys, limit = self._write_once_keys(workload)[:-1], self._value_bytes_max
         if not keys or limit is None:
             return load
-        read, write = workload.operations[:2]
+        read = workload.operations[0]
         sizes = Random(f"sizes {options.seed}").choices(VALUE_BYTES, k=len(keys))
         writes = [
-            (position, Request(write, keys[n], value_of(n + 1, min(sizes[n], limit))))
+            (position, write)
             for n, position in enumerate(positions(len(keys), options.time_limit_s, self._rate))
+            for write in writes_of(keys[n], n + 1, min(sizes[n], limit), workload.operations)
         ]
         return with_writes(
             load, writes, read=read, clients=options.clients, recoveries=stats.restarts_s.__len__

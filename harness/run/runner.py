@@ -57,6 +57,8 @@ async def run_cluster(
     """
     observed = Observed(fault_stats=progress.fault_stats, streaming=progress.streaming)
     options = run.options
+    for points in observed.fault_stats.points:
+        points.remember(options.already_tried)
     directory.write_plan(_faults_of(run, directory))
     header = {
         "workload": options.workload,

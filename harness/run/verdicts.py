@@ -144,6 +144,7 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         events=stats.events.as_json(),
         satisfied=satisfied,
         unsatisfied=unsatisfied,
+        tried=[name for points in stats.points for name in points.tried_names()],
         kills=stats.kills,
         slowest_election_s=round(max(elections), 3) if elections else None,
         served_share=round(max(0.0, 1 - outages.total_s / load_s), 3)

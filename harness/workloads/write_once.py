@@ -4,7 +4,7 @@ The writes depend on the number of requests that a client has sent, and not on t
 seed fixes them.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from random import Random
 from string import ascii_uppercase
@@ -50,9 +50,25 @@ def value_of(number: int, size: int) -> str:
     return value + "".join(Random(number).choices(ascii_uppercase, k=size - len(value)))
 
 
+def writes_of(key: str, number: int, size: int, operations: Sequence[str]) -> list[Request]:
+    """Return the requests that give the key with this number its only value.
+
+    A `put` that a recovery replays twice changes nothing, so every other key gets requests that are
+    not idempotent, if the workload has any. The second of `operations` is the plain write.
+    """
+    value = value_of(number, size)
+    if number % 2 and "append" in operations:
+        return [Request("append", key, value)]
+    if number % 4 == 1 and "cas" in operations:
+        # The first request finds no value and fails. If it is replayed, it succeeds.
+        short = value_of(number, 0)
+        return [Request("cas", key, (short, f"{short}0")), Request("cas", key, (None, short))]
+    return [Request(operations[1], key, value)]
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WriteOnce(Around):
-    """Adds one write of each of some new keys to a load, and reads of them after each recovery."""
+    """Adds the writes of some new keys to a load, and reads of them after each recovery."""
 
     read: str
     """The name of the read operation."""
@@ -110,13 +126,20 @@ def with_writes(
     clients: int,
     recoveries: Callable[[], int],
 ) -> Load:
-    """Divide writes, each with its entry of `positions`, among the first `clients` clients."""
-    due = tuple((position / clients, write) for position, write in writes)
+    """Divide writes, each with its entry of `positions`, among the first `clients` clients.
+
+    The writes of one key go to the same client, so that they are sent in their order.
+    """
+    keys = dict.fromkeys(write.key for _, write in writes)
+    owners = {key: number % clients for number, key in enumerate(keys)}
     return WriteOnce(
         load,
         read=read,
-        writes=tuple(due[client::clients] for client in range(clients)),
+        writes=tuple(
+            tuple((at / clients, write) for at, write in writes if owners[write.key] == client)
+            for client in range(clients)
+        ),
         sent=(0,) * clients,
-        keys=frozenset(write.key for _, write in writes),
+        keys=frozenset(keys),
         recoveries=recoveries,
     )

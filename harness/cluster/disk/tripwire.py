@@ -34,7 +34,9 @@ def uneventful(points: Collection[str]) -> set[str]:
     They follow the sync of a file, or a change to a temporary file that is yet to be renamed, or
     they lie between two writes to one file.
     """
-    previous = {point: point.split("`")[1].partition(" ")[::2] for point in points}
+    previous = {
+        point: point.partition("`")[2].split("`")[0].partition(" ")[::2] for point in points
+    }
     files = {path for operation, path in previous.values() if operation == "write"}
     renames = [paths.split(" ") for operation, paths in previous.values() if operation == "rename"]
     temporary = {paths[0] for paths in renames} - {paths[-1] for paths in renames}

@@ -96,7 +96,7 @@ def _readbacks(history: History) -> Iterator[_Readback]:
             reads.append(operation)
     for read in reads:
         match writes[read.key]:
-            case [write] if write.f in {"put", "write"} and write.outcome is Outcome.OK:
+            case [write] if write.f in {"put", "write", "append"} and write.outcome is Outcome.OK:
                 if _end(write) < read.call_time:
                     yield _Readback(write, read)
             case _:

@@ -43,19 +43,29 @@ def after(operation):
     return f"after `{operation}` and before `fsync log`"
 
 
-def test_rare_points_qualify_before_common_ones_and_tried_ones_last():
-    rare, common, tried = map(after, ("remove a", "write log", "remove b"))
-    coverage = CrashCoverage(Counter({rare: 2, common: 500, tried: 2}), Counter({tried: 2}))
-    assert [coverage.spared(s) for s in (0.1, 4.5, 9)] == [[common, tried], [tried], []]
+def test_untried_points_qualify_at_once_and_the_most_worn_ones_last():
+    rare, common, once, twice = map(after, ("remove a", "write log", "remove b", "remove c"))
+    seen = Counter({rare: 2, common: 500, once: 2, twice: 2})
+    coverage = CrashCoverage(seen, Counter({once: 1, twice: 2}))
+    assert [coverage.spared(s) for s in (0, 5, 9.5)] == [[once, twice], [once, twice], []]
+    coverage.tried.update([rare, common])
+    assert [coverage.spared(s) for s in (4.4, 6)] == [[common, twice], []]
 
 
-def test_a_point_that_recoveries_have_too_is_spared_under_load_at_first():
-    roll = after("create log")
-    coverage = CrashCoverage(Counter([f"{roll} during recovery", after("remove log")]))
-    assert [coverage.spared(s) for s in (0, 5)] == [[roll], []]
+def test_points_that_show_a_recovery_nothing_new_wait_only_for_untried_ones_that_do():
+    points = [*map(after, ["create a", "write a", "fsync log", "rename a b", "write log"])]
+    coverage = CrashCoverage(Counter(points))
+    assert [coverage.spared(s) for s in (0, 5)] == [points[:3], []]
+    coverage.tried.update(points[3:])
+    assert coverage.spared(0) == points[3:]
 
 
-def test_points_that_show_a_recovery_nothing_new_are_spared_at_first():
-    steps = ["create a", "write a", "fsync log", "rename a b", "fsync .", "write log"]
-    coverage = CrashCoverage(Counter(map(after, steps)))
-    assert [coverage.spared(s) for s in (0, 5)] == [[*map(after, steps[:3])], []]
+def test_a_run_spares_what_earlier_runs_have_tried_even_before_it_sees_it():
+    old, new = after("remove a"), after("remove b")
+    recovery = [f"{after(f'remove {name}')} during recovery" for name in "abcdef"]
+    first = CrashCoverage(tried=Counter([old, old, *recovery[:2]]))
+    second = CrashCoverage(Counter([new, *recovery]))
+    second.remember([*first.tried_names(), f"event: {new}"])
+    assert (second.tries(old), second.tries(new), second.tried_names()) == (2, 0, [])
+    assert old in second.spared(0)
+    assert second.spared_in_recovery(Random(1)) == [new, *recovery[:2], old]

@@ -11,7 +11,7 @@ from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.workloads import Request, find_workload
 from gong.harness.workloads.load import Answered, Context
 from gong.harness.workloads.per_client import seeded
-from gong.harness.workloads.write_once import with_writes
+from gong.harness.workloads.write_once import with_writes, writes_of
 from gong.history import Ok, load
 
 
@@ -57,6 +57,25 @@ def test_each_key_is_written_once_and_read_after_each_recovery():
     sent = requests(timing=1, recovers_every=200)
     for number in range(2, 22):
         assert [each.f for each in sent if each.key == f"k{number}"] == ["write", "read", "read"]
+
+
+@pytest.mark.parametrize("operations", [("get", "put", "append"), ("read", "write", "cas")])
+def test_some_keys_show_a_log_that_is_replayed_twice(operations):
+    def replayed(log):
+        values = {}
+        for request in log:
+            old = values.get(request.key)
+            if request.f == "append":
+                values[request.key] = (old or "") + request.value
+            elif request.f != "cas":
+                values[request.key] = request.value
+            elif request.value[0] == old:
+                values[request.key] = request.value[1]
+        return values
+
+    log = [write for n in range(8) for write in writes_of(f"k{n}", n, 100, operations)]
+    assert len(replayed(log)) == 8
+    assert replayed(log * 2) != replayed(log)
 
 
 def test_timing_does_not_change_the_requests_of_a_client():
