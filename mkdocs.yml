@@ -45,6 +45,7 @@ nav:
   - How-to guides:
       - Testing a system:
           - writing-tests.md
+          - applications.md
           - faults.md
           - disk-faults.md
           - crash-points.md

@@ -4,13 +4,17 @@
 < rows, tag, ready                  the tag says how many rows it changed: `UPDATE 1`
 """
 
+import json
 from collections.abc import Sequence
 from struct import pack, unpack
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from gong.harness.adapters.connection import Connection, Declined
 
 _VERSION: Final = 3 << 16
+_BOOLEAN: Final = 16
+_LIKE_JSON: Final = (20, 21, 23, 114, 700, 701, 1700, 3802)
+"""The identifiers of the types whose text is JSON: the numbers, json and jsonb."""
 _UNKNOWN_AFTER: Final = ("08", "40003", "58", "XX")
 """Prefixes of the error codes that leave open whether the transaction was committed: connection
 exceptions, "statement completion unknown", system errors and internal errors."""
@@ -21,6 +25,8 @@ class Result(NamedTuple):
 
     rows: Sequence[Sequence[str | None]]
     tag: str
+    types: Sequence[int] = ()
+    """The type of each column, if the statement was described."""
 
     @property
     def changed(self) -> int:
@@ -40,15 +46,25 @@ class Session:
 
         After errors other than Unreachable and Declined, it may have committed.
         """
+        self._send(statement, parameters, b"")
+        return self._result(self._connection)
+
+    def query(self, statement: str, *parameters: str) -> list[list[Any]]:
+        """Like `run`, but return the rows with numbers, booleans and JSON decoded."""
+        self._send(statement, parameters, _message(b"D", b"P\0"))
+        result = self._result(self._connection)
+        return [[*map(_decoded, row, result.types)] for row in result.rows]
+
+    def _send(self, statement: str, parameters: Sequence[str], describe: bytes) -> None:
         self._connection.open()
         bound = b"".join(pack("!i", len(each.encode())) + each.encode() for each in parameters)
         self._connection.send(
             _message(b"P", b"\0" + statement.encode() + b"\0" + pack("!h", 0))
             + _message(b"B", b"\0\0" + pack("!hh", 0, len(parameters)) + bound + pack("!h", 0))
+            + describe
             + _message(b"E", b"\0" + pack("!i", 0))
             + _message(b"S", b"")
         )
-        return self._result(self._connection)
 
     def close(self) -> None:
         """End the connection."""
@@ -64,13 +80,15 @@ class Session:
     def _result(connection: Connection) -> Result:
         """Read messages up to ReadyForQuery."""
         rows: list[Sequence[str | None]] = []
-        tag, error = "", None
+        tag, error, types = "", None, list[int]()
         while True:
             kind = connection.exactly(1)
             body = connection.exactly(unpack("!i", connection.exactly(4))[0] - 4)
             match kind:
                 case b"D":
                     rows.append(_row(body))
+                case b"T":
+                    types = _types(body)
                 case b"C":
                     tag = body[:-1].decode()
                 case b"E":
@@ -83,7 +101,7 @@ class Session:
                 case b"Z":
                     if error is not None:
                         raise error
-                    return Result(rows, tag)
+                    return Result(rows, tag, types)
                 case _:
                     pass  # notices, parameter status, ParseComplete and BindComplete
 
@@ -101,6 +119,23 @@ def _row(body: bytes) -> Sequence[str | None]:
         row.append(None if size < 0 else body[at : at + size].decode())
         at += max(0, size)
     return row
+
+
+def _types(body: bytes) -> list[int]:
+    """Return the types in a RowDescription, where 18 bytes follow the name of each column."""
+    types, at = [], 2
+    while at < len(body):
+        at = body.index(b"\0", at) + 19
+        types.append(unpack("!i", body[at - 12 : at - 8])[0])
+    return types
+
+
+def _decoded(text: str | None, kind: int) -> object:
+    if text is None or text in ("NaN", "Infinity", "-Infinity"):
+        return text
+    if kind == _BOOLEAN:
+        return text == "t"
+    return json.loads(text) if kind in _LIKE_JSON else text
 
 
 def _error(body: bytes) -> Exception:

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterable, Iterator
 from functools import cache
 from inspect import isclass, isfunction, ismodule
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from gong.harness.cluster.interface import System
 
@@ -34,6 +34,11 @@ def uses_asyncio(owner: object, method: object = None) -> bool:
     return "asyncio" in packages and "trio" not in packages
 
 
+def library_of(client: type) -> Literal["asyncio", "trio"]:
+    """Return the library of a client's async methods, if its adapter is not the user's own class."""
+    return "asyncio" if _imports_asyncio(client, object) else "trio"
+
+
 def needs_asyncio(error: BaseException) -> bool:
     """Return whether the error was raised because asyncio code ran outside an asyncio loop."""
     return isinstance(error, RuntimeError | TypeError) and any(
@@ -42,12 +47,13 @@ def needs_asyncio(error: BaseException) -> bool:
 
 
 @cache
-def _imports_asyncio(adapter: type) -> bool:
+def _imports_asyncio(adapter: type, root: type = System) -> bool:
     # The module of an adapter's file may not be in sys.modules, but its functions refer to it.
     namespaces = [
         member.__globals__
         for base in adapter.__mro__
-        if base is not System and issubclass(base, System)
+        if base is not root and issubclass(base, root)
+        if root is System or not base.__module__.startswith("gong.")
         for member in vars(base).values()
         if isfunction(member)
     ]

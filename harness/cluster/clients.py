@@ -84,6 +84,12 @@ class Client:
         self.threads: Final = trio.CapacityLimiter(HUNG_MAX)
         self._session: Session | None = None
 
+    def with_recorder(self, recorder: Recorder) -> "Client":
+        """Return a new client of the same node whose operations go to another recorder."""
+        return Client(
+            self.system, self.node, recorder, number=self.process, concurrency=self._concurrency
+        )
+
     async def perform(self, request: Request) -> Response:
         """Perform one operation and record it."""
         call, began = _Call(self, request), trio.current_time()
@@ -168,6 +174,7 @@ class _Call:
             self._fail(error, is_connected=False)
             return
         try:
+            session.begin_operation()
             method = getattr(session.made, self._request.method or self._request.f)
             if iscoroutinefunction(method):
                 await session.on_loop(partial(self._await, method))

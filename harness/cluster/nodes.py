@@ -32,6 +32,7 @@ from gong.harness.cluster.network.namespaces import Namespaces
 from gong.harness.cluster.network.ports import free_ports
 from gong.harness.cluster.network.routed import RoutedProxies
 from gong.harness.cluster.network.traffic import traffic_of
+from gong.harness.cluster.roles import has_port, layout_of, start_order
 from gong.harness.cluster.run_keys import new_run_id
 from gong.harness.cluster.servers import Launch, LocalServer, Server, launch_of, prepare
 from gong.harness.cluster.session import Session
@@ -43,6 +44,10 @@ _ANSWER_TIMEOUT_S: Final = 3.0
 """The time limit for one call of `is_healthy` or `leads`."""
 _RESET_TIMEOUT_S: Final = 0.5
 """How long a relay may take to find out that its port is closed."""
+_LINKS_OPEN_S: Final = 0.15
+"""How long a proxy may take to find out that its port is open."""
+_WORKER_START_S: Final = 1.5
+"""A node without a port counts as started when it has run for this long."""
 
 
 class SystemCluster(Supervisor):
@@ -60,6 +65,7 @@ class SystemCluster(Supervisor):
         self.logs = logs
         self.ports: Mapping[tuple[int, str], int] = {}
         """The ports allocated so far, by node number and port name."""
+        self._nursery, self._restarting = nursery, trio.CancelScope()
         self._upgraded: set[int] = set()
         self._hooks: list[Hooks] = []
         servers: list[Server]
@@ -83,7 +89,10 @@ class SystemCluster(Supervisor):
         self.network = network
         self.places = tuple(nodes)
         self.client_places: tuple[Node, ...] = tuple(
-            replace(_as_seen(node, CLIENTS, network), group=lambda: self.client_places)
+            replace(
+                _as_seen(node, CLIENTS, network) if has_port(system, node.number) else node,
+                group=lambda: self.client_places,
+            )
             for node in nodes
         )
         """The nodes as clients reach them, over links that faults can cut. Their `others` use these
@@ -136,12 +145,31 @@ class SystemCluster(Supervisor):
     async def start_all(self) -> None:
         """Prepare and start all nodes, and wait until each is healthy; raises StartError."""
         system = self.system
-        for nodes in [(node,) for node in self.places] if system.start_in_order else [self.places]:
-            for node in nodes:
+        layout = layout_of(system)
+        for nodes in start_order(system, self.nodes):
+            for node in (self.places[number - 1] for number in nodes):
                 node.data.mkdir(parents=True, exist_ok=True)
                 await prepare(system, system.set_up, node)
-            await self.start(*(node.number for node in nodes))
+            await self.start(*nodes)
+            if layout is not None:
+                await trio.sleep(_LINKS_OPEN_S)
+        if workers := [node for node in self.nodes if not has_port(system, node)]:
+            await trio.sleep(_WORKER_START_S)
+            await self.start(*workers)  # this reports those that have exited
         await prepare(system, system.begin, self.places)
+        if layout is not None:
+            restarted = [node for node in self.nodes if layout.role_of(node) in layout.restarted]
+            await self._nursery.start(self._restart_during_run, restarted)
+
+    async def _restart_during_run(
+        self, nodes: Sequence[int], task_status: trio.TaskStatus[None]
+    ) -> None:
+        with self._restarting:
+            async with trio.open_nursery() as restarting:
+                for node in nodes:
+                    self._members[node].is_restarted = True
+                    restarting.start_soon(self.restart_after_exits, node)
+                task_status.started()
 
     async def _describe(self, node: Node, *, is_first: bool) -> Launch:
         joins = self._members[node.number].is_joining
@@ -290,6 +318,8 @@ class SystemCluster(Supervisor):
         """Ask the adapter whether the node is healthy, whatever gong has done to it."""
         if self._hooks and not self.system.implements("is_healthy"):
             return await self._says(self._can_connect, node)
+        if layout_of(self.system) and self._members[node].server.exit_status() is not None:
+            return False  # it is about to be restarted
         return await self._says(self.system.is_healthy, node)
 
     async def claims_to_lead(self, node: int) -> bool:
@@ -306,6 +336,8 @@ class SystemCluster(Supervisor):
 
     def _is_in_reach(self, node: Node) -> bool:
         """Return whether clients can reach the node too: a link opens shortly after its port."""
+        if not has_port(self.system, node.number):
+            return True
         seen = self.client_places[node.number - 1]
         there, here = (node.host, node.port()), (seen.host, seen.port())
         return there == here or not listens(*there) or listens(*here)
@@ -378,7 +410,8 @@ class SystemCluster(Supervisor):
         why = wrong_address(server.processes(), place.host, self._ports_of(place))
         if isinstance(server, RemoteServer) and not await ask(listens, place.host, place.port()):
             why = await server.why_unreachable()
-        if not why and not self._hooks and not self.system.implements("is_healthy"):
+        is_probed = layout_of(self.system) or not self.system.implements("is_healthy")
+        if not why and not self._hooks and is_probed and not self._last_errors.get(node):
             why = f"gong cannot connect to {place.address()}"
         return "; ".join(filter(None, (why, self._last_errors.get(node))))
 
@@ -386,6 +419,9 @@ class SystemCluster(Supervisor):
         """End the servers that gong started, and undo the faults on those that it did not."""
         if isinstance(self.network, HookedNetwork):
             self.network.forget()  # closing a server heals its partitions
+        self._restarting.cancel()
+        if layout_of(self.system):
+            await self._wait_launches()
         await super().stop()
 
 
@@ -431,6 +467,8 @@ async def open_system(
         return cluster.version(number)
 
     run_id = new_run_id()
+    if layout := layout_of(system):
+        names = layout.names
     for number in range(1, (nodes or system.nodes) + 1):
         node_name = names[number - 1] if names else f"n{number}"
         places.append(

@@ -123,7 +123,7 @@ async def launch_of(system: System, node: Node, *, is_first: bool, joins: bool =
     """Ask the adapter how to start the node's server; raises StartError."""
     command = await command_of(system, node, is_first=is_first, joins=joins)
     given = await prepare(system, system.environment, node)
-    environment = {**_environment(), **{str(k): str(v) for k, v in given.items()}}
+    environment = {**inherited_environment(), **{str(k): str(v) for k, v in given.items()}}
     return Launch(command, environment, node.data, await ask(system.streams, node) or ())
 
 
@@ -246,7 +246,7 @@ class LocalServer:
             self._keeper = None
 
 
-def _environment() -> dict[str, str]:
+def inherited_environment() -> dict[str, str]:
     """Return the environment that servers inherit. Of Python's settings, it has only the path.
 
     With PYTHONUNBUFFERED, for example, a correct node can lose output when it is paused.

@@ -25,6 +25,13 @@ CLOSE_TIMEOUT_S: Final = 1.0
 _ABSENT: Final = object()
 
 
+class TracksOperations:
+    """The base class of clients that must know where one operation ends and the next begins."""
+
+    def _begin_operation(self) -> None:
+        """Forget the previous operation."""
+
+
 class Session:
     """One client of an adapter. A session is opened once, and its owner must close it."""
 
@@ -66,6 +73,11 @@ class Session:
             if not needs_asyncio(error):
                 raise
             await self.on_loop(create_on_loop)
+
+    def begin_operation(self) -> None:
+        """Tell the client that the next call is a new operation, if it wants to know."""
+        if isinstance(self.made, TracksOperations):
+            self.made._begin_operation()  # noqa: SLF001 - a public method would be an operation
 
     def methods(self) -> set[str]:
         """Return the names of the client's public methods."""

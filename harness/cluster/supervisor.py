@@ -18,9 +18,12 @@ import trio
 from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.servers import LocalServer, Server
 from gong.harness.errors import StartError
+from gong.harness.plurals import times
 from gong.node.runtime.nursery import bare_errors
 
 LOOK_AGAIN_S: Final = 0.05
+_RESTART_S: Final = (0.5, 10.0)
+"""The bounds on the delay before a restart, which doubles while a server keeps exiting at once."""
 _SIGNALS: Final = {-each: f" ({each.name})" for each in Signals}
 _CRASHES: Final = {-Signals[name] for name in ("SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV")}
 """Exit statuses that a removal does not excuse."""
@@ -42,6 +45,8 @@ class Member:
     ends: int = 0
     """The number of times that gong has ended the server."""
     may_exit: bool = False
+    is_restarted: bool = False
+    """Whether `restart_after_exits` runs for the node, so that an exit is no failure."""
     is_removed: bool = False
     """Whether the cluster was asked to remove the node, which allows its server to exit."""
     is_joining: bool = False
@@ -58,6 +63,8 @@ class Supervisor(ABC):
         self._launching = trio.Lock()
         self.unexpected_ends: list[str] = []
         """Descriptions of servers that exited without being told to."""
+        self._restarts: dict[str, list[str]] = {}
+        """For each node that was restarted after exits of its own, what it had logged."""
 
     def is_up(self, node: int) -> bool:
         """Return whether the node's server is running. It may still be starting, or be paused."""
@@ -102,11 +109,13 @@ class Supervisor(ABC):
     async def _wait_ready(self, node: int, grace_s: float = 0.0) -> None:
         member, limit_s = self._members[node], self._start_timeout_s + grace_s
         with trio.move_on_after(limit_s):
-            while member.is_up and member.server.exit_status() is None:
+            while member.is_up and (member.is_restarted or member.server.exit_status() is None):
                 if await self._is_ready(node):
                     return
                 await trio.sleep(LOOK_AGAIN_S)
             raise StartError(f"{member.name} did not start: {member.server.last_words()}")
+        if member.is_restarted:
+            return  # another fault may keep it from starting, so only healing sets a limit
         why = f" ({reason})" if (reason := await self._why_not_ready(node)) else ""
         raise StartError(
             f"{member.name} was not healthy within {limit_s:.0f} s{why}: "
@@ -120,6 +129,50 @@ class Supervisor(ABC):
     async def _why_not_ready(self, node: int) -> str:
         del node
         return ""
+
+    async def restart_after_exits(self, node: int) -> None:
+        """Start the node again whenever it exits by itself, as a process manager does."""
+        member, delay_s, started = self._members[node], _RESTART_S[0], trio.current_time()
+        while True:
+            await trio.sleep(_RESTART_S[0])
+            if not member.is_up or (status := member.server.exit_status()) is None:
+                continue
+            said, ends = f"status {status}{_SIGNALS.get(status, '')}", member.ends
+            self._restarts.setdefault(member.name, []).append(
+                f"{said}: {member.server.last_words()}"
+            )
+            is_loop = trio.current_time() - started < _RESTART_S[1]
+            await trio.sleep(
+                delay_s := min(2 * delay_s, _RESTART_S[1]) if is_loop else _RESTART_S[0]
+            )
+            async with self._launching:
+                if self.is_up(node) and member.ends == ends:
+                    await self._relaunch(member)
+            started = trio.current_time()
+
+    async def _relaunch(self, member: Member) -> None:
+        try:
+            await member.server.launch(is_first=False)
+        except StartError as error:
+            member.is_up = False
+            self.unexpected_ends.append(str(error))
+        if not member.is_up:  # a fault may have hit the node meanwhile
+            member.server.kill()
+        elif member.is_paused:
+            member.server.pause()
+
+    async def _wait_launches(self) -> None:
+        """Wait until no server is being launched."""
+        async with self._launching:
+            pass
+
+    def restart_notes(self) -> list[str]:
+        """Describe the exits after which `restart_after_exits` has stepped in."""
+        return [
+            f"{name} exited by itself {times(len(exits))}, and gong restarted it as a process "
+            f"manager would. The first exit had {exits[0]}"
+            for name, exits in self._restarts.items()
+        ]
 
     def kill(self, node: int) -> None:
         """End all processes of the node, as a crash would."""
@@ -187,6 +240,8 @@ class Supervisor(ABC):
             self._check_alive(member)
 
     def _check_alive(self, member: Member) -> None:
+        if member.is_restarted:
+            return
         if member.is_up and (status := member.server.exit_status()) is not None:
             member.is_up = member.is_paused = False
             if not member.may_exit and not (member.is_removed and status not in _CRASHES):

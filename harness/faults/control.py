@@ -2,6 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from sys import maxsize
 from typing import Any, Final
@@ -15,6 +16,7 @@ from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.network.interface import Ability, Network, hits_of
 from gong.harness.cluster.network.partitions import apart, cut_links
 from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.cluster.roles import layout_of
 from gong.harness.cluster.session import Session
 from gong.harness.faults.events import Events
 from gong.harness.faults.interface import ActiveFault, Target
@@ -64,6 +66,7 @@ class ClusterControl(FaultRecord):
     ) -> None:
         super().__init__(name, run, state, aims_at_leader=aims_at_leader, traits=traits)
         self.nodes = run.hosts
+        self._all_hosts = replace(run, among=()).hosts
         self.targets: list[int] = []
         """The nodes that the plan aims at, which depend on the fault's role."""
         self.length_s = run.planned.length_s if run.planned else run.interval_s / 2
@@ -85,6 +88,15 @@ class ClusterControl(FaultRecord):
         """Return the node's name, addresses and data directory."""
         self._validate([node])
         return self._cluster.places[node - 1]
+
+    def role(self, name: str) -> tuple[int, ...]:
+        """Return the nodes of a role of a `gong.Stack`."""
+        roles = layout.roles if (layout := layout_of(self.system)) else {}
+        if name not in roles:
+            raise ValueError(
+                f"there is no role {name!r}; the roles are {', '.join(roles) or 'none'}"
+            )
+        return roles[name]
 
     def client(self, node: int) -> NodeClient:
         """Return a new client of the node, which gong closes when the fault ends."""
@@ -249,7 +261,7 @@ class ClusterControl(FaultRecord):
         self._validate(nodes)
         if Ability.CUT not in self.network.abilities:
             raise TypeError("to cut links, the fault must have `needs = (Ability.CUT,)`")
-        cuts = apart(nodes, [node for node in self.nodes if node not in nodes])
+        cuts = apart(nodes, [node for node in self._all_hosts if node not in nodes])
         await self.set_links(partial(cut_links, cuts), counts=Ability.CUT)
 
     async def set_links(

@@ -1,6 +1,7 @@
 """One injection of a fault: choose its targets, inject it, keep it in place, and heal it."""
 
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from functools import partial
 from math import inf
 from typing import Final
@@ -40,7 +41,7 @@ class Injection:
         """`when` gives the fault its name and traits, and `event` replaces its own `wait`."""
         self._name = (when or kind).name
         self._fault = kind if isinstance(kind, Fault) else kind()
-        self._target = target
+        self._target = target = replace(target, among=kind.among) if kind.among else target
         self._aim = aim or ("leader" if kind.role in {Role.LEADER, Role.ELECTION} else None)
         self._is_healed = self._has_failed = False
         self._bugs: list[str] = []

@@ -222,11 +222,13 @@ class Target:
     """Adds the signature of the chosen event to the stored form of `planned`."""
     end: float = inf
     """The time limit of the run, on Trio's clock."""
+    among: Sequence[int] = ()
+    """The nodes to which a fault is confined, if it is aimed at a role."""
 
     @property
     def hosts(self) -> list[int]:
         """One node of each server process. These are also the ends of the network's links."""
-        return sorted(self.cluster.nodes)[: self.processes]
+        return list(self.among) or sorted(self.cluster.nodes)[: self.processes]
 
     def host_of(self, node: int) -> int:
         """Return the member of `hosts` that shares its process with `node`."""

@@ -12,6 +12,7 @@ import trio
 from gong.harness.cluster.hooks import HookedNetwork
 from gong.harness.cluster.network.interface import CLIENTS, Ability, Network
 from gong.harness.cluster.network.partitions import SHAPES, Cut, cut_links
+from gong.harness.cluster.roles import layout_of
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Family, Fault, Need, Placement, Role
 
@@ -33,7 +34,7 @@ class Links(Fault):
     role, nodes_min = Role.BACKGROUND, 2
     affects = "traffic"
     family: Family = "network"
-    marks_start = True
+    marks_start = acts_on_links = True
     ability: ClassVar[Ability]
     """The ability that the network must have."""
     details: ClassVar[Mapping[str, object]] = {}
@@ -45,11 +46,12 @@ class Links(Fault):
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Change the links."""
-        await cluster.set_links(partial(self._change_all, cluster.nodes), counts=self.ability)
-        cluster.begin(*cluster.targets, details=self.details)
+        self._changed = _both_ways(self.links) or [*permutations(cluster.nodes, 2)]
+        await cluster.set_links(self._change_all, counts=self.ability)
+        cluster.begin(*cluster.targets or _callers(self.links), details=self.details)
 
-    def _change_all(self, nodes: Sequence[int], network: Network) -> None:
-        for link in permutations(nodes, 2):
+    def _change_all(self, network: Network) -> None:
+        for link in self._changed:
             self._change(network, link)
 
     def _change(self, network: Network, link: Cut) -> None:
@@ -66,6 +68,9 @@ class Partition(Links):
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Cut the links of one shape."""
+        if self.links:
+            await self._cut_in_stack(cluster, random)
+            return
         nodes, shape = cluster.nodes, random.choice(self.shapes)
         if cluster.targets:
             cuts = _cuts_around(shape, cluster.host_of(cluster.targets[0]), nodes, random)
@@ -84,6 +89,49 @@ class Partition(Links):
                 "of the adapter's `partition` hook"
             )
         cluster.begin(*hit, details=_describe_cuts(cluster, shape, cuts))
+
+    async def _cut_in_stack(self, cluster: ClusterControl, random: Random) -> None:
+        """Cut all links of one node, or of one pair of roles, or of one caller in that pair."""
+        links = [link for link in self.links if self.shapes != ("clients",) or CLIENTS in link]
+        if self.among or self.shapes == ("one",):
+            linked = [node for node in cluster.nodes if any(node in link for link in links)]
+            hit = [node for node in cluster.targets if node in linked] or random.sample(
+                linked, min(1, len(linked))
+            )
+            links = [link for link in links if {*link} & {*hit}]
+        else:
+            hit, links = [], _some_links(links, cluster, random)
+        if not links:
+            cluster.stats.not_injected[self.name] = "its target has no such link"
+            return
+        cuts = _both_ways(links)
+        if self.shapes == ("one-way",):
+            cuts = random.choice((links, [(end, source) for source, end in links]))
+        await cluster.set_links(partial(cut_links, cuts), counts=self.ability)
+        cut = _describe_cuts(cluster, "", cuts)["cut"]
+        cluster.begin(*hit or _callers(links), details={"cut": cut})
+
+
+def _some_links(links: Sequence[Cut], cluster: ClusterControl, random: Random) -> list[Cut]:
+    """Choose one of the links, or all that connect the same two roles."""
+    layout = layout_of(cluster.system)
+    if not (links and layout):
+        return []
+    chosen = random.choice(links)
+    if random.random() < 0.5:
+        return [chosen]
+    return [
+        each for each in links if [*map(layout.role_of, each)] == [*map(layout.role_of, chosen)]
+    ]
+
+
+def _both_ways(links: Iterable[Cut]) -> list[Cut]:
+    return list(dict.fromkeys(each for link in links for each in (link, (link[1], link[0]))))
+
+
+def _callers(links: Iterable[Cut]) -> list[int]:
+    """Return the nodes under which a report shows a fault of these links."""
+    return sorted({end if source == CLIENTS else source for source, end in links})
 
 
 class AnyPartition(Partition):
@@ -198,7 +246,8 @@ class Lag(Links):
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Let the target, by default a follower, fall behind."""
-        shuffled = random.sample(cluster.nodes, len(cluster.nodes))
+        nodes = self.among or _callers(self.links) or cluster.nodes
+        shuffled = random.sample(nodes, len(nodes))
         follower = min(shuffled, key=cluster.leads)
         self._nodes = cluster.targets = [*map(cluster.host_of, cluster.targets)] or [follower]
         self._began = trio.current_time()
@@ -208,7 +257,7 @@ class Lag(Links):
     async def _grow(self, cluster: ClusterControl) -> None:
         while True:
             await trio.sleep(_LAG_STEP_S)
-            self._change_all(cluster.nodes, cluster.network)
+            self._change_all(cluster.network)
 
     def _change(self, network: Network, link: Cut) -> None:
         if link[1] in self._nodes:
@@ -231,9 +280,10 @@ class Break(Links):
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Reset the connections. That leaves no lasting state in the links."""
         await cluster.set_links(None, counts=self.ability)
-        for link in *permutations(cluster.nodes, 2), *((CLIENTS, node) for node in cluster.nodes):
+        nodes = cluster.nodes
+        for link in self.links or (*permutations(nodes, 2), *((CLIENTS, node) for node in nodes)):
             cluster.network.break_connections(*link)
-        cluster.begin()
+        cluster.begin(*_callers(self.links))
 
 
 class _Packets(Links):

@@ -90,6 +90,14 @@ class Traits:
     """With fewer nodes the fault has no effect, so `--faults all` leaves it out."""
     in_all: bool = True
     """Whether `--faults all` includes it. Correct systems must survive such a fault."""
+    in_stacks: bool = False
+    """Whether `--faults all` includes a built-in fault for a `gong.Stack`, as it is and not aimed."""
+    acts_on_links: bool = False
+    """Whether the fault can be aimed at a link of a stack. Otherwise it is aimed at nodes."""
+    among: tuple[int, ...] = ()
+    """The nodes of the role at which the fault is aimed. They are then its `cluster.nodes`."""
+    links: tuple[tuple[int, int], ...] = ()
+    """In a stack, the links on which the fault may act, each as its caller and the node called."""
     variant_of: str = ""
     """Another kind. Leaving that kind out of `all` leaves this one out too."""
     during: str = ""

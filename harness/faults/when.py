@@ -61,12 +61,13 @@ class When(Fault):
             self._pattern = re.compile(log or "")
         except re.error as error:
             raise InputError(f"{log!r} is not a regular expression: {error}") from error
-        kind = _kind(fault)
+        base, _, self.target = fault.partition(":") if isinstance(fault, str) else (fault, "", "")
+        kind = _kind(base)
         self.fault = kind = kind.at_event(self.source, self._text) if kind.chooses_moment else kind
         self.length_s = length_s
         # Commas separate the names in `--faults`.
         event = LEADER if leader else f"{self.source}:{self._text}".replace(",", r"\x2c")
-        self.name = f"{kind.name}@{event}"
+        self.name = f"{kind.name}{self.target and f':{self.target}'}@{event}"
         of_role = (Need.LEADER,) if kind.role is Role.LEADER else ()
         self.needs, self.nodes_min = (*kind.needs, *of_role, *_NEEDS[self.source]), kind.nodes_min
         self.is_confined, self.excuses_crashes = kind.is_confined, kind.excuses_crashes
@@ -78,6 +79,8 @@ class When(Fault):
 
     def matches(self, event: Event) -> bool:
         """Return whether an event from `source` is the one that the fault waits for."""
+        if self.fault.among and event.node not in self.fault.among:
+            return False
         if self.source == LOG:
             return self._pattern.search(event.text) is not None
         return self.source == LEADER or event.text == self._text

@@ -17,6 +17,7 @@ from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.cluster.nodes import SystemCluster, open_system
+from gong.harness.cluster.roles import layout_of, stated_settle_s
 from gong.harness.errors import InputError, UserCodeError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.faults.kinds import KINDS
@@ -60,6 +61,7 @@ class Adapted(SystemFactory):
         with as_input_error(UnknownSystem, UserCodeError, where="--system"):
             self.adapter = adapter or adapter_of(test.system)
         self.checks = (_hints,)
+        self.layout, self.lease_s = layout_of(self.adapter), stated_settle_s(self.adapter)
         self.operation_timeout_s = self.adapter.operation_timeout_s
         self.cluster_sizes = self.adapter.cluster_sizes
         if isinstance(self.adapter, Program):

@@ -1,7 +1,10 @@
 """The phases of a run with an adapter: start its nodes, run the workload and the final reads."""
 
+import time
 from collections.abc import Sequence
 from contextlib import AbstractAsyncContextManager
+from dataclasses import replace
+from random import Random
 from typing import Final
 
 import trio
@@ -10,9 +13,12 @@ from gong.harness.cluster.clients import Client, closing_all
 from gong.harness.cluster.final_reads import read_each_node
 from gong.harness.cluster.interface import MAIN, Node, System
 from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.cluster.roles import layout_of
 from gong.harness.run.leaders import recording_leaders
 from gong.harness.run.loading import Loading
+from gong.harness.run.observations import Quiet
 from gong.harness.run.options import RunOptions
+from gong.harness.run.quiet import patience_for, results_of, wait_quiet, waits_for_quiet
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.run.value_probe import longest_value
 from gong.harness.user_code import with_place
@@ -22,11 +28,12 @@ from gong.harness.workloads import (
     Worker,
     Workload,
     WorkloadError,
+    play,
 )
 from gong.harness.workloads.custom import fitted
 from gong.harness.workloads.per_client import READS, STANDBYS_PER_NODE, seeded, with_standbys
 from gong.harness.workloads.write_once import VALUE_BYTES
-from gong.history import Ok, Response
+from gong.history import Event, Ok, Recorder, Response
 
 HEAL_TIMEOUT_S: Final = 30.0
 """Every node must serve requests within this time after healing, or the system is stuck."""
@@ -133,7 +140,8 @@ class AdapterRun(Loading):
         """Run the workload's load at the rate given in the options."""
         options, workload = self._context.options, self.workload
         # Without reads, standby clients would mostly add operations with unknown outcomes.
-        has_standbys = options.nemesis and workload.any_client and READS & set(workload.operations)
+        has_reads = READS & set(workload.operations) and not layout_of(self._system)
+        has_standbys = options.nemesis and workload.any_client and has_reads
         count = options.clients + (STANDBYS_PER_NODE * options.replicas if has_standbys else 0)
         clients = [self._client(number) for number in range(count)]
         self._regulars, load = clients[: options.clients], workload.load
@@ -196,11 +204,19 @@ class AdapterRun(Loading):
         once = [key for key in self._write_once_keys(self.workload) if key in self.played.keys]
         busy = [key for key in self._keys if key not in once]
         reading = trio.CancelScope()
-        if self.workload.settles:
-            await trio.sleep(self._system.settle_s)
-        places, limit_s = self.cluster.client_places, HEAL_TIMEOUT_S + len(self._keys) * _READ_S
+        places, limit_s = self._final_places(), HEAL_TIMEOUT_S + len(self._keys) * _READ_S
         first = concurrency_of(self._context.options) - len(places)
         clients = [self._client(first + number, place) for number, place in enumerate(places)]
+        has_secondaries = len(self._served) < len(places) and not layout_of(self._system)
+        observed, results = self._context.observed, None
+        if waits_for_quiet(layout_of(self._system), self.workload):
+            observed.quiet = Quiet("cut short")
+            if not (has_faults or self.cluster.unexpected_ends):
+                observed.quiet, results = await self._wait_quiet(
+                    clients, limit_s, has_secondaries=has_secondaries
+                )
+        elif self.workload.settles:
+            await trio.sleep(self._system.settle_s)
         if has_faults:
             healthy = await self.cluster.healthy()
             clients = [client for client in clients if client.node.number in healthy]
@@ -208,13 +224,52 @@ class AdapterRun(Loading):
                 with trio.move_on_after(limit_s):
                     await read_all(client)
             return None
-        has_secondaries = len(self._served) < len(places)
+        recorded = len(self._context.recorder.events) if results else 0
         with reading:
             problem = await read_each_node(
                 clients, read_all, limit_s=limit_s, has_secondaries=has_secondaries
             )
+            has_changed = results and results_of(self._context.recorder.events[recorded:]) - results
+            if has_changed and observed.quiet and observed.quiet.ending == "quiet":
+                observed.quiet = replace(observed.quiet, ending="changing")
             return problem and f"{problem} after the cluster was healed"
         return self._node_down()
+
+    def _final_places(self) -> Sequence[Node]:
+        """Return the nodes whose clients read finally. In a stack, they reach every server."""
+        places = self.cluster.client_places
+        if (layout := layout_of(self._system)) is None:
+            return places
+        roles = sorted(layout.roles, key=lambda role: role in layout.dependencies)
+        widest = max(roles, key=lambda role: len(layout.roles[role]) * (role in layout.listening))
+        return [places[node - 1] for node in layout.roles[widest]]
+
+    async def _wait_quiet(
+        self, readers: Sequence[Client], limit_s: float, *, has_secondaries: bool
+    ) -> tuple[Quiet | None, frozenset[str]]:
+        """Repeat the final reads with copies of these clients, which the history does not show."""
+        context = self._context
+
+        async def read() -> Sequence[Event] | None:
+            scratch = Recorder(None, time.monotonic_ns, keep_events=True)
+            copies = [each.with_recorder(scratch) for each in readers]
+
+            async def read_all(client: Client) -> Played:
+                reads = self.workload.final(self._keys)
+                return await play(reads, [client.perform], random=Random(context.options.seed))
+
+            async with closing_all(copies):
+                problem = await read_each_node(
+                    copies, read_all, limit_s=limit_s, has_secondaries=has_secondaries
+                )
+            return None if problem or self._node_down() else scratch.events
+
+        context.progress.phase = "draining"
+        patience = patience_for(self._system, is_virtual=context.options.virtual_time)
+        try:
+            return await wait_quiet(read, context.recorder.events, self.workload, patience)
+        finally:
+            context.progress.phase = "final reads"
 
     def end(self) -> None:
         """Collect the unexpected server exits and the adapter bugs."""
@@ -222,6 +277,7 @@ class AdapterRun(Loading):
         observed = self._context.observed
         observed.unexpected_ends += self.cluster.unexpected_ends
         observed.unexpected_ends += self._system.complaints()
+        observed.notes += self.cluster.restart_notes()
         found = [*self.cluster.defects, *(d for client in self._clients for d in client.defects)]
         observed.defects += list(dict.fromkeys(found))[:3]  # clients repeat a bug with other values
         for client in self._clients:

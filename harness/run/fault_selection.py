@@ -9,13 +9,16 @@ from gong.harness.cluster.disk.mount import why_not as why_no_disks
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.namespaces import why_not
 from gong.harness.cluster.network.opening import Kind
+from gong.harness.cluster.roles import Layout
 from gong.harness.errors import InputError
 from gong.harness.faults import fault, selection
+from gong.harness.faults.aimed import kinds_of_stack, refuse_aimed
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.planning import Settings, make_plan
 from gong.harness.faults.selection import ALL, SWARM
+from gong.harness.faults.stack_planning import LEASE_S, plan_for_stack
 from gong.harness.faults.traits import why_not as why_not_kind
 from gong.harness.faults.when import standing_plan, with_parsed
 from gong.harness.run.options import RunOptions
@@ -50,7 +53,7 @@ def select_faults(
 
     `network` is the one that the user has asked for, and `custom` has the user's own faults.
     """
-    registry = registry_for(options, custom)
+    registry = registry_for(options, custom, system.layout)
     if plan is None:
         selection.requested(options.nemesis, registry)  # the system plans only known kinds
         plan = system.plan(options, registry)
@@ -76,7 +79,10 @@ def select_faults(
     elif options.nemesis and not names:
         raise InputError(f"--faults: {options.nemesis[0]}: {options.system} supports no fault")
     else:
-        plan = plan_for(options, names, timeout_s=system.operation_timeout_s, registry=registry)
+        lease_s = (system.lease_s or LEASE_S) if system.layout else None
+        plan = plan_for(
+            options, names, timeout_s=system.operation_timeout_s, registry=registry, lease_s=lease_s
+        )
     needs = _needs(names, registry)
     if not options.hosts:
         has_links = any(isinstance(need, Ability) for need in needs)
@@ -100,9 +106,15 @@ def available_kinds(
     return [k for k in kinds if options.replicas >= k.nodes_min and not why_not_kind(k, lacks)]
 
 
-def registry_for(options: RunOptions, custom: Sequence[fault.Kind]) -> dict[str, fault.Kind]:
-    """Return every kind of fault that the options can name."""
-    return selection.registry_with(with_parsed(custom, options.nemesis), options.nemesis)
+def registry_for(
+    options: RunOptions, custom: Sequence[fault.Kind], layout: Layout | None = None
+) -> dict[str, fault.Kind]:
+    """Return every kind of fault that the options can name. Raises InputError."""
+    registry = selection.registry_with(with_parsed(custom, options.nemesis), options.nemesis)
+    if layout is not None:
+        return kinds_of_stack(layout, registry, options.nemesis)
+    refuse_aimed(options.nemesis, registry, options.system)
+    return registry
 
 
 def plan_for(
@@ -111,8 +123,12 @@ def plan_for(
     *,
     timeout_s: float = 5.0,
     registry: Mapping[str, fault.Kind] = KINDS,
+    lease_s: float | None = None,
 ) -> Plan:
-    """Generate the plan for these options and kinds of fault, and for this client timeout."""
+    """Generate the plan for these options and kinds of fault, and for this client timeout.
+
+    Only a stack has a `lease_s`, which its long faults outlast.
+    """
     standing = standing_plan([registry[name] for name in kinds], options.seed)
     kinds = [name for name in kinds if all(name != each.kind for each in standing)]
     settings = Settings(
@@ -126,6 +142,8 @@ def plan_for(
         named=tuple(name for name in options.nemesis if name in kinds),
         overlaps=options.mixes_faults if options.overlap is None else options.overlap,
     )
+    if lease_s is not None:
+        return (*standing, *plan_for_stack(kinds, settings, registry, lease_s))
     return (*standing, *make_plan(kinds, settings, registry))
 
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from typing import Literal
 
 from gong.harness.client_errors import Tracebacks
 from gong.harness.faults.interface import FaultStats
@@ -18,6 +19,16 @@ class Streaming:
     """The name of the anomaly at which it stopped the run."""
     notes: list[str] = field(default_factory=list)
     """The reasons why it may not stop the run at a violation."""
+
+
+@dataclass(frozen=True, slots=True)
+class Quiet:
+    """How the wait before the final reads ended. See `gong.harness.run.quiet`."""
+
+    ending: Literal["quiet", "changing", "cut short"]
+    waited_s: float = 0.0
+    unchanged_s: float = 0.0
+    """The time at the end of the wait during which the results of the reads did not change."""
 
 
 @dataclass(slots=True)
@@ -66,6 +77,8 @@ class Observed:
     """Why the run ended early. Such a run cannot pass."""
     stuck: str | None = None
     """What did not recover after the cluster was healed."""
+    quiet: Quiet | None = None
+    """How gong waited for the system to finish its work, if it did."""
     unexpected_ends: list[str] = field(default_factory=list)
     """A message for each server that exited unexpectedly."""
     client: object = None

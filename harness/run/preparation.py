@@ -13,6 +13,7 @@ from typing import Any, Final
 from gong.checker import Model
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST, OWN
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS as MAELSTROM_WORKLOADS
+from gong.harness.cluster.roles import layout_of
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Fault, Kind
 from gong.harness.faults.plan import Plan
@@ -24,6 +25,7 @@ from gong.harness.run.fault_selection import select_faults
 from gong.harness.run.options import OWN_OPTIONS, RunOptions
 from gong.harness.run.references import PYTEST, UNNAMED, is_reference, load_reference
 from gong.harness.run.replay import replayed_options, replayed_plan
+from gong.harness.run.stacked import Stacked
 from gong.harness.run.system_under_test import SystemFactory
 from gong.harness.run.variation import varied
 from gong.harness.virtual.supervisor import why_not as why_no_virtual_time
@@ -82,7 +84,7 @@ def prepare(
     test = test or _named_test(given.get("test"))
     try:
         resolved, given = _resolve(test, {**test.options, **given})
-        system = (factory or _factory_of(given["system"]))(resolved)
+        system = (factory or _factory_of(given["system"], resolved))(resolved)
         _refuse_misplaced(given, system)
         options = system.configure(varied(given, system))
         if options.virtual_time:
@@ -212,7 +214,9 @@ def _variant(given: Mapping[str, Any]) -> str:
     return "postgres:transactions" if system == "postgres" and has_transactions else system
 
 
-def _factory_of(system: str) -> type[SystemFactory]:
+def _factory_of(system: str, test: Test) -> type[SystemFactory]:
+    if layout_of(test.system):
+        return Stacked
     place = _FACTORIES.get(system.partition(":")[0])
     factory: type[SystemFactory] = getattr(import_module(place[0]), place[1]) if place else Adapted
     return factory

@@ -1,6 +1,5 @@
 """Read the options and the plan with which a stored run is repeated."""
 
-import re
 from collections.abc import Mapping
 from dataclasses import asdict
 from pathlib import Path
@@ -14,6 +13,7 @@ from gong.harness.faults.plan import Plan
 from gong.harness.report.text import visible
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import OPTIONS, OWN_OPTIONS
+from gong.harness.run.references import is_reference
 
 _PLAN_OPTIONS: Final = ("seed", "replicas", "nemesis", "nemesis_interval_s", "overlap")
 """A replay that changes one of these options gets a new plan."""
@@ -78,7 +78,11 @@ def replay_notices(run: Path, given: Mapping[str, Any]) -> list[str]:
     names = [stored.get(name, "") for name in ("test", "system", "workload_file", "protocol")]
     actions = [
         _code_of(name)
-        for name in (*names, *stored.get("nemesis", ()), *stored.get("fault_files", ()))
+        for name in (
+            *names,
+            *filter(is_reference, stored.get("nemesis", ())),
+            *stored.get("fault_files", ()),
+        )
     ]
     if "hosts" in stored:
         actions.append(f"run commands on {', '.join(stored['hosts'])}")
@@ -97,8 +101,6 @@ def replay_notices(run: Path, given: Mapping[str, Any]) -> list[str]:
 
 def _code_of(name: str) -> str | None:
     """Say what code is run to resolve a name, or return None if gong has the name built in."""
-    if re.match(r"[\w-]+@(log|sent|received):", name):
-        return None  # a fault that waits for an event
     if name.startswith((f"{MAELSTROM}:", f"{MAELSTROM_TEST}:")):
         return f"run the program {name.partition(':')[2]}"
     place = name if name.endswith(".py") else name.rpartition(":")[0]

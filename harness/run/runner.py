@@ -33,6 +33,7 @@ from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fail_fast import Watch, open_watch
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.preparation import PreparedRun
+from gong.harness.run.quiet import waits_for_quiet
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.run.testbed import Testbed, open_testbed
 from gong.harness.workloads import LoadError
@@ -71,6 +72,8 @@ async def run_cluster(
         **({"consistency": options.consistency} if options.consistency else {}),
     }
 
+    waits = waits_for_quiet(run.system.layout, run.test.own_workload)
+
     def note_signal(number: int) -> None:
         if progress.phase != _KEPT:
             observed.problem = f"interrupted by {signal.Signals(number).name}"
@@ -79,7 +82,9 @@ async def run_cluster(
     async with until_signal(note_signal):
         with (
             timing_logs(directory.path / "logs", time.monotonic_ns),
-            Recorder(directory.history, time.monotonic_ns, header=header) as recorder,
+            Recorder(
+                directory.history, time.monotonic_ns, header=header, keep_events=waits
+            ) as recorder,
         ):
             context = RunContext(
                 test=run.test,
@@ -172,7 +177,9 @@ class _Run:
                 lambda: context.progress.writes,
                 promised_s=context.options.progress_within_s,
                 timeout_s=run.system.operation_timeout_s,
-            ),
+            )
+            if run.system.layout is None
+            else None,
             successes=(lambda: context.progress.ok) if context.options.limits_downtime else None,
         )
 

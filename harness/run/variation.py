@@ -70,6 +70,8 @@ def varied(given: Mapping[str, Any], system: SystemFactory) -> dict[str, Any]:
     seed = OPTIONS["seed"].default() if given.get("seed") is None else given["seed"]
     random, advice = Random(f"variation {seed}"), system.recommended
     given = system.varied({**given, "seed": seed}, random)
+    if "drawn_faults" in given:  # the system has drawn everything itself
+        return given
     if "nemesis" not in given and not ("nemesis" in advice and _follows(given, system, random)):
         given["nemesis"] = system.varied_faults
     options = system.configure(given)
@@ -102,7 +104,7 @@ def _draw_faults(
     random: Random,
 ) -> tuple[_Focus, list[str]]:
     """Return the focus of the run, and the kinds that it injects in addition to the named ones."""
-    registry = registry_for(options, system.test.own_faults)
+    registry = registry_for(options, system.test.own_faults, system.layout)
     named = [registry[name] for name in requested(options.named_faults, registry)]
     if not options.mixes_faults:
         return (_STORAGE if any(map(_STORAGE.has, named)) else _OTHERS), []

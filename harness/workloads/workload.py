@@ -9,6 +9,7 @@ from typing import Any, Final, TypeAlias
 
 from gong.checker import Model
 from gong.harness.user_code import compared_strings
+from gong.harness.workloads.effects import Effects
 from gong.harness.workloads.load import Load, Request, Source, load_of, require_one_argument
 from gong.harness.workloads.order import all_ok
 from gong.history import History
@@ -36,7 +37,8 @@ class Workload:
         invariants: functions of the whole history. Each yields `(operation, message)` for a
             violation, or uses `assert`.
         final: the reads to perform on each node after healing, or a function that returns them for
-            the keys that were used.
+            the keys that were used. By default, they are those that `gong.exactly_once` and its
+            relatives need.
         name: the name in results and run directories.
         operations: the operations that must each succeed at least once. By default, these are all
             that the load has sent.
@@ -78,6 +80,9 @@ class Workload:
             raise TypeError("a workload needs model= or invariants=, or nothing would be checked")
         if not _NAME.fullmatch(name):
             raise ValueError(f"the name {name!r} must consist of letters, digits and _ . -")
+        if final == ():
+            reads = (each.effects for each in invariants if isinstance(each, Effects))
+            final = tuple(map(Request, dict.fromkeys(reads)))
         vars(self).update(
             load=load_of(load),
             model=_model(model),

@@ -54,7 +54,23 @@ if TYPE_CHECKING:
     from gong.harness.run.definition import Test as Test
     from gong.harness.run.launch import FinishedRun as FinishedRun, run as run
     from gong.harness.simulation.programs import Simulation as Simulation, simulate as simulate
+    from gong.harness.stack.client import StackClient as StackClient
+    from gong.harness.stack.dependencies import (
+        NATS as NATS,
+        Etcd as Etcd,
+        MariaDB as MariaDB,
+        Postgres as Postgres,
+        Redis as Redis,
+    )
+    from gong.harness.stack.handles import HttpError as HttpError
+    from gong.harness.stack.service import Service as Service
+    from gong.harness.stack.stack import Stack as Stack
     from gong.harness.workloads import Request as Request, Workload as Workload
+    from gong.harness.workloads.effects import (
+        at_least_once as at_least_once,
+        at_most_once as at_most_once,
+        exactly_once as exactly_once,
+    )
     from gong.history import (
         Call as Call,
         History as History,
@@ -81,6 +97,12 @@ else:
             "harness.run.definition": "Test",
             "harness.run.launch": "run FinishedRun",
             "harness.workloads": "Workload Request",
+            "harness.workloads.effects": "at_least_once at_most_once exactly_once",
+            "harness.stack.client": "StackClient",
+            "harness.stack.dependencies": "Etcd MariaDB NATS Postgres Redis",
+            "harness.stack.handles": "HttpError",
+            "harness.stack.service": "Service",
+            "harness.stack.stack": "Stack",
             "harness.errors": "InputError",
             "harness.faults.fault": "Fault",
             "harness.faults.when": "When",

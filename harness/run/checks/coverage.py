@@ -155,7 +155,8 @@ def run_warnings(covered: Sequence[Coverage], history: History) -> list[str]:
     for kind, faults in _by_kind(covered).items():
         gaps = []
         # Nothing can succeed while all nodes are down. Such a fault tests the recovery.
-        if not all(len(each.nodes) == size and each.nodes for each in faults):
+        is_total = all(len(each.nodes) == size and each.nodes for each in faults)
+        if not (is_total or "roles" in history.header):  # a stack needs each of its roles
             gaps += _missing_operations(faults, names)
         if kind in of_failovers:
             gaps += _missing_failover(faults, size)

@@ -13,7 +13,7 @@ from gong.harness.guarantees import OUTCOMES, guarantees, holds, worst
 from gong.harness.report.fault_context import with_faults
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import first_loss
-from gong.harness.run.checks.invariants import GUARANTEE, check_invariants
+from gong.harness.run.checks.invariants import check_invariants, guarantee_of
 from gong.harness.run.checks.mistakes import UPDATES, find_mistake
 from gong.harness.run.definition import Test
 from gong.harness.run.observations import Observed
@@ -60,7 +60,7 @@ def check_run(
     model, invariants = (workload.model, workload.invariants) if workload else (None, ())
     found = _check_invariants(invariants, history, observed) if invariants else None
     if found is not None and (isinstance(found, Invalid) or (model is None and by_model is None)):
-        verdict, guarantee = found, GUARANTEE
+        verdict, guarantee = found, guarantee_of(invariants)
     else:
         if by_model is None:
             verdict, guarantee = _check_with_model(workload, options, history, observed)
@@ -150,9 +150,9 @@ def _check_invariants(
         else:
             sound.append(invariant)
     try:
-        verdict = check_invariants(history, invariants, JUDGE_TIME_LIMIT_S)
+        verdict = check_invariants(history, invariants, JUDGE_TIME_LIMIT_S, observed.quiet)
         if typos and isinstance(verdict, Invalid):
-            verdict = check_invariants(history, sound, JUDGE_TIME_LIMIT_S)
+            verdict = check_invariants(history, sound, JUDGE_TIME_LIMIT_S, observed.quiet)
             if not isinstance(verdict, Invalid):
                 return Undecided(f"{typos[0]}, so the violation that it reports may be false")
     except UserCodeError as mistake:

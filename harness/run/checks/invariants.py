@@ -4,8 +4,9 @@ import ctypes
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import Future
+from contextlib import suppress
 from threading import Thread  # noqa: TID251 - checks run outside Trio
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from gong.checker import Counterexample, Invalid, Undecided, Valid
 from gong.checker.counterexamples import counterexample_of
@@ -14,24 +15,38 @@ from gong.checker.guarantees.tally import Tally
 from gong.checker.user_code import place_in_user_code
 from gong.checker.values import show
 from gong.harness.errors import UserCodeError
+from gong.harness.run.observations import Quiet
 from gong.harness.user_code import user_code
+from gong.harness.workloads.effects import Effects, Summary, Violation
 from gong.harness.workloads.workload import Invariant
 from gong.history import History, Operation, Outcome
 
 GUARANTEE: Final = "valid"
 _CITED_MAX: Final = 20
-_Finding = tuple[Sequence[Any], str]
+_LOOK_TIME_LIMIT_S: Final = 60.0
+_Finding = tuple[Sequence[Any], str] | Violation | Summary
+
+
+def guarantee_of(invariants: Sequence[Invariant]) -> str:
+    """Return a name such as "exactly once" if all invariants share one, or else `GUARANTEE`."""
+    names = {each.guarantee if isinstance(each, Effects) else GUARANTEE for each in invariants}
+    return names.pop() if len(names) == 1 else GUARANTEE
 
 
 def check_invariants(
-    history: History, invariants: Sequence[Invariant], time_limit_s: float
+    history: History,
+    invariants: Sequence[Invariant],
+    time_limit_s: float,
+    quiet: Quiet | None = None,
 ) -> Valid | Invalid | Undecided:
     """Call each invariant on a history that is not empty.
 
-    Raises UserCodeError if one has a bug or reaches the time limit, unless another is broken.
+    If gong waited for the system in vain, only a violation counts that waiting cannot undo. Raises
+    UserCodeError if an invariant has a bug or reaches the time limit, unless another is broken.
     """
     tally, names, mistakes = Tally(), [], []
     deadline = time.monotonic() + time_limit_s
+    is_early = quiet is not None and quiet.ending != "quiet"
     for invariant in invariants:
         name = getattr(invariant, "__name__", type(invariant).__name__)
         try:
@@ -40,26 +55,89 @@ def check_invariants(
             mistakes.append(mistake)
             continue
         names.append(name)
-        anomaly = f"broken invariant {name}"
-        if not (findings and tally.is_first(anomaly, len(findings))):
-            continue
-        operations, message = findings[0]
-        reason = f"The invariant reported {len(findings):,} violations." * (len(findings) > 1)
-        if operations:
-            lines = [(each, _describe(each)) for each in operations[-_CITED_MAX:]]
-            key = operations[-1].key
-            tally.examples[anomaly] = counterexample_of(anomaly, key, message, lines, reason)
-        else:
-            headline = f"Broken invariant {name}: {message}."
-            reason += " It named no operation, so the report points at the end of the history."
-            details = Explanation(anomaly=anomaly, headline=headline, reason=reason.strip())
-            last = history.operations[-1].index
-            tally.examples[anomaly] = Counterexample(last, (), str(details), details=details)
+        tally.summary += (each.text for each in findings if isinstance(each, Summary))
+        for found in (each for each in findings if isinstance(each, Violation)):
+            if (found.is_permanent or not is_early) and tally.is_first(found.anomaly, found.count):
+                reason = (
+                    found.reason
+                    if found.is_permanent
+                    else f"{found.reason} {_waited(quiet)}".strip()
+                )
+                tally.examples[found.anomaly] = counterexample_of(
+                    found.anomaly, None, found.summary, found.lines, reason
+                )
+        if (plain := [each for each in findings if isinstance(each, tuple)]) and not is_early:
+            _explain(tally, name, plain, history, _waited(quiet))
     if mistakes and not tally.examples:
         raise mistakes[0]
     tally.summary += (f"Not checked: {mistake}." for mistake in mistakes)
     tally.summary.append(f"Invariants checked: {', '.join(names)}.")
-    return tally.verdict(GUARANTEE, keys=1)
+    if quiet is not None and is_early:
+        tally.undecided = _why_early(quiet)
+    elif quiet is not None and not tally.examples:
+        tally.summary.append(_waited(quiet))
+    return tally.verdict(guarantee_of(invariants), keys=1)
+
+
+def first_look(
+    history: History, invariants: Sequence[Invariant]
+) -> Literal["holds", "broken", "permanently broken"]:
+    """Try the invariants on a system that may still be working."""
+    found: list[_Finding] = []
+    deadline = time.monotonic() + _LOOK_TIME_LIMIT_S
+    for invariant in invariants:
+        # The mistake may be a result of the early look. Otherwise the check will report it.
+        with suppress(UserCodeError):
+            found += _call(invariant, "", history, deadline)
+    if any(isinstance(each, Violation) and each.is_permanent for each in found):
+        return "permanently broken"
+    return "holds" if all(isinstance(each, Summary) for each in found) else "broken"
+
+
+def _waited(quiet: Quiet | None) -> str:
+    if quiet is None:
+        return ""
+    return (
+        f"gong waited {quiet.waited_s:,.0f} s after healing, and nothing changed in the last "
+        f"{quiet.unchanged_s:,.0f} s. If work can resume later than that, for example after a "
+        "visibility timeout, raise `settle_s`."
+    )
+
+
+def _why_early(quiet: Quiet) -> str:
+    if quiet.ending == "cut short":
+        return "gong could not wait for the system to finish its work"
+    return (
+        f"the system was still working {quiet.waited_s:,.0f} s after healing, because the results "
+        "of the final reads kept changing; lower --rate, or raise the stack's `drain_limit_s`"
+    )
+
+
+def _explain(
+    tally: Tally,
+    name: str,
+    findings: Sequence[tuple[Sequence[Any], str]],
+    history: History,
+    waited: str,
+) -> None:
+    """Present the first finding of a user's invariant."""
+    anomaly = f"broken invariant {name}"
+    if not tally.is_first(anomaly, len(findings)):
+        return
+    operations, message = findings[0]
+    reasons = [f"The invariant reported {len(findings):,} violations."] * (len(findings) > 1)
+    if not operations:
+        reasons.append("It named no operation, so the report points at the end of the history.")
+    reason = " ".join((*reasons, waited)).strip()
+    if operations:
+        lines = [(each, _describe(each)) for each in operations[-_CITED_MAX:]]
+        key = operations[-1].key
+        tally.examples[anomaly] = counterexample_of(anomaly, key, message, lines, reason)
+    else:
+        headline = f"Broken invariant {name}: {message}."
+        details = Explanation(anomaly=anomaly, headline=headline, reason=reason)
+        last = history.operations[-1].index
+        tally.examples[anomaly] = Counterexample(last, (), str(details), details=details)
 
 
 def _call(invariant: Invariant, name: str, history: History, deadline: float) -> list[_Finding]:
@@ -103,6 +181,8 @@ def _findings(invariant: Invariant, history: History) -> Iterator[object]:
 
 def _parsed(finding: object, name: str) -> _Finding:
     match finding:
+        case Violation() | Summary():
+            return finding
         case str(message) if message:
             return (), message.removesuffix(".")
         case (Operation() as operation, str(message)):

@@ -1,0 +1,101 @@
+"""The roles of a system whose nodes run different programs, and the links between those roles."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final, TypeAlias
+
+from gong.harness.cluster.interface import System
+from gong.harness.cluster.network.interface import CLIENTS
+
+CLIENTS_ROLE: Final = "clients"
+"""The name of gong's own clients as the caller of a link."""
+
+Link: TypeAlias = tuple[int, int]
+"""A node that opens connections, which may be `CLIENTS`, and the node that accepts them."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Layout:
+    """Which nodes have which role, and which roles call each other."""
+
+    roles: Mapping[str, tuple[int, ...]]
+    """The nodes of each role. They are numbered from 1, in the order of the roles."""
+    calls: tuple[tuple[str, str], ...]
+    """Each pair of a caller and a role whose address it has. A caller may be `CLIENTS_ROLE`."""
+    stages: tuple[tuple[str, ...], ...]
+    """The roles that start together, in the order of their first start."""
+    listening: frozenset[str]
+    """The roles that have a port."""
+    dependencies: frozenset[str]
+    """The roles that are trusted to be correct, such as a database."""
+    restarted: frozenset[str]
+    """The roles whose nodes are started again if they exit by themselves."""
+
+    @property
+    def names(self) -> list[str]:
+        """The names of all nodes, such as `api-1`. The only node of a role has the role's name."""
+        return [
+            f"{role}-{number}" if len(nodes) > 1 else role
+            for role, nodes in self.roles.items()
+            for number in range(1, len(nodes) + 1)
+        ]
+
+    def role_of(self, node: int) -> str:
+        """Return the role of a node, or `CLIENTS_ROLE` for `CLIENTS`."""
+        return next((role for role, nodes in self.roles.items() if node in nodes), CLIENTS_ROLE)
+
+    def nodes_of(self, name: str) -> tuple[int, ...]:
+        """Return the nodes that the name of a role or a node stands for, or none if it is unknown."""
+        if name == CLIENTS_ROLE:
+            return (CLIENTS,)
+        return self.roles.get(name) or tuple(
+            number for number, each in enumerate(self.names, start=1) if each == name
+        )
+
+    def partner(self, node: int, role: str) -> int:
+        """Return the node of `role` that `node` calls. Consecutive callers get different ones."""
+        nodes = self.roles[role]
+        return nodes[(node - nodes[0]) % len(nodes)]
+
+    @property
+    def links(self) -> list[Link]:
+        """The links between nodes that `calls` stand for. The clients call every node of a role."""
+        return [
+            (source, target)
+            for caller, role in self.calls
+            for source in self.nodes_of(caller)
+            for target in self.roles[role]
+            if source == CLIENTS or target == self.partner(source, role)
+        ]
+
+
+class WithRoles(System):
+    """The base class of systems that have a `Layout`."""
+
+    layout: Layout
+    drain_limit_s: float | None = None
+    """The time after healing for which the results of the final reads may keep changing."""
+
+
+def layout_of(system: object) -> Layout | None:
+    """Return the layout of a system, or None if all its nodes are alike."""
+    return system.layout if isinstance(system, WithRoles) else None
+
+
+def has_port(system: System, node: int) -> bool:
+    """Return whether the node may listen. gong allocates no port and no proxy for a worker."""
+    layout = layout_of(system)
+    return layout is None or layout.role_of(node) in layout.listening
+
+
+def start_order(system: System, nodes: Sequence[int]) -> list[list[int]]:
+    """Return the groups of nodes that start together, in the order of their first start."""
+    if layout := layout_of(system):
+        return [[node for role in stage for node in layout.roles[role]] for stage in layout.stages]
+    return [[node] for node in nodes] if system.start_in_order else [list(nodes)]
+
+
+def stated_settle_s(system: System) -> float | None:
+    """Return the system's `settle_s`, or None if it has only the default."""
+    owners = (system, *(kind for kind in type(system).__mro__ if kind is not System))
+    return system.settle_s if any("settle_s" in vars(owner) for owner in owners) else None

@@ -1,0 +1,135 @@
+"""The faults of a stack, which are aimed at a role, a node or a link: `kill:worker`, `slow:api-db`.
+
+An aimed fault is a copy of an ordinary one whose `among` and `links` confine it.
+"""
+
+from collections.abc import Iterable, Iterator, Mapping
+from copy import copy
+from typing import Final
+
+from gong.harness.cluster.network.interface import CLIENTS
+from gong.harness.cluster.roles import CLIENTS_ROLE, Layout, Link
+from gong.harness.errors import InputError
+from gong.harness.faults.fault import Kind, Placement
+from gong.harness.faults.kinds import KINDS
+from gong.harness.faults.when import When
+
+_OF_ROLES: Final = ("kill", "pause")
+_OF_LINKS: Final = ("partition", "break", "slow")
+"""The kinds that `all` aims at every role and at every link."""
+_OF_EVERYTHING: Final = "kill-all"
+_OF_REPLICAS: Final = ("partition-half", "partition-ring", "partition-bridge", "partition-at-event")
+"""The kinds that split a group of peers, which a stack does not have."""
+
+
+def is_aimed(name: str) -> bool:
+    """Return whether a name in `--faults` has the form KIND:TARGET, before any event."""
+    return ":" in name.partition("@")[0]
+
+
+def refuse_aimed(names: Iterable[str], kinds: Mapping[str, Kind], system: str) -> None:
+    """Raise InputError if a name aims a fault, although the system has no roles."""
+    for name in (each.removeprefix("-") for each in names):
+        is_known = name in kinds and not getattr(kinds[name], "target", "")
+        if is_aimed(name) and not is_known and name.partition(":")[0] in kinds:
+            raise InputError(f"--faults: {name}: {system} has no roles; only a gong.Stack has")
+
+
+def kinds_of_stack(
+    layout: Layout, kinds: Mapping[str, Kind], names: Iterable[str]
+) -> dict[str, Kind]:
+    """Return the kinds that a stack has, including those that `names` aim. Raises InputError."""
+    registry = {
+        name: _for_stack(kind, layout) for name, kind in kinds.items() if name not in _OF_REPLICAS
+    }
+    for name in _aimed_in_all(layout):
+        registry[name] = aimed(name, layout, registry, in_all=True)
+    for name in (each.removeprefix("-").partition("@")[0] for each in names):
+        if name.partition(":")[0] in _OF_REPLICAS:
+            raise InputError(
+                f"--faults: {name} splits the replicas of one server, which a stack does not have; "
+                "cut a link with partition:CALLER-ROLE"
+            )
+        if name not in registry and is_aimed(name):
+            registry[name] = aimed(name, layout, registry)
+    for when in (kind for kind in registry.values() if isinstance(kind, When)):
+        when.fault = (
+            registry[when.name.partition("@")[0]] if when.target else _for_stack(when.fault, layout)
+        )
+    return registry
+
+
+def _aimed_in_all(layout: Layout) -> Iterator[str]:
+    yield from (f"{kind}:{role}" for kind in _OF_ROLES for role in layout.roles)
+    for kind in _OF_LINKS:
+        yield from (f"{kind}:{caller}-{role}" for caller, role in layout.calls)
+
+
+def _for_stack(kind: Kind, layout: Layout) -> Kind:
+    """Return a kind that may hit any node or link, and that `all` has only if it suits a stack."""
+    is_built_in = kind.name in KINDS
+    in_all = kind.in_stacks or kind.name == _OF_EVERYTHING if is_built_in else kind.in_all
+    placement = [each for each in kind.placement if in_all or each is not Placement.EVERY_SWARM]
+    links = tuple(layout.links) if kind.acts_on_links else ()
+    return _changed(kind, in_all=in_all, placement=tuple(placement), links=links)
+
+
+def aimed(name: str, layout: Layout, kinds: Mapping[str, Kind], *, in_all: bool = False) -> Kind:
+    """Return the fault that a name such as `kill:worker` stands for. Raises InputError."""
+    base, _, target = name.partition(":")
+    if (kind := kinds.get(base)) is None:
+        known = ", ".join(each for each in kinds if ":" not in each)
+        raise InputError(f"--faults: {name}: {base!r} is not one of {known}")
+    nodes = layout.nodes_of(target)
+    links = [link for link in layout.links if {*link} & {*nodes}] or _between(target, layout)
+    if not (links if kind.acts_on_links else nodes and CLIENTS not in nodes):
+        raise InputError(f"--faults: {name}: {_why_no_target(kind, target, layout)}")
+    return _changed(
+        kind,
+        name=name,
+        variant_of=kind.variant_of or base,
+        in_all=in_all,
+        placement=tuple(each for each in kind.placement if each is not Placement.EVERY_SWARM),
+        among=tuple(node for node in nodes if node != CLIENTS),
+        links=tuple(links) if kind.acts_on_links else (),
+    )
+
+
+def _between(target: str, layout: Layout) -> list[Link]:
+    """Return the links that `A-B` stands for, in either order. A and B may contain hyphens."""
+    for at in (at for at, character in enumerate(target) if character == "-"):
+        first, second = layout.nodes_of(target[:at]), layout.nodes_of(target[at + 1 :])
+        if found := [
+            (source, end)
+            for source, end in layout.links
+            if (source in first and end in second) or (source in second and end in first)
+        ]:
+            return found
+    return []
+
+
+def _why_no_target(kind: Kind, target: str, layout: Layout) -> str:
+    roles = f"the roles are {', '.join(layout.roles)}"
+    if not kind.acts_on_links:
+        is_link = target == CLIENTS_ROLE or _between(target, layout)
+        problem = (
+            f"{kind.name} needs a role, not a link" if is_link else f"there is no role {target!r}"
+        )
+        return f"{problem}; {roles}"
+    links = ", ".join(f"{caller}-{role}" for caller, role in layout.calls) or "none"
+    problem = (
+        f"{target} has no link"
+        if layout.nodes_of(target)
+        else f"there is no role or link {target!r}"
+    )
+    return f"{problem}; {roles}, and the links are {links}"
+
+
+def _changed(kind: Kind, **traits: object) -> Kind:
+    """Return a copy of the kind with other traits. Nothing in a stack fails over."""
+    traits = {"name": kind.name, "tests_failover": False, **traits}
+    if isinstance(kind, type):
+        return type(kind.__name__, (kind,), {"__module__": kind.__module__, **traits})
+    changed = copy(kind)
+    vars(changed).update(traits)
+    return changed

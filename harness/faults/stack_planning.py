@@ -1,0 +1,135 @@
+"""Generate a plan of faults for a stack, which has neither a leader nor a majority.
+
+The kinds take turns, one fault at a time. Most faults are short, because their start does the
+damage. Some pauses and partitions outlast the application's leases and timeouts.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain, cycle, islice, takewhile
+from random import Random
+from typing import Final
+
+from msgspec.structs import replace
+
+from gong.harness.cluster.network.interface import Ability
+from gong.harness.faults.fault import Kind, Need, Placement, Role
+from gong.harness.faults.plan import WAIT_S, Plan, PlannedFault
+from gong.harness.faults.planning import Settings
+
+LEASE_S: Final = 30.0
+"""The lease that a long fault outlasts, unless the stack states its `settle_s`."""
+_FIRST_S: Final = 2.0
+_DOWN_S: Final = (0.2, 2.0)
+_SHORT_S: Final = (0.5, 6.0)
+_GAP_S: Final = (0.5, 2.0)
+_MOMENT_S: Final = 0.1
+_LONG_SHARE: Final = 0.25
+_LONG_MAX: Final = 0.45
+"""The largest share of a run that one fault takes."""
+_SLOW_SHARE: Final = 0.3
+
+
+def plan_for_stack(
+    kinds: Sequence[str], settings: Settings, registry: Mapping[str, Kind], lease_s: float
+) -> Plan:
+    """Return the plan for these kinds of fault. Equal arguments give equal plans."""
+    if not kinds:
+        return ()
+    limit_s, scale = settings.time_limit_s, 1.0
+    if settings.interval_s is None:
+        needed = 1 if settings.shuffles else len(kinds)
+        *_, last = islice(_episodes(kinds, settings, registry, lease_s), needed)
+        scale = min(1.0, limit_s / last[-1].end_s)
+    episodes = _episodes(kinds, settings, registry, lease_s)
+    return tuple(
+        replace(f, start_s=round(f.start_s * scale, 3), length_s=round(f.length_s * scale, 3))
+        for episode in takewhile(lambda each: each[0].start_s * scale <= limit_s, episodes)
+        for f in episode
+    )
+
+
+def _episodes(
+    names: Sequence[str], settings: Settings, registry: Mapping[str, Kind], lease_s: float
+) -> Iterator[list[PlannedFault]]:
+    """Yield each fault, preceded by a slow link if one overlaps it."""
+    random, interval_s = Random(f"plan {settings.seed}"), settings.interval_s
+    kinds = [registry[name] for name in names]
+    slow = [kind for kind in kinds if Placement.BEFORE_FAILOVER in kind.placement]
+    slow = slow if settings.overlaps and len(slow) < len(kinds) else []
+    if settings.shuffles:
+        named = [registry[name] for name in settings.named]
+        turns = chain(named, _mixed([kind for kind in kinds if kind not in slow], random))
+    else:
+        turns = chain(cycle(kinds))
+    slowed = _shuffled(slow, random)
+    targets = {
+        kind.name: cycle(random.sample(nodes, len(nodes)))
+        for kind in kinds
+        if kind.role is Role.NODE and (nodes := kind.among or range(1, settings.nodes + 1))
+    }
+    long_s = min(1.2 * lease_s, _LONG_MAX * settings.time_limit_s)
+    at, paid_off = _FIRST_S if interval_s is None else interval_s / 2, 0.0
+    for number, kind in enumerate(turns):
+        length_s = _length(kind, random, interval_s)
+        # Long faults take at most half of the time, and never that of a kind that was named.
+        may_be_long = interval_s is None and at >= paid_off and _stalls(kind)
+        is_early = number < len(settings.named) - 1
+        if (
+            may_be_long
+            and not is_early
+            and random.random() < (_LONG_SHARE if settings.shuffles else 0.5)
+        ):
+            length_s = max(length_s, min(long_s, settings.time_limit_s - at))
+            paid_off = at + 2 * length_s
+        target = next(targets[kind.name]) if kind.name in targets else None
+        fault = PlannedFault(
+            kind=kind.name, start_s=at, length_s=length_s, target=target, seed=_seed(random)
+        )
+        if Placement.DURING_RECOVERY in kind.placement and settings.shuffles:
+            fault = replace(fault, wait_s=WAIT_S)
+        may_overlap = not (kind.role is Role.BACKGROUND or Placement.ALONE in kind.placement)
+        episode = [fault]
+        if slow and may_overlap and interval_s is None and random.random() < _SLOW_SHARE:
+            before = PlannedFault(
+                kind=next(slowed).name, start_s=at, length_s=1.5, seed=_seed(random)
+            )
+            episode = [before, replace(fault, start_s=at + 1.0)]
+        yield episode
+        end_s = max(each.end_s for each in episode)
+        at = end_s + _between(_GAP_S, random) if interval_s is None else at + interval_s
+
+
+def _mixed(kinds: Sequence[Kind], random: Random) -> Iterator[Kind]:
+    """Yield the kinds in a new order each round. Those of `EVERY_ROUND` get every other turn."""
+    frequent = [kind for kind in kinds if Placement.EVERY_ROUND in kind.placement]
+    groups = [each for each in (frequent, [k for k in kinds if k not in frequent]) if each]
+    return chain.from_iterable(zip(*(_shuffled(each, random) for each in groups), strict=True))
+
+
+def _stalls(kind: Kind) -> bool:
+    """Return whether the fault leaves a process alive, but keeps it from renewing a lease."""
+    return not kind.is_momentary and (Need.PAUSE in kind.needs or Ability.CUT in kind.needs)
+
+
+def _length(kind: Kind, random: Random, interval_s: float | None) -> float:
+    if kind.is_momentary or Ability.BREAK in kind.needs:
+        return _MOMENT_S
+    length_s = _between(_DOWN_S if Need.KILL in kind.needs else _SHORT_S, random)
+    if interval_s is None:
+        return length_s
+    return min(length_s, interval_s / 2) if Need.KILL in kind.needs else interval_s / 2
+
+
+def _shuffled(kinds: Sequence[Kind], random: Random) -> Iterator[Kind]:
+    while kinds:
+        yield from random.sample(kinds, len(kinds))
+
+
+def _between(bounds: tuple[float, float], random: Random) -> float:
+    """Return a time that is uniform on a logarithmic scale."""
+    low, high = bounds
+    return round(float(low * (high / low) ** random.random()), 2)
+
+
+def _seed(random: Random) -> int:
+    return random.randrange(1_000_000)

@@ -1,0 +1,118 @@
+"""Wait after healing until an application has finished its work, and only then read finally.
+
+gong repeats the final reads, without recording them, until their results have stopped changing. A
+pause proves little, because work may resume when a lease expires. gong therefore waits even if the
+invariants hold, and much longer before it believes that they do not. It stops at once for a
+violation that waiting cannot undo.
+"""
+
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from math import inf
+from typing import Final, Literal
+
+import trio
+
+from gong.harness.cluster.interface import System
+from gong.harness.cluster.roles import Layout, WithRoles, stated_settle_s
+from gong.harness.run.checks.invariants import first_look
+from gong.harness.run.observations import Quiet
+from gong.harness.workloads import Workload
+from gong.harness.workloads.effects import Effects
+from gong.history import Event, Ok
+from gong.history.history import history_of
+
+_POLL_S: Final = (0.5, 30.0)
+"""The bounds on the time between two reads, which grows while nothing changes."""
+
+
+@dataclass(frozen=True, slots=True)
+class Patience:
+    """How long gong waits."""
+
+    holds_s: float
+    """The time without a change after which it accepts that the invariants hold."""
+    broken_s: float
+    """The time without a change after which it accepts that they are broken."""
+    drain_limit_s: float
+    """The time after healing at which a further change makes the run undecided."""
+
+
+_REAL: Final = Patience(holds_s=5.0, broken_s=60.0, drain_limit_s=180.0)
+_VIRTUAL: Final = Patience(holds_s=45.0, broken_s=900.0, drain_limit_s=1800.0)
+"""Many queues redeliver after 30 s. RQ, with its defaults, may need more than 13 minutes."""
+
+
+def patience_for(system: System, *, is_virtual: bool) -> Patience:
+    """Return the defaults, with what the system states instead."""
+    default = _VIRTUAL if is_virtual else _REAL
+    settle_s = stated_settle_s(system)
+    limit_s = system.drain_limit_s if isinstance(system, WithRoles) else None
+    return Patience(
+        holds_s=default.holds_s if settle_s is None else settle_s,
+        broken_s=default.broken_s if settle_s is None else settle_s,
+        drain_limit_s=limit_s or max(default.drain_limit_s, 3 * (settle_s or 0)),
+    )
+
+
+def waits_for_quiet(layout: Layout | None, workload: Workload | None) -> bool:
+    """Return whether the invariants of the workload concern work that may finish late."""
+    invariants = workload.invariants if workload else ()
+    return any(layout or isinstance(each, Effects) for each in invariants)
+
+
+def results_of(events: Sequence[Event]) -> frozenset[str]:
+    """Return the results of these reads in a form that ignores the order of rows."""
+
+    def plain(value: object) -> object:
+        return sorted(map(repr, value)) if isinstance(value, list) else value
+
+    return frozenset(repr((e.f, e.key, plain(e.value))) for e in events if isinstance(e, Ok))
+
+
+async def wait_quiet(
+    read: Callable[[], Awaitable[Sequence[Event] | None]],
+    before: Sequence[Event],
+    workload: Workload,
+    patience: Patience,
+) -> tuple[Quiet | None, frozenset[str]]:
+    """Return how the wait ended, and the last results. Without final reads, there is no wait.
+
+    `read` performs the final reads and returns their events, or None if they cannot be completed.
+    `before` has the events of the run so far.
+    """
+    began = changed_at = trio.current_time()
+    known: frozenset[str] | None = None
+    needed_s = inf
+
+    def ended(how: Literal["quiet", "changing", "cut short"]) -> Quiet:
+        return Quiet(how, waited_s=asked_at - began, unchanged_s=max(0.0, asked_at - changed_at))
+
+    while True:
+        asked_at = trio.current_time()
+        if (events := await read()) is None:
+            return ended("cut short"), frozenset()
+        if not events:
+            return None, frozenset()
+        if known != (known := results_of(events)):
+            changed_at = trio.current_time()
+            if asked_at - began > patience.drain_limit_s:
+                return ended("changing"), known
+            trial = history_of(
+                enumerate((*before, *events), start=1),
+                source=None,
+                format="gong",
+                warnings=(),
+                ranked_by_time=False,
+            )
+            look = await trio.to_thread.run_sync(
+                first_look, trial, workload.invariants, abandon_on_cancel=True
+            )
+            if look == "permanently broken":
+                return ended("cut short"), known
+            needed_s = patience.broken_s if look == "broken" else patience.holds_s
+        elif asked_at >= changed_at + needed_s:
+            return ended("quiet"), known
+        now = trio.current_time()
+        pause_s = min(max(_POLL_S[0], (now - changed_at) / 2, (now - began) / 20), _POLL_S[1])
+        await trio.sleep_until(min(now + pause_s, changed_at + needed_s))

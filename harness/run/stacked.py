@@ -1,0 +1,72 @@
+"""A stack as the system of a run: its default options, its network and the faults that it allows."""
+
+from collections.abc import Collection, Iterator, Mapping
+from random import Random
+from typing import Any, Final
+
+from gong.harness.cluster.network.opening import Kind
+from gong.harness.errors import InputError
+from gong.harness.faults.fault import Lacks, Need
+from gong.harness.run.adapted import Adapted
+from gong.harness.run.checks.findings import EndedRun, Finding, Level
+from gong.harness.run.definition import Test
+from gong.harness.run.fault_selection import OF_PACKETS
+from gong.harness.run.options import RunOptions
+
+_RATES: Final = (3.0, 5.0, 8.0)
+_CLIENTS: Final = (4, 6, 10)
+_REFUSED: Final = {
+    "hosts": "--hosts: a stack runs on this machine",
+    "progress_within_s": "--progress-within: a stack has no majority; use --max-unavailable",
+}
+_NOT_IN_STACKS: Final[Lacks] = {
+    Need.LEADER: "a stack has no leader; aim at a role, as in kill:ROLE",
+    Need.MEMBERSHIP: "the nodes of a stack are fixed",
+    Need.VERSIONS: "a stack has only one version",
+}
+
+
+class Stacked(Adapted):
+    """The system of a test that has a `gong.Stack`."""
+
+    def __init__(self, test: Test) -> None:
+        super().__init__(test)
+        self.checks = (_remark_on_disks,)
+
+    def varied(self, given: Mapping[str, Any], random: Random) -> dict[str, Any]:
+        """Draw the load, and keep all faults, because a stack takes long to start."""
+        drawn = {"rate": random.choice(_RATES), "clients": random.choice(_CLIENTS)}
+        return {**drawn, **given, "drawn_faults": ()}
+
+    def configure(self, given: Mapping[str, Any]) -> RunOptions:
+        """Refuse the options of replicated systems."""
+        for name, problem in _REFUSED.items():
+            if given.get(name):
+                raise InputError(problem)
+        if given.get("replicas", self.adapter.nodes) != self.adapter.nodes:
+            raise InputError("--nodes: the `count` of each service decides the size of a stack")
+        return super().configure(given)
+
+    def lacks(self, options: RunOptions, wanted: Kind | None, needs: Collection[object]) -> Lacks:
+        """Return what a stack does not have, and what its network cannot do."""
+        network = wanted or (None if options.virtual_time else self.network(needs))
+        return {**super().lacks(options, network, needs), **_NOT_IN_STACKS}
+
+    def network(self, needs: Collection[object]) -> Kind:
+        """Prefer proxies, because each service gets its addresses from gong."""
+        return "namespaces" if any(each in needs for each in OF_PACKETS) else "proxies"
+
+    def header(self, options: RunOptions) -> Mapping[str, Any]:
+        """Add the names of each role's nodes."""
+        layout = self.layout
+        assert layout is not None
+        roles = {role: [layout.names[n - 1] for n in nodes] for role, nodes in layout.roles.items()}
+        return {**super().header(options), "roles": roles}
+
+
+def _remark_on_disks(run: EndedRun) -> Iterator[Finding]:
+    """Say what `all` leaves untested in a stack."""
+    traits = run.observed.fault_stats.traits.values()
+    if run.options.mixes_faults and not any(Need.DISK in each.needs for each in traits):
+        note = "Disk faults were not tested. To inject one, name it, as in power-cut:ROLE."
+        yield Finding(Level.NOTE, note, outcomes=["passed"])

@@ -1,0 +1,46 @@
+"""The base class of the client with which a test calls a stack."""
+
+from collections.abc import Mapping
+from typing import Any, ClassVar
+
+from gong.harness.adapters import Node
+from gong.harness.cluster.session import TracksOperations
+from gong.harness.stack.handles import Handle, OperationState
+
+
+class StackClient(TracksOperations):
+    """A client with one attribute for each role that has a port. Add a method for each operation.
+
+    A service has `get`, `post`, `put`, `patch`, `delete` and `request`. A SQL database has `query`,
+    and Redis has `command`. Every role has `url` and `address`. The attributes exist already when a
+    subclass's `__init__` is called, without arguments.
+    """
+
+    definite: ClassVar[tuple[type[BaseException], ...]] = ()
+    """The exceptions of your own client library that prove that an operation had no effect."""
+
+    _handles: Mapping[str, Handle] = {}
+    _state: OperationState
+
+    @classmethod
+    def _create(cls, handles: Mapping[str, Handle], state: OperationState) -> "StackClient":
+        client = cls.__new__(cls)
+        client._handles, client._state = handles, state  # noqa: SLF001 - its own class
+        cls.__init__(client)
+        return client
+
+    def _begin_operation(self) -> None:
+        self._state.may_have_effect = False
+
+    @property
+    def served_by(self) -> Node | None:
+        """The node that the client called last."""
+        return self._state.node
+
+    def __getattr__(self, name: str) -> Any:  # noqa: ANN401 - each role has its own methods
+        if name in self._handles:
+            return self._handles[name]
+        raise AttributeError(
+            f"{type(self).__name__} has no attribute {name!r}; the roles that have a port are "
+            f"{', '.join(self._handles)}"
+        )

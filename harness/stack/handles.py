@@ -1,0 +1,189 @@
+"""What a test's client uses to call the roles of a stack, and what HTTP says about an outcome.
+
+    2xx                                   acknowledged
+    4xx, or no connection                 refused: the request had no effect
+    408, 409, 3xx, 5xx, no response       unknown
+
+An operation may send several requests. It counts as refused only if none of them may have had an
+effect, so a retry that is refused does not hide an earlier attempt that timed out.
+"""
+
+import json as json_module
+from collections.abc import Collection, Mapping
+from contextlib import closing
+from dataclasses import dataclass
+from http import HTTPStatus
+from http.client import HTTPConnection, HTTPException
+from typing import Any, Final
+from urllib.parse import urlencode
+
+from gong.harness.adapters import Node, NotExecuted
+
+TIMEOUT_S: Final = 5.0
+_UNCERTAIN: Final = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.CONFLICT)
+"""A conflict often means that an attempt of the same request has already taken effect."""
+_SAFE: Final = ("GET", "HEAD", "OPTIONS")
+_QUOTED_MAX: Final = 100
+
+
+@dataclass(slots=True)
+class OperationState:
+    """What one client has done in its current operation."""
+
+    node: Node | None = None
+    """The node that it called last."""
+    may_have_effect: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class HttpResponse:
+    """A complete HTTP response. The names of its headers are in lower case."""
+
+    status: int
+    headers: Mapping[str, str]
+    body: bytes
+
+    @property
+    def text(self) -> str:
+        """The body, decoded as UTF-8."""
+        return self.body.decode(errors="replace")
+
+    def json(self) -> Any:  # noqa: ANN401 - any JSON value
+        """Return the value of a JSON body."""
+        return json_module.loads(self.body)
+
+
+class HttpError(OSError):
+    """A request was not acknowledged. `response` is None if no complete response arrived."""
+
+    def __init__(self, message: str, response: HttpResponse | None = None) -> None:
+        super().__init__(message)
+        self.response = response
+
+
+class Refused(HttpError, NotExecuted):
+    """A request was refused, and nothing else in its operation may have had an effect."""
+
+
+class Handle:
+    """One node of a role, as the clients reach it."""
+
+    def __init__(self, node: Node, url: str, state: OperationState) -> None:
+        self.node, self._url, self._state = node, url, state
+
+    def note_sent(self) -> None:
+        """Note a request to the node whose effect gong cannot tell."""
+        self._state.node, self._state.may_have_effect = self.node, True
+
+    @property
+    def address(self) -> str:
+        """The `host:port` for a client library of your own."""
+        self.note_sent()
+        return self.node.address()
+
+    @property
+    def url(self) -> str:
+        """The URL for a client library of your own."""
+        return self._url.format(self.address)
+
+
+class HttpHandle(Handle):
+    """A service that speaks HTTP. Each request uses a new connection, and none is retried."""
+
+    def request(
+        self,
+        method: str,
+        path: str,
+        *,
+        json: object = None,
+        data: Mapping[str, object] | str | bytes | None = None,
+        headers: Mapping[str, object] | None = None,
+        ok: Collection[int] = (),
+        refused: Collection[int] = (),
+        unknown: Collection[int] = (),
+        timeout_s: float = TIMEOUT_S,
+    ) -> HttpResponse:
+        """Send a request, and return the response if it acknowledges it. Raises HttpError.
+
+        Args:
+            method: such as "POST".
+            path: the path, with any query.
+            json: a value to send as JSON.
+            data: the fields of a form, or the body itself.
+            headers: further headers.
+            ok: further statuses that acknowledge the request.
+            refused: further statuses that prove that it had no effect.
+            unknown: further statuses that leave its outcome open.
+            timeout_s: the time limit for connecting, and for each part of the response.
+        """
+        if not path.startswith("/"):
+            raise TypeError(f"the path {path!r} must begin with a slash")
+        state, what = self._state, f"{method} {path}"
+        state.node, had_effect = self.node, state.may_have_effect
+        refusal = HttpError if had_effect else Refused
+        body, described = _encoded(json, data)
+        sent = described | {name.title(): str(value) for name, value in (headers or {}).items()}
+        with closing(HTTPConnection(self.node.address(), timeout=timeout_s)) as connection:
+            try:
+                connection.connect()
+            except OSError as error:
+                raise refusal(f"{what}: cannot connect to {self.node.name}: {error}") from error
+            state.may_have_effect |= method.upper() not in _SAFE
+            try:
+                connection.request(method, path, body, sent)
+                raw = connection.getresponse()
+                received = {name.lower(): value for name, value in raw.getheaders()}
+                response = HttpResponse(raw.status, received, raw.read())
+            except (OSError, HTTPException) as error:
+                raise HttpError(f"{what}: no response from {self.node.name}: {error}") from error
+        status = response.status
+        if status in ok or (status // 100 == 2 and status not in (*refused, *unknown)):
+            return response
+        said = f"{what}: {status} {raw.reason}{_quoted(response)}"
+        if status in refused or (status // 100 == 4 and status not in (*_UNCERTAIN, *unknown)):
+            state.may_have_effect = had_effect
+            raise refusal(said, response)
+        raise HttpError(said, response)
+
+    def get(self, path: str, **options: Any) -> HttpResponse:  # noqa: ANN401 - as for `request`
+        """Send a GET request. See `request`."""
+        return self.request("GET", path, **options)
+
+    def post(self, path: str, **options: Any) -> HttpResponse:  # noqa: ANN401 - as for `request`
+        """Send a POST request. See `request`."""
+        return self.request("POST", path, **options)
+
+    def put(self, path: str, **options: Any) -> HttpResponse:  # noqa: ANN401 - as for `request`
+        """Send a PUT request. See `request`."""
+        return self.request("PUT", path, **options)
+
+    def patch(self, path: str, **options: Any) -> HttpResponse:  # noqa: ANN401 - as for `request`
+        """Send a PATCH request. See `request`."""
+        return self.request("PATCH", path, **options)
+
+    def delete(self, path: str, **options: Any) -> HttpResponse:  # noqa: ANN401 - as for `request`
+        """Send a DELETE request. See `request`."""
+        return self.request("DELETE", path, **options)
+
+
+def _encoded(
+    json: object, data: Mapping[str, object] | str | bytes | None
+) -> tuple[bytes | None, dict[str, str]]:
+    """Return the body of a request, and the header that describes it."""
+    if json is not None:
+        if data is not None:
+            raise TypeError("pass either json= or data=, but not both")
+        return json_module.dumps(json).encode(), {"Content-Type": "application/json"}
+    if isinstance(data, Mapping):
+        return urlencode(data).encode(), {"Content-Type": "application/x-www-form-urlencoded"}
+    return data.encode() if isinstance(data, str) else data, {}
+
+
+def _quoted(response: HttpResponse) -> str:
+    """Return what the response adds to its status. An HTML page adds nothing that is short."""
+    if "location" in response.headers:
+        return f" to {response.headers['location']}; if that acknowledges the request, pass ok="
+    if "html" in response.headers.get("content-type", ""):
+        return ""
+    text = " ".join(response.text.split())[:_QUOTED_MAX]
+    return f": {text}" if text else ""

@@ -1,0 +1,52 @@
+"""Read the services of a `Procfile`, and the variables of a `.env` file."""
+
+import re
+from collections.abc import Mapping
+from io import StringIO
+from pathlib import Path
+from typing import Final
+
+from gong.harness.errors import InputError
+
+_ENTRY: Final = re.compile(r"([A-Za-z][\w-]*):\s*(\S.*)", re.ASCII)
+_SERVER: Final = re.compile(
+    r"(postgres(ql)?|postgis|mysql2?|mariadb|rediss?|valkey|nats|amqps?|mongodb)(\+\w+)?://"
+)
+
+
+def read_procfile(path: Path) -> dict[str, str]:
+    """Return the command of each role. Hyphens in names become underscores. Raises InputError."""
+    commands: dict[str, str] = {}
+    for number, line in enumerate(map(str.strip, _text_of(path).splitlines()), start=1):
+        if not line or line.startswith("#"):
+            continue
+        if (entry := _ENTRY.fullmatch(line)) is None:
+            raise InputError(f"{path}, line {number}: expected NAME: COMMAND, but got {line!r:.80}")
+        if (role := entry[1].replace("-", "_")) in commands:
+            raise InputError(f"{path}, line {number}: {role} is defined twice")
+        commands[role] = entry[2]
+    return commands
+
+
+def read_env_file(path: Path) -> dict[str, str]:
+    """Return the variables that the file sets. Raises InputError."""
+    from dotenv import dotenv_values, parser  # noqa: PLC0415 - few runs need it
+
+    text = _text_of(path)
+    for binding in parser.parse_stream(StringIO(text)):
+        if binding.error:
+            raise InputError(f"{path}, line {binding.original.line}: expected NAME=VALUE")
+    values = dotenv_values(stream=StringIO(text))
+    return {name: value for name, value in values.items() if value is not None}
+
+
+def outside_servers(variables: Mapping[str, str]) -> list[str]:
+    """Return the variables that hold the URL of a database or a broker that gong does not start."""
+    return [name for name, value in variables.items() if _SERVER.match(value) and "{" not in value]
+
+
+def _text_of(path: Path) -> str:
+    try:
+        return path.read_text(encoding="utf-8-sig")
+    except (OSError, UnicodeDecodeError) as error:
+        raise InputError(f"cannot read {path}: {getattr(error, 'strerror', error)}") from error

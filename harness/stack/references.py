@@ -1,0 +1,42 @@
+"""Find and fill in the placeholders of commands and environment variables, such as `{db.url}`.
+
+Other text in braces stays as it is, because commands also contain JSON and the shell's `${NAME}`.
+"""
+
+import re
+from collections.abc import Callable, Collection, Iterable, Mapping
+from typing import Final, TypeAlias
+
+from gong.harness.errors import InputError
+
+ValueOf: TypeAlias = Callable[[str, str | None], str | None]
+
+OWN: Final = ("port", "host", "name", "data")
+"""What a service can ask about itself."""
+ADDRESSES: Final = ("url", "address", "host", "port")
+"""What it can ask about every role that has a port."""
+
+_PLACEHOLDER: Final = re.compile(r"(?<!\$)\{(\w+)(?:\.(\w+))?\}")
+
+
+def referenced(texts: Iterable[str], fields: Mapping[str, Collection[str]]) -> list[str]:
+    """Return the roles to which the texts refer. `fields` says what each offers. Raises InputError."""
+    found = []
+    for match in (match for text in texts for match in _PLACEHOLDER.finditer(text)):
+        role, field = match.groups()
+        if role not in fields:
+            if field in ADDRESSES:
+                raise InputError(f"{match[0]} names no role; the roles are {', '.join(fields)}")
+        elif not fields[role]:
+            raise InputError(f"{match[0]}: {role} has no port; write {{port}} in its command")
+        elif field not in fields[role]:
+            expected = ", ".join(f"{{{role}.{each}}}" for each in fields[role])
+            raise InputError(f"{match[0]} is not one of {expected}")
+        else:
+            found.append(role)
+    return list(dict.fromkeys(found))
+
+
+def filled(text: str, value_of: ValueOf) -> str:
+    """Replace each placeholder for which `value_of(name, field)` returns a value."""
+    return _PLACEHOLDER.sub(lambda match: value_of(match[1], match[2]) or match[0], text)
