@@ -75,7 +75,7 @@ simulate: $(GONG)
 	    --seeds $(FIRST_SEED):$$(($(FIRST_SEED) + $(RUNTIME_SEEDS))) || exit; \
 	done
 
-# mypy reads the test and docs groups too, because gong has plugins for pytest and MkDocs.
+# mypy reads the test and docs groups too, because gong has plugins for pytest and Griffe.
 check: $(GONG) $(LINT) $(TEST) $(DOCS)
 	@$(BIN)/clang-format --dry-run --Werror $(CXX_FILES)
 	@$(BIN)/ruff format --check .
@@ -92,7 +92,8 @@ format: $(LINT)
 	@$(BIN)/ruff check --fix .
 
 docs: $(DOCS)
-	@NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
+	@$(BIN)/python docs/tools/site_pages.py
+	@$(BIN)/zensical build --clean --strict
 
 # The wheel is built from the sdist, which shows that the sdist is complete. auditwheel rejects a wheel without C++ modules.
 dist: $(PACKAGE)

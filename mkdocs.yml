@@ -1,19 +1,16 @@
-# The manual. `make docs` builds it into build/site, and fails on a broken link or a page that is missing below.
+# The manual. `make docs` builds it into build/site with Zensical, and fails on a broken link.
+# docs/tools/site_pages.py fills docs_dir. A test checks that every page is listed below.
 site_name: gong
 site_description: A linearizability checker and Jepsen-style test harness
+docs_dir: build/pages
 site_dir: build/site
 strict: true
 validation:
-  omitted_files: warn
-  unrecognized_links: warn
-  anchors: warn
-exclude_docs: |
-  tools/
-  __pycache__/
-hooks: [docs/tools/site_links.py]
+  invalid_links: true
+  invalid_link_anchors: true
 
 theme:
-  name: material
+  variant: classic
   font: false
   features: [content.code.copy, navigation.footer, search.highlight]
 

@@ -47,6 +47,11 @@ def test_every_page_can_be_reached_from_the_index() -> None:
     assert sorted(set(PAGES) - reached) == []
 
 
+def test_the_navigation_of_the_site_lists_exactly_the_pages_of_the_manual() -> None:
+    listed = re.findall(r"(?m)^ +- (?:.+: )?([\w/-]+\.md)$", (ROOT / "mkdocs.yml").read_text())
+    assert {ROOT / "docs" / name for name in listed} == set(ROOT.glob("docs/**/*.md"))
+
+
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_a_page_keeps_no_diary(page: Path) -> None:
     """Dates and commits are for `git log`; what a command printed may have them."""

@@ -1,0 +1,52 @@
+"""Collect the pages of the site in `build/pages`, from which `make docs` builds it.
+
+The site has the README, the changelog and `examples/` in addition to `docs/`. Pages link to these
+files by their paths in the repository, so that the links also work in a clone.
+"""
+
+import posixpath
+import re
+import shutil
+from pathlib import Path
+from typing import Final
+
+ROOT: Final = Path(__file__).parents[2]
+PAGES: Final = ROOT / "build" / "pages"
+OUTSIDE: Final = "project/"
+"""The folder of the site that holds the files from outside `docs/`."""
+
+
+def site_path(source: str) -> str:
+    """Turn a path in the repository into a path in the site."""
+    return source.removeprefix("docs/") if source.startswith("docs/") else OUTSIDE + source
+
+
+def with_site_links(markdown: str, source: str) -> str:
+    """Turn the relative links of the page at `source` into relative links in the site."""
+
+    def moved(link: re.Match[str]) -> str:
+        path = posixpath.normpath(posixpath.join(posixpath.dirname(source), link[0]))
+        return posixpath.relpath(site_path(path), posixpath.dirname(site_path(source)) or ".")
+
+    return re.sub(r"(?<=\]\()[\w./-]+(?=[#)])", moved, markdown)
+
+
+def main() -> None:
+    """Replace the contents of `build/pages`."""
+    if PAGES.exists():
+        shutil.rmtree(PAGES)
+    for pattern in ("*.md", "LICENSE", "docs/**/*", "examples/**/*"):
+        for path in ROOT.glob(pattern):
+            source = path.relative_to(ROOT).as_posix()
+            if path.is_dir() or "__pycache__" in path.parts or source.startswith("docs/tools/"):
+                continue
+            target = PAGES / site_path(source)
+            target.parent.mkdir(parents=True, exist_ok=True)
+            if path.suffix == ".md":
+                target.write_text(with_site_links(path.read_text("utf-8"), source), "utf-8")
+            else:
+                shutil.copyfile(path, target)
+
+
+if __name__ == "__main__":
+    main()
