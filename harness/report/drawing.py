@@ -57,6 +57,8 @@ class Picture:
     width: int
     height: int
     ticks: list[float]
+    left: int = LEFT
+    """Where the names end and the room for the bars begins."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

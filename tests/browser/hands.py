@@ -82,6 +82,12 @@ class Hands:
         assert "exceptionDetails" not in answer, answer
         return answer["result"].get("value")
 
+    def resize(self, width: int, height: int) -> None:
+        """Give the page a screen of this size, as on a phone."""
+        size = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": True}
+        self.call("Emulation.setDeviceMetricsOverride", **size)
+        self.look("null")  # the page redraws in the next frame
+
     def place(self, identity: str) -> tuple[float, float, float]:
         """Left, top and width of an element, scrolled into view."""
         box = f"document.getElementById('{identity}')"

@@ -136,3 +136,9 @@ def test_clicking_an_event_shows_its_details(hands: Hands) -> None:
             break
     assert hands.look("document.getElementById('facts').textContent")
     assert hands.look("document.getElementById('details').className") == ""
+
+
+def test_the_diagram_fits_a_phone(hands: Hands) -> None:
+    hands.resize(360, 740)
+    stage = "document.getElementById('stage')"
+    assert hands.look(f"{stage}.scrollWidth") == hands.look(f"{stage}.clientWidth") < 360

@@ -126,3 +126,18 @@ def test_a_script_that_got_into_the_page_does_not_run(tmp_path: Path, browse: Op
     document = browse(page)
     assert document.root["data-rendered"] == "5"
     assert "data-hacked" not in document.root
+
+
+def test_the_picture_of_the_counterexample_fits_a_phone(tmp_path: Path) -> None:
+    page = write_run_report(write_sample(tmp_path / "run", 200))
+    with open_hands(page, tmp_path / "profile") as hands:
+        hands.resize(360, 740)
+        bars = hands.look(
+            "[...document.querySelectorAll('figure.why .bar')]"
+            ".map(bar => bar.getBoundingClientRect()).filter(box => box.width)"
+            ".map(box => [box.left, box.right])"
+        )
+        rows = hands.look("document.querySelectorAll('tr[data-op]').length")
+        assert hands.look("document.documentElement.scrollWidth") == 360
+    assert len(bars) == rows > 1
+    assert all(0 < left < right < 360 for left, right in bars)

@@ -4,14 +4,16 @@ const element = (id) => document.getElementById(id);
 const page = document.documentElement;
 const canvas = element("diagram");
 const overview = element("overview");
-const OVERVIEW = 72;
-const LANE_MIN = 58; // pixels; below that the page scrolls sideways
+// The width of the overview, and that of a lane below which the diagram scrolls sideways, in pixels.
+const WIDE = { overview: 72, laneMin: 58 };
+const NARROW = { overview: 28, laneMin: 20 };
 
 function draw() {
-  const room = element("stage").clientWidth - OVERVIEW;
-  axis.width = Math.max(room, GUTTER + LANE_MIN * hosts.length);
+  const room = element("stage").clientWidth;
+  const sizes = room < 600 ? NARROW : WIDE;
+  axis.width = Math.max(room - sizes.overview, GUTTER + sizes.laneMin * hosts.length);
   const drawn = drawDiagram(canvas);
-  drawOverview(overview, OVERVIEW);
+  drawOverview(overview, sizes.overview);
   page.dataset.drawn = drawn;
   page.dataset.shown = shown.events.length;
   element("count").textContent = `${shown.events.length.toLocaleString("en")} of ` +
