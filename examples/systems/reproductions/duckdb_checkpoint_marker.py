@@ -1,6 +1,7 @@
 """DuckDB 2.0.1 cannot open a database if an INSERT commits after a checkpoint failed to write the WAL.
 
 All settings have their defaults. A brief limit on the size of files stands in for a full disk.
+As a control, pass --no-fault to let the checkpoint succeed.
 """
 
 import resource
@@ -12,6 +13,7 @@ from pathlib import Path
 
 import duckdb
 
+FAULT = "--no-fault" not in sys.argv
 SLOW_INSERT = "INSERT INTO t SELECT 2 WHERE (SELECT sleep_ms(3000)) IS NULL"
 
 with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor() as threads:
@@ -23,7 +25,8 @@ with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor() as threads
         # The WAL cannot grow, so the checkpoint's marker stays in DuckDB's write buffer.
         wal_bytes = Path(directory, "store.db.wal").stat().st_size
         limits = resource.getrlimit(resource.RLIMIT_FSIZE)
-        resource.setrlimit(resource.RLIMIT_FSIZE, (wal_bytes, limits[1]))
+        if FAULT:
+            resource.setrlimit(resource.RLIMIT_FSIZE, (wal_bytes, limits[1]))
         checkpoint_error = threads.submit(db.execute, "CHECKPOINT").exception()
         resource.setrlimit(resource.RLIMIT_FSIZE, limits)
 

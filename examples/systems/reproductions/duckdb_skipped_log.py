@@ -1,6 +1,7 @@
 """DuckDB 2.0.1 acknowledges a large INSERT that it never stores, if a checkpoint fails meanwhile.
 
 All settings have their defaults. A brief limit on the size of files stands in for a full disk.
+As a control, pass --no-fault to let the checkpoint succeed.
 """
 
 import resource
@@ -11,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import duckdb
 
+FAULT = "--no-fault" not in sys.argv
 ROWS = 3_000_000  # the index exceeds checkpoint_threshold, so the commit skips the log
 SLOW_INSERT = f"INSERT INTO big SELECT * FROM range({ROWS}) WHERE (SELECT sleep_ms(3000)) IS NULL"
 
@@ -21,7 +23,8 @@ with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor() as threads
         time.sleep(1)
 
         limits = resource.getrlimit(resource.RLIMIT_FSIZE)
-        resource.setrlimit(resource.RLIMIT_FSIZE, (100_000, limits[1]))
+        if FAULT:
+            resource.setrlimit(resource.RLIMIT_FSIZE, (100_000, limits[1]))
         try:
             db.execute("CHECKPOINT")
         except duckdb.Error as error:
@@ -29,8 +32,8 @@ with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor() as threads
         resource.setrlimit(resource.RLIMIT_FSIZE, limits)
 
         if error := insert.exception():
-            print("The INSERT failed, which is correct:", error)
-            sys.exit(0)
+            print("The INSERT failed, which is correct only after the fault:", error)
+            sys.exit(not FAULT)
         print("The INSERT succeeded and returned", insert.result())
 
     with duckdb.connect(f"{directory}/store.db") as db:

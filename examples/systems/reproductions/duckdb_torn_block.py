@@ -2,6 +2,7 @@
 
 All settings have their defaults. A limit on file offsets makes the kernel store only the first 4 KiB
 of a 256 KiB block and then kill the process. A power cut can leave the same state.
+As a control, pass --no-fault to kill the process after the checkpoint instead.
 """
 
 import resource
@@ -12,20 +13,23 @@ import tempfile
 
 import duckdb
 
+FAULT = "--no-fault" not in sys.argv
 FIRST_BLOCK = 3 * 4096  # after the three headers
 
-if sys.argv[1:]:
-    db = duckdb.connect(sys.argv[1])
+if "write" in sys.argv:
+    db = duckdb.connect(sys.argv[2])
     db.execute("CREATE TABLE t AS SELECT 1 AS i; CHECKPOINT; CREATE TABLE u (i INT)")
     signal.signal(signal.SIGXFSZ, signal.SIG_DFL)
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    resource.setrlimit(resource.RLIMIT_FSIZE, (FIRST_BLOCK + 4096,) * 2)
+    if FAULT:
+        resource.setrlimit(resource.RLIMIT_FSIZE, (FIRST_BLOCK + 4096,) * 2)
     db.execute("CHECKPOINT")
-    sys.exit("The checkpoint was not interrupted.")
+    signal.raise_signal(signal.SIGKILL)
 
 with tempfile.TemporaryDirectory() as directory:
-    writer = subprocess.run([sys.executable, __file__, f"{directory}/store.db"], check=False)
-    assert writer.returncode == -signal.SIGXFSZ
+    command = [sys.executable, __file__, "write", f"{directory}/store.db", *sys.argv[1:]]
+    writer = subprocess.run(command, check=False)
+    assert writer.returncode == -(signal.SIGXFSZ if FAULT else signal.SIGKILL)
     try:
         print(duckdb.connect(f"{directory}/store.db").execute("FROM t").fetchall())
     except duckdb.Error as error:

@@ -1,7 +1,7 @@
 """DuckDB 2.0.1 returns the row of another key if a checkpoint fails during a lookup by primary key.
 
 All settings have their defaults. A brief limit on the size of files stands in for a full disk.
-Pass --no-fault to let the checkpoint succeed.
+As a control, pass --no-fault to let the checkpoint succeed.
 """
 
 import resource
@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import duckdb
 
+FAULT = "--no-fault" not in sys.argv
 SLOW_SELECT = "SELECT v FROM kv WHERE k = 5 AND (SELECT sleep_ms(3000)) IS NULL"
 FIRST_BLOCK = 3 * 4096  # after the three headers
 
@@ -28,15 +29,15 @@ with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor() as threads
         time.sleep(1)
 
         limits = resource.getrlimit(resource.RLIMIT_FSIZE)
-        if "--no-fault" not in sys.argv:
+        if FAULT:
             resource.setrlimit(resource.RLIMIT_FSIZE, (FIRST_BLOCK, limits[1]))
         checkpoint_error = threads.submit(db.execute, "CHECKPOINT").exception()
         resource.setrlimit(resource.RLIMIT_FSIZE, limits)
         print("CHECKPOINT:", checkpoint_error or "succeeded")
 
         if error := select.exception():
-            print("The SELECT failed, which is correct:", error)
-            sys.exit(0)
+            print("The SELECT failed, which is correct only after the fault:", error)
+            sys.exit(not FAULT)
         print("The SELECT of key 5 returned", select.result())
 
     with duckdb.connect(f"{directory}/store.db") as db:

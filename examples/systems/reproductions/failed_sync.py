@@ -4,6 +4,7 @@
 
 The file system is a real ext4 on a sparse image, like a thinly provisioned volume. The storage
 under the image is full during commit 2, so its writes succeed and its fsync fails.
+As a control, pass --no-fault to leave room in that storage.
 """
 
 import os
@@ -13,6 +14,7 @@ import tempfile
 from contextlib import ExitStack
 from importlib import import_module
 
+FAULT = "--no-fault" not in sys.argv
 MODULE, MODE = {"turso": ("turso", "mvcc"), "sqlite": ("sqlite3", "wal")}[sys.argv[1]]
 library = import_module(MODULE)
 
@@ -36,7 +38,8 @@ def write():
     db = connect()
     db.execute("CREATE TABLE t (i INT, padding TEXT)")
     db.execute("INSERT INTO t VALUES (1, '')")
-    shell("! cat /dev/zero >pool/filler 2>/dev/null")
+    if FAULT:
+        shell("! cat /dev/zero >pool/filler 2>/dev/null")
     try:
         db.execute("INSERT INTO t VALUES (2, ?)", ("x" * 20_000,))
     except Exception as error:
@@ -44,17 +47,17 @@ def write():
     if MODULE == "sqlite3":  # SQLite is affected only if all connections close now
         db.close()
         db = connect()
-    shell("rm pool/filler")
+    shell("rm -f pool/filler")
     db.execute("INSERT INTO t VALUES (3, '')")
     print("Commit 3 succeeded, and the table has", rows(db), flush=True)
     os._exit(0)  # without the checkpoint of a clean shutdown
 
 
-if sys.argv[2:]:
+if "write" in sys.argv:
     write()
 
 with tempfile.TemporaryDirectory() as directory, ExitStack() as stack:
-    writer = [sys.executable, __file__, sys.argv[1], "write"]
+    writer = [sys.executable, __file__, *sys.argv[1:], "write"]
     os.chdir(directory)
     shell("mkdir pool disk; mount -t tmpfs -o size=40M none pool")
     stack.callback(shell, "umount --lazy pool")

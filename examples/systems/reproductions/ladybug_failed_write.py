@@ -1,6 +1,7 @@
 """LadybugDB 0.22.0 cannot recover the commits that follow a failed write to its log.
 
 A brief limit on the size of files stands in for a full disk.
+As a control, pass --no-fault to let the write succeed.
 """
 
 import os
@@ -11,16 +12,19 @@ import tempfile
 
 import ladybug
 
+FAULT = "--no-fault" not in sys.argv
+
 
 def connect(path, **settings):
     return ladybug.Connection(ladybug.Database(path, buffer_pool_size=1 << 27, **settings))
 
 
-if sys.argv[1:]:
-    db = connect(sys.argv[1])
+if "write" in sys.argv:
+    db = connect(sys.argv[2])
     db.execute("CREATE NODE TABLE t (i INT PRIMARY KEY, text STRING); CREATE (:t {i: 1})")
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
-    resource.setrlimit(resource.RLIMIT_FSIZE, (4096, limits[1]))
+    if FAULT:
+        resource.setrlimit(resource.RLIMIT_FSIZE, (4096, limits[1]))
     try:
         db.execute("CREATE (:t {i: 2, text: $text})", {"text": "x" * 10_000})
     except RuntimeError as error:
@@ -31,7 +35,9 @@ if sys.argv[1:]:
     os._exit(0)  # without the checkpoint of a clean shutdown
 
 with tempfile.TemporaryDirectory() as directory:
-    subprocess.run([sys.executable, __file__, f"{directory}/db"], check=True)
+    subprocess.run(
+        [sys.executable, __file__, "write", f"{directory}/db", *sys.argv[1:]], check=True
+    )
     try:
         db = connect(f"{directory}/db")
     except RuntimeError as error:

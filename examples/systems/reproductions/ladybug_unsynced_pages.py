@@ -4,6 +4,7 @@
 
 strace sends SIGKILL before the checkpoint syncs the data file. The file system is a real ext4 on a
 loop device, and a copy of its image holds what a power cut would leave at that moment.
+As a control, pass --no-fault to cut the power after the checkpoint instead.
 """
 
 import os
@@ -14,6 +15,8 @@ import tempfile
 from contextlib import ExitStack
 
 import ladybug
+
+FAULT = "--no-fault" not in sys.argv
 
 
 def shell(command):
@@ -28,9 +31,9 @@ def execute(query):
         return user.execute(query).get_all()  # closing the database makes a checkpoint
 
 
-if sys.argv[1:]:
+if "write" in sys.argv:
     execute("UNWIND range(1, 1000) AS i CREATE (:t {i: i})")
-    sys.exit("The checkpoint was not interrupted.")
+    sys.exit(0)
 
 with tempfile.TemporaryDirectory() as directory, ExitStack() as stack:
     os.chdir(directory)
@@ -41,8 +44,9 @@ with tempfile.TemporaryDirectory() as directory, ExitStack() as stack:
 
     inject = "inject=fsync,fdatasync:error=EIO:signal=KILL"
     kill = ["strace", "-fo", "/dev/null", "-P", f"{directory}/disk/db", "-e", inject]
-    writer = subprocess.run([*kill, sys.executable, __file__, "write"], check=False)
-    assert writer.returncode == -signal.SIGKILL
+    command = [sys.executable, __file__, "write"]
+    writer = subprocess.run([*kill, *command] if FAULT else command, check=False)
+    assert writer.returncode == (-signal.SIGKILL if FAULT else 0)
     shell("cp image after-cut; umount disk; mount after-cut disk")
     try:
         [found] = execute("MATCH (n:t) RETURN count(*), min(n.i), max(n.i)")

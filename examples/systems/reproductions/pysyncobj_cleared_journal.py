@@ -2,6 +2,7 @@
 
 The node stops after it has begun a snapshot, and before it trims its journal. One node suffices to
 show the loss. The exit status is 1 if the bug shows. This needs `pip install pysyncobj==0.3.17`.
+As a control, pass --no-fault to stop the node after it has trimmed its journal.
 """
 
 import os
@@ -9,6 +10,8 @@ import sys
 import tempfile
 
 from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf, replicated
+
+FAULT = "--no-fault" not in sys.argv
 
 
 class Store(SyncObj):
@@ -35,8 +38,11 @@ with tempfile.TemporaryDirectory() as directory:
     commit(store, "before", os.urandom(500_000))  # the snapshot must take a moment
     store.forceLogCompaction()
     commit(store, "during", 1)
+    while not FAULT and store.getStatus()["log_len"] > 3:
+        store.doTick(0.001)
     store.destroy()
-    os.wait()  # for the child process that writes the snapshot
+    if FAULT:
+        os.wait()  # for the child process that writes the snapshot
 
     store = Store(directory)
     commit(store, "after", 1)

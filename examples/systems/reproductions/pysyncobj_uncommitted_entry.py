@@ -2,6 +2,7 @@
 
 Three nodes with default settings run in this process, and a node is paused while the script does
 not tick it. The exit status is 1 if the bug shows. This needs `pip install pysyncobj==0.3.17`.
+As a control, pass --no-fault to keep the leader running.
 """
 
 import os
@@ -11,6 +12,7 @@ import time
 
 from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf, replicated
 
+FAULT = "--no-fault" not in sys.argv
 BALLAST = os.urandom(300_000)  # the snapshot must take several messages
 
 
@@ -53,7 +55,7 @@ old.put("x", 1, callback=lambda _, outcome: outcomes.append(outcome))
 old.doTick()
 
 # The other nodes elect a leader, commit more entries, and compact their logs.
-others = [node for node in nodes if node is not old]
+others = [node for node in nodes if node is not old or not FAULT]
 resume_at = time.monotonic() + 2 * old.conf.connectionTimeout
 run(others, until=lambda: leader(others) and time.monotonic() > resume_at)
 for key in "abc":

@@ -1,8 +1,10 @@
 """Stoolap 0.4.2 and 0.5.0b2 lose the commits since the last checkpoint if the next one is killed.
 
 strace sends SIGKILL at the checkpoint's second rename, which is that of checkpoint.meta.
+As a control, pass --no-fault to end the process abruptly after the checkpoint instead.
 """
 
+import os
 import signal
 import subprocess
 import sys
@@ -10,14 +12,15 @@ import tempfile
 
 import stoolap
 
+FAULT = "--no-fault" not in sys.argv
 KILL = ["strace", "-qq", "-e", "trace=/^rename", "-e", "inject=/^rename:signal=KILL:when=2"]
 
-if sys.argv[1:]:
-    db = stoolap.Database.open(sys.argv[1])
+if "write" in sys.argv:
+    db = stoolap.Database.open(sys.argv[2])
     db.exec("INSERT INTO t VALUES (2)")
     print("Row 2 is committed.", flush=True)
     db.exec("PRAGMA CHECKPOINT")
-    sys.exit("The checkpoint was not interrupted.")
+    os._exit(0)  # without a clean shutdown
 
 with tempfile.TemporaryDirectory() as directory:
     address = f"file://{directory}?sync_mode=full"
@@ -25,8 +28,9 @@ with tempfile.TemporaryDirectory() as directory:
     db.exec("CREATE TABLE t (i INTEGER PRIMARY KEY); INSERT INTO t VALUES (1)")
     db.close()
 
-    writer = subprocess.run([*KILL, sys.executable, __file__, address], check=False)
-    assert writer.returncode == -signal.SIGKILL
+    command = [sys.executable, __file__, "write", address]
+    writer = subprocess.run([*KILL, *command] if FAULT else command, check=False)
+    assert writer.returncode == (-signal.SIGKILL if FAULT else 0)
 
     db = stoolap.Database.open(address)
     rows = [row["i"] for row in db.query("SELECT i FROM t ORDER BY i")]

@@ -2,6 +2,7 @@
 
 strace sends SIGKILL between two writes of one large record. The next process commits a row and is
 killed while idle.
+As a control, pass --no-fault to kill the process after the large record is complete.
 """
 
 import os
@@ -13,7 +14,9 @@ from pathlib import Path
 
 import surrealdb
 
-if sys.argv[1:]:
+FAULT = "--no-fault" not in sys.argv
+
+if sys.argv[2:]:
     db = surrealdb.Surreal(f"surrealkv://{sys.argv[1]}?sync=every")
     db.connect()
     db.use("test", "test")
@@ -37,6 +40,7 @@ with tempfile.TemporaryDirectory() as directory:
     run(directory, "CREATE t SET i = 1 RETURN i")
     [log] = Path(directory).glob("wal/*.wal")
     kill = ["strace", "-fo", "/dev/null", "-P", log, "-e", "inject=write:signal=KILL:when=12"]
-    run(directory, "CREATE t SET i = 2, text = string::repeat('x', 900000) RETURN i", *kill)
+    large = "CREATE t SET i = 2, text = string::repeat('x', 900000) RETURN i"
+    run(directory, large, *(kill if FAULT else []))
     run(directory, "CREATE t SET i = 3 RETURN i")
     sys.exit("3" not in run(directory, "SELECT VALUE i FROM t"))

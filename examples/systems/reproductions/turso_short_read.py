@@ -4,6 +4,7 @@
 
 All settings have their defaults. The file system is a real ext4 on a loop device. The device is too
 small for a moment, so reads of the second half of the WAL fail with EIO. No stored byte changes.
+As a control, pass --no-fault to keep the whole WAL readable.
 """
 
 import fcntl
@@ -12,12 +13,14 @@ import struct
 import subprocess
 import sys
 import tempfile
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from pathlib import Path
 
 import turso
 
+FAULT = "--no-fault" not in sys.argv
 FIBMAP, BLOCK = 1, 4096
+STEPS = ("fill", "recover", "count")
 
 
 def shell(command):
@@ -37,14 +40,14 @@ def unreadable_second_half(path):
         shell(resize)
 
 
-if sys.argv[1:]:
+if sys.argv[1:] and sys.argv[1] in STEPS:
     if sys.argv[1] == "fill":
         db = turso.connect("disk/db", isolation_level=None)
         db.execute("CREATE TABLE t (i INT)")
         for i in range(500):
             db.execute("INSERT INTO t VALUES (?)", (i,))
     elif sys.argv[1] == "recover":
-        with unreadable_second_half(Path("disk/db-wal")):
+        with unreadable_second_half(Path("disk/db-wal")) if FAULT else nullcontext():
             db = turso.connect("disk/db", isolation_level=None)  # an error would be correct
         db.execute("INSERT INTO t VALUES (500)")
     else:
@@ -57,8 +60,9 @@ with tempfile.TemporaryDirectory() as directory, ExitStack() as stack:
     shell("mkdir disk; truncate -s 32M image; mkfs.ext4 -qF -b 4096 image; mount image disk")
     stack.callback(shell, "umount disk")
     counts = []
-    for step in ("fill", "recover", "count"):
-        done = subprocess.run([sys.executable, __file__, step], stdout=subprocess.PIPE, check=False)
+    for step in STEPS:
+        command = [sys.executable, __file__, step, *sys.argv[1:]]
+        done = subprocess.run(command, stdout=subprocess.PIPE, check=not FAULT)
         counts += map(int, done.stdout.split())
         shell("umount disk; mount image disk")
     print("Rows before the error, after recovery and an INSERT, and after a restart:", counts)

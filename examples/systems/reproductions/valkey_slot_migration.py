@@ -1,8 +1,8 @@
 """Valkey 9.1.2 loses migrated keys if it rewrites its AOF during CLUSTER MIGRATESLOTS.
 
 The servers have `aof-use-rdb-preamble no`. The import itself triggers the rewrite, and the keys
-disappear at the next clean restart. The script then exits with status 1. Pass
-`--aof-use-rdb-preamble yes` for comparison. This needs `valkey-server` and `pip install valkey`.
+disappear at the next clean restart. The script then exits with status 1. As a control, pass
+`--aof-use-rdb-preamble yes`. This needs `valkey-server` and `pip install valkey`.
 """
 
 import socket

@@ -1,8 +1,8 @@
 """With `appendfsync everysec`, WAITAOF in Valkey 9.1.2 reports writes as synced before they are.
 
 One client alternates SET and WAITAOF, so each round needs a sync of its own. The script counts the
-syncs with strace, and exits with status 1 if there are fewer. Pass `--appendfsync always` for
-comparison. This needs `strace`, `valkey-server` and `pip install valkey`.
+syncs with strace, and exits with status 1 if there are fewer. As a control, pass
+`--appendfsync always`. This needs `strace`, `valkey-server` and `pip install valkey`.
 """
 
 import subprocess
