@@ -75,7 +75,25 @@ nav:
           - workloads.md
           - pytest.md
           - scoreboard.md
+      - Bugs in real systems:
           - findings.md
+          - findings/duckdb-torn-checkpoint.md
+          - findings/duckdb-commit-not-stored.md
+          - findings/duckdb-failed-checkpoint.md
+          - findings/duckdb-wrong-row.md
+          - findings/ladybug-unsynced-pages.md
+          - findings/ladybug-failed-write.md
+          - findings/stoolap-checkpoint.md
+          - findings/surrealkv-deleted-log.md
+          - findings/turso-short-read.md
+          - findings/turso-failed-sync.md
+          - findings/turso-checkpoint.md
+          - findings/turso-creation.md
+          - findings/sqlite-failed-sync.md
+          - findings/pysyncobj-uncommitted-write.md
+          - findings/pysyncobj-discarded-journal.md
+          - findings/valkey-slot-migration.md
+          - findings/valkey-waitaof.md
       - Checks:
           - checking.md
           - history-files.md

@@ -9,7 +9,7 @@ from gong.harness.cluster.network import namespaces
 from gong.harness.cluster.network.ports import free_ports
 from tests.support.disks import need_disks
 from tests.support.needed import is_missing
-from tests.support.pages import Step, blocks, follows, read
+from tests.support.pages import ROOT, Step, blocks, follows, read
 from tests.support.processes import wait_until
 
 LIGHT = "--clients 6 --rate 100"
@@ -18,7 +18,10 @@ NOT_RUN = {
     ("disk-faults.md", "my_store.py --"): "The store is the reader's own.",
     ("README.md", "make "): "It installs gong. `.ci/run` runs both targets.",
     ("ci.md", "sysctl"): "It changes the whole machine.",
-    ("findings.md", ""): "It needs particular releases of third-party systems, and many runs.",
+    **{
+        (f"findings/{page.name}", ""): "It needs a particular release of a third-party system."
+        for page in (ROOT / "docs/findings").glob("*.md")
+    },
     ("ci.md", "docker run"): "It needs Docker and an image.",
     ("remote-hosts.md", "--hosts"): "It needs other machines. See tests/support/remote_hosts.py.",
     ("scoreboard.md", "benchmarks.scoreboard"): "It is a benchmark with many long runs.",

@@ -54,8 +54,8 @@ def test_the_navigation_of_the_site_lists_exactly_the_pages_of_the_manual() -> N
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_a_page_keeps_no_diary(page: Path) -> None:
-    """Dates and commits are for `git log`; what a command printed may have them."""
-    prose = re.sub(r"`[^`]*`", "", _CODE.sub("", page.read_text()))
+    """Dates and commits are for `git log`; what a command printed may have them, and so may a link."""
+    prose = re.sub(r"`[^`]*`|\(https://[^)]*\)", "", _CODE.sub("", page.read_text()))
     assert _DIARY.findall(prose) == []
 
 
