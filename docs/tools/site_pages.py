@@ -7,6 +7,7 @@ files by their paths in the repository, so that the links also work in a clone.
 import posixpath
 import re
 import shutil
+import sys
 from pathlib import Path
 from typing import Final
 
@@ -14,6 +15,7 @@ ROOT: Final = Path(__file__).parents[2]
 PAGES: Final = ROOT / "build" / "pages"
 OUTSIDE: Final = "project/"
 """The folder of the site that holds the files from outside `docs/`."""
+LINK: Final = re.compile(r"(?<=\]\()[\w./-]+(?=[#)])")
 
 
 def site_path(source: str) -> str:
@@ -28,11 +30,21 @@ def with_site_links(markdown: str, source: str) -> str:
         path = posixpath.normpath(posixpath.join(posixpath.dirname(source), link[0]))
         return posixpath.relpath(site_path(path), posixpath.dirname(site_path(source)) or ".")
 
-    return re.sub(r"(?<=\]\()[\w./-]+(?=[#)])", moved, markdown)
+    return LINK.sub(moved, markdown)
+
+
+def broken_links() -> list[str]:
+    """List the links to files that the site lacks. Zensical checks only the links to pages."""
+    return [
+        f"{page.relative_to(PAGES)} links to {link}, which is not a file of the site"
+        for page in sorted(PAGES.rglob("*.md"))
+        for link in LINK.findall(page.read_text("utf-8"))
+        if not (page.parent / link).is_file()
+    ]
 
 
 def main() -> None:
-    """Replace the contents of `build/pages`."""
+    """Replace the contents of `build/pages`, and fail if a link is broken."""
     if PAGES.exists():
         shutil.rmtree(PAGES)
     for pattern in ("*.md", "LICENSE", "docs/**/*", "examples/**/*"):
@@ -46,6 +58,8 @@ def main() -> None:
                 target.write_text(with_site_links(path.read_text("utf-8"), source), "utf-8")
             else:
                 shutil.copyfile(path, target)
+    if broken := broken_links():
+        sys.exit("\n".join(broken))
 
 
 if __name__ == "__main__":
