@@ -294,13 +294,13 @@ function drawHeads(pen) {
   pen.fillRect(0, HEAD - 1, axis.width, 1);
   pen.textAlign = "center";
   pen.font = FONT_NAME;
-  const letters = Math.max(Math.floor(axis.spacing / 7.5), 3);
+  const letters = Math.max(Math.floor(axis.spacing / 7.5), 5); // a narrow lane squeezes them;
   for (let lane = 0; lane < hosts.length; lane++) {
     pen.fillStyle = lane === filter.host ? ink.selected : ink.text;
     const [name, number] = hosts[lane].split(" ");
     const short = number === undefined ? name : name[0] + number;
     const words = hosts[lane].length <= letters ? hosts[lane] : short;
-    pen.fillText(shorten(words, letters), axis.x(lane), HEAD / 2);
+    pen.fillText(shorten(words, letters), axis.x(lane), HEAD / 2, axis.spacing - 3);
   }
   pen.textAlign = "left";
   pen.font = FONT;
