@@ -73,7 +73,7 @@ def test_a_program_sees_what_it_sees_on_the_real_kernel(tools, tmp_path, case):
 
 def test_the_seed_decides_everything_that_differs_on_a_real_machine(tools):
     first, other = (output(command(tools, "entropy", seed=seed)) for seed in (1, 2))
-    with tempfile.TemporaryDirectory(dir="/tmp"):  # this adds a mount to the run
+    with tempfile.NamedTemporaryFile(dir="/tmp"):  # this adds a mount to the run
         again = output(command(tools, "entropy", seed=1))
     assert first == again
     random, order = zip(first.splitlines()[:2], other.splitlines()[:2], strict=True)
@@ -92,10 +92,22 @@ def test_files_and_reads_of_the_clock_do_not_change_the_schedule(tools, tmp_path
 
 def test_runs_share_the_files_in_tmp_but_not_their_new_names(tools):
     with tempfile.TemporaryDirectory(dir="/tmp") as shared:
+        Path(shared, "name").touch()
         script = f"mktemp -p /tmp | tee {shared}/name"
         first, second = (output([*command(tools)[:-1], "/bin/sh", "-c", script]) for _ in range(2))
         assert first == second == Path(shared, "name").read_text()
     assert not Path(first.strip()).exists()
+
+
+@pytest.mark.parametrize("present", [[], ["2"]])
+def test_runs_do_not_share_a_directory_for_files_named_by_process_ids(tools, present):
+    with tempfile.TemporaryDirectory(dir="/tmp") as directory:
+        for name in present:
+            Path(directory, name).write_text("of the machine's process")
+        script = f"cd {directory}; ls; echo $$ | tee $$"
+        assert output([*command(tools)[:-1], "/bin/sh", "-c", script]) == "2\n"
+        after = {path.name: path.read_text() for path in Path(directory).iterdir()}
+    assert after == dict.fromkeys(present, "of the machine's process")
 
 
 def test_it_needs_no_root(tools):

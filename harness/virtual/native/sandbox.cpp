@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 
 #include <cstdio>
+#include <tuple>
 
 #include "world.hpp"
 
@@ -70,24 +71,42 @@ void create_namespaces() {
   _exit(WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
 }
 
+using Directory = std::unique_ptr<DIR, int (*)(DIR*)>;
+
+// Returns whether a path is a directory that holds nothing, apart from files that are named like process IDs.
+bool is_for_process_files(const std::string& path) {
+  const Directory directory(opendir(path.c_str()), closedir);
+  if (!directory) return false;
+  while (const dirent* entry = readdir(directory.get())) {
+    const std::string_view name = entry->d_name;
+    const bool is_numbered_file = entry->d_type != DT_DIR && name.find_first_not_of("0123456789") == name.npos;
+    if (name != "." && name != ".." && !is_numbered_file) return false;
+  }
+  return true;
+}
+
 // Runs use the same process IDs and random names, so their temporary files would collide. Each run therefore gets its
-// own /tmp. What is already there stays shared, because it may be the user's programs or files.
+// own /tmp. What is already there stays shared, because it may be the user's programs or files. A directory in which
+// programs keep files under their process IDs is replaced by an empty one.
 void isolate_temporary_files() {
-  constexpr std::string_view kNamedByProcessId = "hsperfdata_";  // a directory in which each JVM has a file
-  const std::unique_ptr<DIR, int (*)(DIR*)> shared(opendir("/tmp"), closedir);
+  const Directory shared(opendir("/tmp"), closedir);
   if (!shared) return;
   check(mount("tmpfs", "/tmp", "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777"), "mount /tmp");
   while (const dirent* entry = readdir(shared.get())) {
     const std::string name = entry->d_name, target = "/tmp/" + name;
     const std::string source = "/proc/self/fd/" + std::to_string(dirfd(shared.get())) + "/" + name;
     struct stat status;
-    if (name == "." || name == ".." || name.starts_with(kNamedByProcessId) || lstat(source.c_str(), &status) < 0)
-      continue;
+    if (name == "." || name == ".." || lstat(source.c_str(), &status) < 0) continue;
     if (S_ISLNK(status.st_mode)) {
       check(symlink(read_link(source).c_str(), target.c_str()), "create " + target);
       continue;
     }
     check(S_ISDIR(status.st_mode) ? mkdir(target.c_str(), 0) : mknod(target.c_str(), S_IFREG, 0), "create " + target);
+    if (is_for_process_files(source)) {
+      check(chmod(target.c_str(), status.st_mode), "create " + target);
+      std::ignore = chown(target.c_str(), status.st_uid, status.st_gid);  // only root can keep another owner
+      continue;
+    }
     // Another process may have removed the entry in the meantime.
     if (mount(source.c_str(), target.c_str(), nullptr, MS_BIND | MS_REC, nullptr) < 0) remove(target.c_str());
   }
