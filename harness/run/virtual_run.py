@@ -38,9 +38,12 @@ from gong.harness.virtual.fingerprint import (
 )
 
 _PROGRAM: Final = f"""
+import gc; gc.disable()
 import {steady_trio.__name__} as steady; steady.import_trio()
-import {child.__name__} as child; child.main()
+import {child.__name__} as child
+gc.freeze(); gc.enable(); child.main()
 """
+"""The garbage collector would otherwise visit the objects of all modules again and again."""
 _TRACE, _REPORT, _OUTPUT, _FINGERPRINT = "trace", "report.json", "output.txt", "fingerprint.json"
 _LOOK_AGAIN_S: Final = 0.05
 _STOP_TIMEOUT_S: Final = 60.0
