@@ -19,6 +19,7 @@ from gong.harness.adapters.maelstrom.journal import JOURNAL, Journal
 from gong.harness.adapters.maelstrom.network import Wiring
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS, registers_for
 from gong.harness.cluster.log_excerpt import excerpt
+from gong.harness.cluster.log_findings import scan_logs
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.fault import Kind, Need
@@ -233,10 +234,12 @@ class Exercise(Adapted):
                 f"the clients sent only {sent / observed.load_s:,.0f} of {rate:g} requests per "
                 "second, because they waited for responses or for the CPU",
             )
-        # A node that survived an exception usually explains a missing response.
+        # A node that survived an exception usually explains a missing response. `check_logs` quotes
+        # most of them, but not a traceback that the node has wrapped in a line of its own.
         logs = (run.directory.path / "logs" / f"{node}.log" for node in self.settings.nodes)
         unquoted = (log for log in logs if log.name not in f"{observed.problem} {observed.stuck}")
-        if not observed.unexpected_ends and (log := next(filter(_has_traceback, unquoted), None)):
+        log = next(filter(_has_traceback, unquoted), None)
+        if log and not observed.unexpected_ends and not scan_logs(log.parent):
             text = f"{log.stem} logged an exception: {excerpt(log)}"
             yield Finding(Level.WARNING, text, outcomes=["failed", "undecided"])
 
