@@ -46,6 +46,7 @@ nav:
           - faults.md
           - disk-faults.md
           - crash-points.md
+          - call-faults.md
           - events.md
           - clock-faults.md
           - virtual-time.md

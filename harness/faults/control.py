@@ -74,6 +74,7 @@ class ClusterControl(FaultRecord):
         """The time limit of the run, on Trio's clock."""
         self.planned, self.store_crashes = run.planned, run.store_crashes
         self.events, self.store_event = Events(run), run.store_event
+        self.store_call = run.store_call
         self._paused: list[int] = []
         self._may_exit: list[int] = []
         self._counted: tuple[Ability, int] | None = None

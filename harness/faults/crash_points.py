@@ -19,7 +19,7 @@ from gong.harness.cluster.disk.tripwire import follows_metadata
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.disk import PowerCut
 from gong.harness.faults.fault import Fault, Need, Placement
-from gong.harness.faults.plan import WAIT_S, Crash
+from gong.harness.faults.plan import REPLAY_WAIT_S, WAIT_S, Crash
 
 _CRASHES_MAX: Final = 5
 """One crash under load, and the rest in the recoveries that follow it."""
@@ -38,8 +38,6 @@ _IDLE_S: Final = 1.0
 _FEW_POINTS: Final = 4
 _WAIT_PER_POINT_S: Final = 0.6
 """A cluster that has few points left to try leaves the time to other faults."""
-_REPLAY_WAIT_S: Final = 20.0
-"""A stored point may take longer to come up, once the faults before it have been removed."""
 _GATHER_S: Final = 1.5
 """How long the first node at a point waits for a majority."""
 _STRAGGLER_S: Final = 0.2
@@ -86,7 +84,7 @@ class CrashPoints(Fault):
                 return
             wait_s = min(wait_s, _IDLE_S + _WAIT_PER_POINT_S * self._coverage.untried)
         self._haste = WAIT_S / (wait_s or WAIT_S)
-        limit_s = _REPLAY_WAIT_S if self._stored else wait_s or WAIT_S
+        limit_s = REPLAY_WAIT_S if self._stored else wait_s or WAIT_S
         try:
             with trio.move_on_at(min(cluster.deadline, trio.current_time() + limit_s)):
                 point = await self._wait_for_point(
@@ -255,7 +253,7 @@ class CrashPoints(Fault):
             await self._disks[node].note_recovered()
         self._changes_since_recovery, self._haste = changes, _RELAPSE_HASTE
         self._may_crash, self._spared_in_recovery = True, None
-        limit_s = _REPLAY_WAIT_S if self._stored else _RELAPSE_WAIT_S
+        limit_s = REPLAY_WAIT_S if self._stored else _RELAPSE_WAIT_S
         with trio.move_on_at(min(self._cluster.deadline, trio.current_time() + limit_s)):
             wanted = await self._changes(nodes) + changes * len(nodes)
             while await self._changes(nodes) < wanted:  # noqa: ASYNC110 - the disks only count

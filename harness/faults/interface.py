@@ -14,9 +14,10 @@ from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.interface import Node, System
 from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.network.interface import Network
+from gong.harness.faults.call_coverage import CallCoverage
 from gong.harness.faults.crash_coverage import CrashCoverage
 from gong.harness.faults.event_coverage import EventCoverage
-from gong.harness.faults.plan import Crash, FaultTimes, PlannedFault
+from gong.harness.faults.plan import CallFault, Crash, FaultTimes, PlannedFault
 from gong.harness.faults.point_coverage import PointCoverage
 from gong.harness.faults.traits import Traits
 from gong.history import Recorder
@@ -53,6 +54,7 @@ class FaultStats:
     """What a fault says that it has left untested, as a warning."""
     crash_points: CrashCoverage = field(default_factory=CrashCoverage)
     events: EventCoverage = field(default_factory=EventCoverage)
+    calls: CallCoverage = field(default_factory=CallCoverage)
     not_injected: dict[str, str] = field(default_factory=dict)
     """The reason to report for each fault if the run never injects it."""
     restarts_s: list[float] = field(default_factory=list)
@@ -65,7 +67,7 @@ class FaultStats:
     @property
     def points(self) -> tuple[PointCoverage, ...]:
         """The coverage of each kind of point at which faults are aimed."""
-        return self.crash_points, self.events
+        return self.crash_points, self.events, self.calls
 
     def count(self, fault: str) -> None:
         """Count one injection of this fault."""
@@ -75,10 +77,12 @@ class FaultStats:
         """Count the packets, disk operations or elections that this fault has affected."""
         self.effects[fault] = self.effects.get(fault, 0) + times
 
-    def note_missed(self, fault: str, crashes: Sequence[Crash], advice: str = "") -> None:
-        """Warn that a replay has not repeated these crashes of one fault."""
+    def note_missed(
+        self, fault: str, crashes: Sequence[Crash | CallFault], advice: str = ""
+    ) -> None:
+        """Warn that a replay has not repeated these crashes, or this fault at a call."""
         if crashes:
-            warning = f"the replay did not reach the crash point {crashes[0].point}{advice}"
+            warning = f"the replay did not reach {crashes[0].place}{advice}"
             self.caveats[warning] = warning
             self.not_injected.setdefault(fault, warning)
 
@@ -220,6 +224,8 @@ class Target:
     """Adds the crashes so far to the stored form of `planned`."""
     store_event: Callable[[str], None] = lambda _: None
     """Adds the signature of the chosen event to the stored form of `planned`."""
+    store_call: Callable[[CallFault], None] = lambda _: None
+    """Adds what the fault does at a call to the stored form of `planned`."""
     end: float = inf
     """The time limit of the run, on Trio's clock."""
     among: Sequence[int] = ()

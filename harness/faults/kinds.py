@@ -3,6 +3,7 @@
 from typing import Final
 
 from gong.harness.faults import (
+    at_call,
     at_event,
     clock,
     crash_points,
@@ -49,6 +50,11 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     at_event.KillAtEvent,
     at_event.PartitionAtEvent,
     at_event.Hold,
+    at_call.AtCall,
+    at_call.LoseResponse,
+    at_call.KillCaller,
+    at_call.PauseCaller,
+    at_call.HoldRequest,
     clock.ClockJump,
     clock.ClockStrobe,
     clock.ClockDrift,

@@ -1,6 +1,6 @@
 """A plan: the faults of one run as plain data, which a run directory stores in `plan.json`."""
 
-from typing import Annotated, Final, Literal, TypeAlias
+from typing import Annotated, Final, Literal, TypeAlias, get_args
 
 from msgspec import UNSET, Meta, Struct, UnsetType
 
@@ -11,6 +11,10 @@ Aim: TypeAlias = Annotated[int, Meta(ge=1)] | Literal["leader", "follower", "oth
 chooses from its seed."""
 WAIT_S: Final = 10.0
 """How long a fault waits for a moment of its own, unless its `wait_s` says otherwise."""
+REPLAY_WAIT_S: Final = 20.0
+"""A stored point may take longer to come up, once the faults before it have been removed."""
+Action: TypeAlias = Literal["lose-response", "kill-caller", "pause-caller", "hold-request"]
+ACTIONS: Final[tuple[Action, ...]] = get_args(Action)
 
 
 class Crash(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -29,6 +33,28 @@ class Crash(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
         return f"{self.how} {self.point}" + (
             ", soon after a recovery" if self.changes_since_recovery else ""
         )
+
+    @property
+    def place(self) -> str:
+        """The point, for messages."""
+        return f"the crash point {self.point}"
+
+
+class CallFault(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """One fault at a call from one service to another."""
+
+    action: Action
+    call: str
+    """The two roles and the name of the request."""
+    at: Literal["request", "response"]
+    """What is held back until the fault is in place."""
+    seconds: Annotated[float, Meta(ge=0, le=3600)] = 0.0
+    """How long the caller is paused, the request is held, or the connection hangs."""
+
+    @property
+    def place(self) -> str:
+        """The call, for messages."""
+        return f"the call {self.call}"
 
 
 class PlannedFault(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -50,6 +76,13 @@ class PlannedFault(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """The crashes that the fault caused. The run fills this in, and a replay aims at the same points."""
     event: str | UnsetType = UNSET
     """The signature of the event that the fault chose, or "" if none came. A replay waits for it."""
+    call: CallFault | UnsetType = UNSET
+    """What the fault did at a call. The run fills this in, and a replay aims at the same call."""
+
+    @property
+    def points(self) -> tuple[Crash | CallFault, ...]:
+        """What the fault did at crash points or at a call, which a replay must repeat."""
+        return (self.call,) if self.call else self.crashes or ()
 
     @property
     def end_s(self) -> float:

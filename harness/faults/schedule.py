@@ -127,7 +127,7 @@ class Schedule:
                 else:
                     self._next = index + 1
                     missed, advice = self._plan[index], " in time; raise --time-limit"
-                    self._target.fault_stats.note_missed(missed.kind, missed.crashes or (), advice)
+                    self._target.fault_stats.note_missed(missed.kind, missed.points, advice)
             done.set()
 
     async def end_early(self) -> None:
@@ -142,7 +142,9 @@ class Schedule:
         """Give each fault that has not started a new seed, and let it choose its moment again."""
         for index in range(self._next, len(self._plan)):
             if index not in self._running:
-                self._amend(index, seed=random.randrange(2**31), crashes=UNSET, event=UNSET)
+                self._amend(
+                    index, seed=random.randrange(2**31), crashes=UNSET, event=UNSET, call=UNSET
+                )
 
     async def heal(self) -> None:
         """Undo every fault that is still in place. Nodes restart last, on a healed network."""
@@ -191,7 +193,7 @@ class Schedule:
         stats = self._target.fault_stats
         kinds = tuple(f.kind for f in episode) or (self._plan[index].kind,)
         guess_s = sum(f.length_s + self._restart_s(f) for f in episode)
-        is_owed = bool(self._plan[index].crashes or {*kinds} & {*self._required} - {*stats.faults})
+        is_owed = bool(self._plan[index].points or {*kinds} & {*self._required} - {*stats.faults})
         is_affordable = downtime.affords(kinds, guess_s) and (
             bool(stats.restarts_s) or self._affords_restart(self._plan[index])
         )
@@ -218,6 +220,7 @@ class Schedule:
         await self._triggers.wait_turn(self._kinds[fault.kind])
         target = dataclasses.replace(self._target, random=Random(fault.seed), planned=fault)
         target.store_crashes = lambda crashes: self._amend(index, crashes=crashes)
+        target.store_call = lambda call: self._amend(index, call=call)
         target.store_event = lambda event: self._amend(index, event=event)
         injection = Injection(self._kinds[fault.kind], target, aim=fault.target)
         self._injections.append(injection)

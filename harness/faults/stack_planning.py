@@ -26,6 +26,8 @@ _MOMENT_S: Final = 0.1
 _LONG_SHARE: Final = 0.25
 _LONG_MAX: Final = 0.45
 """The largest share of a run that one fault takes."""
+_FREQUENT_TURNS: Final = 3
+"""The faults at calls get this many turns for each other fault, because there are many calls."""
 _SLOW_SHARE: Final = 0.3
 
 
@@ -100,9 +102,10 @@ def _episodes(
 
 
 def _mixed(kinds: Sequence[Kind], random: Random) -> Iterator[Kind]:
-    """Yield the kinds in a new order each round. Those of `EVERY_ROUND` get every other turn."""
+    """Yield the kinds in a new order each round. Those of `EVERY_ROUND` get most of the turns."""
     frequent = [kind for kind in kinds if Placement.EVERY_ROUND in kind.placement]
-    groups = [each for each in (frequent, [k for k in kinds if k not in frequent]) if each]
+    others = [kind for kind in kinds if kind not in frequent]
+    groups = [each for each in (*[frequent] * _FREQUENT_TURNS, others) if each]
     return chain.from_iterable(zip(*(_shuffled(each, random) for each in groups), strict=True))
 
 

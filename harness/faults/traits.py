@@ -31,6 +31,8 @@ class Need(Enum):
     """The adapter names an old and a new version of its server."""
     MESSAGES = auto()
     """gong relays the messages between the nodes, as it does for Maelstrom nodes."""
+    CALLS = auto()
+    """The connections pass through gong's proxies, which can tell their requests apart."""
 
 
 Needs: TypeAlias = tuple[Need | Ability, ...]

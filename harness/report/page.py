@@ -154,6 +154,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         **_fault_tables(shown),
         latencies=[(each.name, len(each.calls), latency_text(each)) for each in shown.series],
         errors=[(each, name_text(each["message"])) for each in judged.get("errors", ())],
+        calls=(judged.get("calls") or {}).get("calls", ()),
         logs=_logs(shown, judged, subject.logs),
         log_lines_max=LINES_MAX,
         style=Markup(style),  # noqa: S704 - our own file

@@ -24,7 +24,7 @@ _FEW: Final = msgspec.Meta(max_length=100_000)
 _UNNAMED: Final = "<unnamed>"
 """The header's name for a model that a command line cannot refer to."""
 _SHOWN_ELSEWHERE: Final = frozenset(
-    {"counterexample", "anomalies", "check", "coverage", "errors"}
+    {"counterexample", "anomalies", "check", "coverage", "errors", "calls"}
     | {"failures", "faults_skipped", "warnings", "notes"}
 )
 
@@ -45,6 +45,18 @@ class _ErrorGroup(msgspec.Struct):
     info: int
 
 
+class _Call(msgspec.Struct):
+    caller: str
+    callee: str
+    request: str
+    seen: int
+    tried: dict[str, int]
+
+
+class _Calls(msgspec.Struct):
+    calls: Annotated[list[_Call], _FEW]
+
+
 class _Result(msgspec.Struct):
     """The fields of `result.json` whose types the page relies on."""
 
@@ -54,6 +66,7 @@ class _Result(msgspec.Struct):
     warnings: Annotated[list[str], _FEW] = []
     notes: Annotated[list[str], _FEW] = []
     errors: Annotated[list[_ErrorGroup], _FEW] = []
+    calls: _Calls | None = None
     throughput: float | None = None
     seconds: float | None = None
     healing_s: float = 0.0

@@ -28,7 +28,7 @@ from gong.harness.run.checks.first_loss import long_value_hints
 from gong.harness.run.checks.leftovers import leftover_hint
 from gong.harness.run.configuration import checked_as, complete_options
 from gong.harness.run.definition import Test, adapter_of
-from gong.harness.run.fault_selection import NO_MESSAGES, best_network, lacks_of_network
+from gong.harness.run.fault_selection import NO_CALLS, NO_MESSAGES, best_network, lacks_of_network
 from gong.harness.run.host_requirements import count_nodes, lacks_of_hosts
 from gong.harness.run.options import RunOptions, validate
 from gong.harness.run.system_under_test import RunContext, SystemFactory
@@ -134,7 +134,9 @@ class Adapted(SystemFactory):
         if wanted:
             raise InputError(f"--network: {options.system} has a network of its own")
         absent = [ability for ability in Ability if ability not in adapter.abilities]
-        return {each: f"the adapter's network cannot {each.value}" for each in absent}
+        return {each: f"the adapter's network cannot {each.value}" for each in absent} | {
+            Need.CALLS: NO_CALLS
+        }
 
     def network(self, needs: Collection[object]) -> Kind:
         """Prefer namespaces, in which the nodes need not use gong's addresses for their peers."""

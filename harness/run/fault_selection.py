@@ -25,6 +25,7 @@ from gong.harness.run.options import RunOptions
 from gong.harness.run.system_under_test import SystemFactory
 
 NO_MESSAGES: Final = "gong sees the messages only of Maelstrom nodes"
+NO_CALLS: Final = "gong sees calls only in its proxies, and this run has another network"
 OF_PACKETS: Final = (Ability.LOSE, Ability.DUPLICATE, Ability.REORDER)
 """Proxies handle TCP streams, so they cannot inject faults that affect single packets."""
 
@@ -86,6 +87,7 @@ def select_faults(
     needs = _needs(names, registry)
     if not options.hosts:
         has_links = any(isinstance(need, Ability) for need in needs)
+        network = "proxies" if Need.CALLS in needs else network
         chosen = network or (system.network(needs) if has_links else "direct")
         if options.virtual_time and chosen == "namespaces":
             chosen = "proxies"  # the supervisor routes the nodes' connections through them
@@ -166,6 +168,8 @@ def _lacks(
 ) -> Lacks:
     """Return what the system and this machine cannot provide for faults, with the reasons."""
     lacks = dict(system.lacks(options, wanted, needs))
+    if wanted is None and Need.CALLS in needs and Need.CALLS not in lacks:
+        lacks = dict(system.lacks(options, "proxies", needs))
     if options.replicas < 3:
         lacks.setdefault(Need.MEMBERSHIP, "at least 3 nodes are needed; raise --nodes")
     probes = {Need.DISK: lambda: why_no_disks(options.out), Need.CLOCK: why_no_clocks}
@@ -178,7 +182,9 @@ def _lacks(
 def lacks_of_network(options: RunOptions, wanted: Kind | None) -> Lacks:
     """Return what gong's own networks cannot do on this machine. Raises InputError."""
     if wanted == "direct":
-        return dict.fromkeys(Ability, "a direct network has no faults; leave out --network")
+        return dict.fromkeys(
+            (*Ability, Need.CALLS), "a direct network has no faults; leave out --network"
+        )
     if options.virtual_time:
         reason = "in virtual time, gong cannot {}, because TCP recovers by timers in real time"
         if wanted == "namespaces":
@@ -191,7 +197,7 @@ def lacks_of_network(options: RunOptions, wanted: Kind | None) -> Lacks:
         if wanted == "namespaces":
             raise InputError(f"--network namespaces: {problem}")
         return dict.fromkeys(OF_PACKETS, f"network namespaces are required: {problem}")
-    return {}
+    return {Need.CALLS: NO_CALLS} if wanted == "namespaces" else {}
 
 
 def best_network() -> Kind:

@@ -61,9 +61,9 @@ def replayed_plan(run: Path, options: Mapping[str, Any], plan: Plan | None) -> P
                 f"{run / 'plan.json'}: fault {number} lasts {fault.length_s:g} s; expected at most "
                 f"{longest_s:g} s"
             )
-    # A fault that the run did not get to would choose new crash points.
-    aimed = {fault.kind for fault in plan if fault.crashes}
-    plan = tuple(fault for fault in plan if fault.crashes or fault.kind not in aimed)
+    # A fault that the run did not get to would choose new crash points or calls.
+    aimed = {fault.kind for fault in plan if fault.points}
+    plan = tuple(fault for fault in plan if fault.points or fault.kind not in aimed)
     return tuple(
         replace(fault, awaits_failover=False)
         for fault in plan

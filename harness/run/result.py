@@ -105,6 +105,7 @@ class RunResult(Struct, frozen=True, kw_only=True):
     affects: dict[str, str] = {}
     crash_points: Any = None
     events: Any = None
+    calls: Any = None
     tried: list[str] = []
     """The points at which the run aimed a fault, by names that are the same in other runs."""
     satisfied: list[str] = []

@@ -7,6 +7,10 @@ from dataclasses import dataclass
 from gong.harness.cluster.assertions import collecting_assertions
 from gong.harness.cluster.clocks import Clock, open_clocks, why_clock_faults_are_unavailable
 from gong.harness.cluster.disk.mount import Disk, open_disks
+from gong.harness.cluster.network.calls import Calls
+from gong.harness.cluster.network.interface import CLIENTS
+from gong.harness.cluster.network.proxies import Proxies
+from gong.harness.cluster.roles import CLIENTS_ROLE, Layout
 from gong.harness.faults.fault import Need
 from gong.harness.log_times import log_sizes
 from gong.harness.run.system_under_test import RunContext, SystemFactory, SystemUnderTest
@@ -19,6 +23,7 @@ class Testbed:
     tested: SystemUnderTest
     disks: Mapping[int, Disk]
     clocks: Mapping[int, Clock]
+    calls: Calls | None = None
 
     async def start(self) -> str | None:
         """Start the nodes, or raise StartError. Return the reason if their clocks cannot be set."""
@@ -31,6 +36,8 @@ class Testbed:
 
     async def sync_disks(self) -> None:
         """Make everything durable, as if the system had been installed long ago."""
+        if self.calls is not None:
+            self.calls.forget()
         for disk in self.disks.values():
             await disk.sync()
             await disk.note_installed()
@@ -52,7 +59,18 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
             ) as disks,
             system.open(context) as tested,
         ):
+            calls = _follow_calls(tested, system.layout) if Need.CALLS in context.needs else None
             try:
-                yield Testbed(tested, disks, clocks)
+                yield Testbed(tested, disks, clocks, calls)
             finally:
                 observed.final_log_sizes = log_sizes(run / "logs")
+
+
+def _follow_calls(tested: SystemUnderTest, layout: Layout | None) -> Calls:
+    def role_of(end: int) -> str:
+        return layout.role_of(end) if layout else CLIENTS_ROLE if end == CLIENTS else "node"
+
+    network = tested.cluster.network
+    assert isinstance(network, Proxies), "a run with Need.CALLS has proxies"
+    network.calls = Calls(role_of)
+    return network.calls

@@ -142,6 +142,7 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         affects={name: each.affects for name, each in stats.traits.items()},
         crash_points=stats.crash_points.as_json(),
         events=stats.events.as_json(),
+        calls=stats.calls.as_json(),
         satisfied=satisfied,
         unsatisfied=unsatisfied,
         tried=[name for points in stats.points for name in points.tried_names()],

@@ -101,7 +101,7 @@ def _without_gaps(run: Candidate) -> Candidate:
 
 def _wait_s(fault: PlannedFault) -> float:
     """Return the time to allow for a crash point or an event, which the planned length omits."""
-    return WAIT_S if fault.crashes or fault.event else 0.0
+    return WAIT_S if fault.points or fault.event else 0.0
 
 
 def _without_recovery_crashes(fault: PlannedFault) -> PlannedFault:
@@ -112,5 +112,5 @@ def _identities(faults: tuple[PlannedFault, ...]) -> Counter[object]:
     return Counter(
         (fault.kind, fault.target, fault.seed, crash)
         for fault in faults
-        for crash in fault.crashes or (None,)
+        for crash in fault.points or (None,)
     )

@@ -8,13 +8,15 @@ the proxies.
 
 import select
 import socket
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from functools import partial
 from itertools import product
 from random import Random
 
 import trio
 
+from gong.harness.cluster.network.calls import Calls, Conversation
 from gong.harness.cluster.network.direct import LOOPBACK, OnLoopback
 from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsolate
 from gong.harness.cluster.network.relay import Link, Port
@@ -36,6 +38,8 @@ class Proxies(OnLoopback):
             if source != target
         }
         self._ports: dict[tuple[int, int, int], tuple[str, Port]] = {}
+        self.calls: Calls | None = None
+        """If this is set, it follows the connections that are opened from then on."""
         self._nursery = nursery
         self._mover = mover
         self._trio = trio.lowlevel.current_trio_token()
@@ -88,9 +92,13 @@ class Proxies(OnLoopback):
             (LOOPBACK, port),
             forward=self._links[source, target],
             backward=self._links[target, source],
+            follow=partial(self._follow, (source, target)),
         )
         self._nursery.start_soon(carrying.serve)
         return f"{LOOPBACK}:{listener.getsockname()[1]}", carrying
+
+    def _follow(self, link: tuple[int, int], reset: Callable[[], None]) -> Conversation | None:
+        return None if self.calls is None else Conversation(self.calls, link, reset)
 
 
 def _bound_socket() -> socket.socket:

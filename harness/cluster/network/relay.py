@@ -12,13 +12,14 @@ import errno
 import socket
 import struct
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from random import Random
-from typing import Final
+from typing import Final, TypeAlias
 
 import trio
 
+from gong.harness.cluster.network.calls import Conversation
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.relay_fast_path import Mover
 
@@ -32,6 +33,10 @@ _LOOK_TIMEOUT_S: Final = 0.5
 _WAIT_FOR_FILES_S: Final = 0.05
 _ABORT: Final = struct.pack("ii", 1, 0)
 """An SO_LINGER value with which `close` discards unsent data and sends RST."""
+
+Follow: TypeAlias = Callable[[Callable[[], None]], Conversation | None]
+"""Given the function that resets a new connection, returns what follows its calls, if anything."""
+_Gate: TypeAlias = Callable[[bytes], Awaitable[None]]
 
 
 class Link:
@@ -92,9 +97,11 @@ class Port:
         forward: Link,
         backward: Link,
         probes: bool = True,
+        follow: Follow = lambda _: None,
     ) -> None:
         """Without `probes`, another holder of `listener` makes it listen while the target does."""
         self._probes = probes
+        self._follow = follow
         self._mover = mover
         self._listener = listener
         """A bound socket, which listens only while a server is listening at `target`."""
@@ -184,7 +191,7 @@ class Port:
             connection = _Connection(self._mover, accepted, target, self._forward, self._backward)
             self._open.add(connection)
             try:
-                await connection.run()
+                await connection.run(self._follow)
             finally:
                 self._open.discard(connection)
 
@@ -211,20 +218,24 @@ class _Connection:
         self._forward.affected[Ability.BREAK] += 1
         self._fail()
 
-    async def run(self) -> None:
+    async def run(self, follow: Follow) -> None:
         """Relay until both ends finish or the connection breaks. The caller closes the sockets."""
+        calls, initiator, target = follow(self._fail), self._initiator, self._target
+        requests, responses = (calls.from_caller, calls.from_callee) if calls else (None, None)
         with self._carrying:
             async with trio.open_nursery() as directions:
-                directions.start_soon(self._carry, self._initiator, self._target, self._forward)
-                directions.start_soon(self._carry, self._target, self._initiator, self._backward)
+                directions.start_soon(self._carry, initiator, target, self._forward, requests)
+                directions.start_soon(self._carry, target, initiator, self._backward, responses)
         if self._is_broken:
             async with trio.open_nursery() as resets:
                 resets.start_soon(_reset, self._initiator, self._backward)
                 resets.start_soon(_reset, self._target, self._forward)
 
-    async def _carry(self, source: socket.socket, target: socket.socket, link: Link) -> None:
+    async def _carry(
+        self, source: socket.socket, target: socket.socket, link: Link, gate: _Gate | None
+    ) -> None:
         try:
-            await _Direction(source, target, link, self._mover, self._fail).carry()
+            await _Direction(source, target, link, self._mover, fail=self._fail, gate=gate).carry()
         except OSError:
             self._fail()
 
@@ -242,9 +253,13 @@ class _Direction:
         target: socket.socket,
         link: Link,
         mover: Mover,
+        *,
         fail: Callable[[], None],
+        gate: _Gate | None,
     ) -> None:
+        """`gate` sees each chunk before it is sent, and may hold it back."""
         self._fail = fail
+        self._gate = gate
         self._source = source
         self._target = target
         self._link = link
@@ -269,7 +284,11 @@ class _Direction:
 
     async def _move(self) -> None:
         """Let the fast path relay data until it meets a fault, a full buffer or the end."""
-        rest = await self._mover.move(self._source, self._target, self._link, fail=self._fail)
+        if self._gate is None:
+            rest = await self._mover.move(self._source, self._target, self._link, fail=self._fail)
+        else:
+            rest = None
+            await trio.lowlevel.wait_readable(self._source)
         if rest is None:
             await self._link.wait_open()
             self._receive()
@@ -305,6 +324,9 @@ class _Direction:
 
     async def _send(self, data: bytes) -> None:
         """Send all of `data`. Empty data means the end of the stream."""
+        if self._gate is not None:
+            await self._gate(data)
+            await trio.lowlevel.checkpoint_if_cancelled()  # a reset discards what was held
         await self._link.wait_open()
         if not data:
             # A reset looks like EOF here if the other direction consumed the error. That direction

@@ -1,0 +1,132 @@
+"""Name a request by its first words, without knowing its protocol.
+
+Requests that differ only in numbers, identifiers and quoted strings get the same name, so a service
+makes tens of distinct calls and not thousands. A wrong name only makes gong try a call too seldom
+or too often. It never changes the bytes that are relayed.
+"""
+
+import re
+from typing import Final, NamedTuple
+
+ENCRYPTED: Final = "encrypted data"
+BINARY: Final = "binary data"
+CUT: Final = "…"
+_BYTES_MAX: Final = 512
+_WORDS_MAX: Final = 8
+_LENGTH_MAX: Final = 100
+_STATEMENTS_MAX: Final = 512
+_POSITION_MAX: Final = 4
+_FIRST_WORDS_MAX: Final = 40
+_NEXT_WORDS_MAX: Final = 12
+"""Further words in one position are probably data, such as the names of customers."""
+_PREFIXES_MAX: Final = 2000
+
+_HEADER: Final = re.compile(rb"\A.\0\0..", re.DOTALL)
+"""A type and a length, in either order. A byte of the length may happen to be a letter."""
+_TLS_HANDSHAKE: Final = re.compile(rb"\x16\x03[\x00-\x04]..\x01", re.DOTALL)
+_TEXT: Final = re.compile(rb"(?:[ -~\t]|(?<!\r)\n){2,}")
+"""A line of a text protocol, or a string in a binary one. SQL may span several lines."""
+_HANDLE: Final = re.compile(r"(?=.*[A-Za-z_])(?=.*\d)\w+")
+"""The name of a prepared statement, such as `S_1`."""
+_QUOTED: Final = re.compile(r"'[^']*(?:'|$)")
+_IDENTIFIER: Final = re.compile(
+    r"""
+    \b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b                  # a UUID
+    | [A-Za-z]*\d[A-Za-z\d]*                                      # anything with a digit
+    | (?=[A-Za-z]{16})(?=[A-Z]*[a-z])(?:[a-z]*[A-Z]){6}[A-Za-z]*  # random letters
+    """,
+    re.VERBOSE,
+)
+_REPEATED: Final = re.compile(r"#(?:[-_.:+/]#)+")
+_WORD: Final = re.compile(r"[A-Za-z][A-Za-z_]+")
+
+
+class Name(NamedTuple):
+    """The name of a request."""
+
+    words: str
+    """Its first words, or `BINARY` or `ENCRYPTED`."""
+    after: str = ""
+    """The words of an earlier request on the connection, if its own say too little."""
+    position: int = 0
+    """For a request without words, the number of requests since that one."""
+
+    def __str__(self) -> str:
+        text = self.words if self.words in {BINARY, ENCRYPTED} else f'"{self.words}"'
+        if self.position > 1:
+            return f'{text} (request {self.position} after "{self.after}")'
+        return f'{text} (following "{self.after}")' if self.after else text
+
+
+class Namer:
+    """Names the requests of one connection, in their order."""
+
+    def __init__(self) -> None:
+        self._is_encrypted = False
+        self._statements: dict[str, str] = {}
+        self._previous = ""
+        self._position = 0
+
+    def name(self, request: bytes) -> Name:
+        """Return the name of the request that begins with these bytes."""
+        self._is_encrypted |= bool(_TLS_HANDSHAKE.match(request))
+        if self._is_encrypted:
+            return Name(ENCRYPTED)
+        if not (words := self._words(request)):
+            self._position = min(self._position + 1, _POSITION_MAX)
+            return Name(BINARY, self._previous, self._position if self._previous else 0)
+        previous, self._previous, self._position = self._previous, words, 0
+        # All transactions end with the same word, but only some of them change anything.
+        return Name(words, previous if _WORD.fullmatch(words) else "")
+
+    def _words(self, request: bytes) -> str:
+        texts = [text.decode() for text in _TEXT.findall(_HEADER.sub(b"", request[:_BYTES_MAX]))]
+        if not (texts and _HANDLE.fullmatch(handle := texts[0])):
+            return _first_words(texts)
+        if handle in self._statements:
+            return self._statements[handle]
+        words = _first_words(texts[1:])
+        if len(self._statements) == _STATEMENTS_MAX:
+            del self._statements[next(iter(self._statements))]
+        self._statements[handle] = words
+        return words and f"# {words}"  # to prepare a statement is not to execute it
+
+
+def _first_words(texts: list[str]) -> str:
+    """Join texts until they have two words, and keep the first few of those."""
+    joined = ""
+    for text in texts:
+        general = _REPEATED.sub("#", _IDENTIFIER.sub("#", _QUOTED.sub("?", text)))
+        if _WORD.search(general):
+            joined = " ".join(f"{joined} {general}".split())
+            if len(_WORD.findall(joined)) > 1:
+                break
+    ends = [word.end() for word in _WORD.finditer(joined)]
+    end = min([_LENGTH_MAX, *ends[_WORDS_MAX - 1 :]])
+    return joined if end >= len(joined) else joined[:end] + CUT
+
+
+class Vocabulary:
+    """Bounds the names of one link, by cutting a name off where too many words have occurred."""
+
+    def __init__(self) -> None:
+        self._following: dict[str, set[str]] = {}
+
+    def bounded(self, name: Name) -> Name:
+        """Return the name, or the part of it that the link still has room for."""
+        if name.words in {BINARY, ENCRYPTED}:
+            return name._replace(after=self._cut(name.after))
+        return name._replace(words=self._cut(name.words), after=self._cut(name.after))
+
+    def _cut(self, words: str) -> str:
+        start = 0
+        # What follows the last word can vary too, such as the length of a list of numbers.
+        for end in sorted({len(words), *(word.end() for word in _WORD.finditer(words))}):
+            known, step = self._following.get(words[:start], set()), words[start:end]
+            if step not in known:
+                is_full = len(known) >= (_NEXT_WORDS_MAX if start else _FIRST_WORDS_MAX)
+                if is_full or len(self._following) >= _PREFIXES_MAX:
+                    return words[:start] + CUT
+                self._following[words[:start]] = known | {step}
+            start = end
+        return words

@@ -1,0 +1,147 @@
+"""Learn the calls that pass the proxies, and stop a connection at a wanted one.
+
+    caller ──▶ request ──▶ callee        a stop here holds the request back
+    caller ◀── response ◀── callee       a stop here holds the response back
+
+A request is what the end that opened a connection sends after the other end has spoken, or after a
+pause. Its response is whatever comes back next. Held bytes keep their place in the stream, so they
+either arrive late or the connection is reset.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from math import inf
+from typing import Final, Literal, NamedTuple, TypeAlias
+
+import trio
+
+from gong.harness.cluster.network.call_names import CUT, Name, Namer, Vocabulary
+
+CALLS_MAX: Final = 300
+_PAUSE_S: Final = 0.02
+"""Bytes that follow others sooner than this continue the same request."""
+_OTHER: Final = Name(CUT)
+"""The name of all further calls, once there are `CALLS_MAX`."""
+
+Side: TypeAlias = Literal["request", "response"]
+
+
+class Call(NamedTuple):
+    """A kind of request from one role to another."""
+
+    caller: str
+    callee: str
+    name: Name
+
+    def __str__(self) -> str:
+        return f"{self.caller} → {self.callee}: {self.name}"
+
+
+class Request(NamedTuple):
+    """One occurrence of a call, between two ends of the network."""
+
+    call: Call
+    source: int
+    target: int
+    full_name: Name
+    """The name before it was bounded. Unlike that of `call`, it does not depend on earlier calls."""
+
+
+@dataclass(slots=True)
+class Stop:
+    """A connection that is being held at a request, or at its response."""
+
+    request: Request
+    side: Side
+    reset: Callable[[], None]
+    """Discards the held bytes, and resets both ends of the connection."""
+    released: trio.Event = field(default_factory=trio.Event)
+    """Set this to deliver the held bytes."""
+
+
+@dataclass(slots=True, eq=False)
+class _Aim:
+    wants: Callable[[Request, Side], bool]
+    stop: Stop | None = None
+    is_reached: trio.Event = field(default_factory=trio.Event)
+
+
+class Calls:
+    """The calls of all links."""
+
+    def __init__(self, role_of: Callable[[int], str]) -> None:
+        self.seen: Counter[Call] = Counter()
+        self.links: dict[Call, set[tuple[int, int]]] = defaultdict(set)
+        """The source and the target of each call's requests."""
+        self.responses: Counter[str] = Counter()
+        """The number of responses from each role."""
+        self._role_of = role_of
+        self._vocabularies: dict[tuple[str, str], Vocabulary] = defaultdict(Vocabulary)
+        self._aims: list[_Aim] = []
+
+    def forget(self) -> None:
+        """Forget the calls so far, such as those of a migration."""
+        for learned in self.seen, self.links, self._vocabularies:
+            learned.clear()
+
+    async def stop_at(self, wants: Callable[[Request, Side], bool]) -> Stop:
+        """Hold the first request or response that is wanted. The fault must release or reset it."""
+        aim = _Aim(wants)
+        self._aims.append(aim)
+        try:
+            await aim.is_reached.wait()
+        except trio.Cancelled:
+            if aim.stop is not None:
+                aim.stop.released.set()
+            raise
+        finally:
+            self._aims.remove(aim)
+        assert aim.stop is not None
+        return aim.stop
+
+    def count(self, source: int, target: int, name: Name) -> Request:
+        """Count a request."""
+        roles = self._role_of(source), self._role_of(target)
+        call = Call(*roles, self._vocabularies[roles].bounded(name))
+        if call not in self.seen and len(self.seen) >= CALLS_MAX:
+            call = Call(*roles, _OTHER)
+        self.seen[call] += 1
+        self.links[call].add((source, target))
+        return Request(call, source, target, name)
+
+    async def let_pass(self, request: Request, side: Side, reset: Callable[[], None]) -> None:
+        """Return at once, unless a fault wants to hold the connection here."""
+        for aim in self._aims:
+            if aim.stop is None and aim.wants(request, side):
+                aim.stop = Stop(request, side, reset)
+                aim.is_reached.set()
+                await aim.stop.released.wait()
+                return
+
+
+class Conversation:
+    """Follows the requests and responses of one connection."""
+
+    def __init__(self, calls: Calls, link: tuple[int, int], reset: Callable[[], None]) -> None:
+        self._calls, self._link, self._reset = calls, link, reset
+        self._namer = Namer()
+        self._unanswered: Request | None = None
+        self._sent_at = -inf
+
+    async def from_caller(self, data: bytes) -> None:
+        """Wait until these bytes may go to the callee. No bytes mean that the caller has closed."""
+        if not data:
+            self._unanswered = None
+        elif self._unanswered is None or trio.current_time() - self._sent_at > _PAUSE_S:
+            request = self._calls.count(*self._link, self._namer.name(data))
+            await self._calls.let_pass(request, "request", self._reset)
+            self._unanswered = request
+        self._sent_at = trio.current_time()
+
+    async def from_callee(self, data: bytes) -> None:
+        """Wait until these bytes may go to the caller."""
+        request, self._unanswered = self._unanswered, None
+        if data and request is not None:
+            await self._calls.let_pass(request, "response", self._reset)
+            self._calls.responses[request.call.callee] += 1

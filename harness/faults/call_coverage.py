@@ -1,0 +1,90 @@
+"""The calls that a run has seen, the faults that it has tried at each, and which to try next."""
+
+import re
+from collections import Counter
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from gong.harness.cluster.network.call_names import BINARY, ENCRYPTED, Name
+from gong.harness.cluster.network.calls import CALLS_MAX, Call
+from gong.harness.faults.plan import ACTIONS, Action
+from gong.harness.faults.point_coverage import PointCoverage
+from gong.harness.plurals import count_of
+
+_HARMLESS: Final = re.compile(
+    r"# |(?:auth|begin|client|connect|deallocate|get|head|hello|hget\w*|exists|info|ping|pong|"
+    r"rollback|select|show|start transaction|user)\b",
+    re.IGNORECASE,
+)
+"""Requests that begin like this usually change nothing. They are only tried later than others."""
+
+
+def point_of(action: Action, call: Call | str) -> str:
+    """Return the name under which the tries of one fault at one call are counted."""
+    return f"{action} at {call}"
+
+
+def is_minor(call: Call) -> bool:
+    """Return whether a call probably changes nothing, or ends a transaction that did not."""
+    name = call.name
+    is_greeting = name == Name(BINARY)
+    return is_greeting or any(_HARMLESS.match(words) for words in (name.words, name.after))
+
+
+@dataclass(slots=True)
+class CallCoverage(PointCoverage):
+    """A point is one kind of fault at one call. `seen` has those that the run's faults can try."""
+
+    kind = "call"
+    calls: Counter[Call] = field(default_factory=Counter)
+
+    def learn(self, seen: Mapping[Call, int], actions: Mapping[Call, Collection[Action]]) -> None:
+        """Take over how often each call has occurred, and add what a fault can do at each."""
+        self.calls = Counter(seen)
+        for call, possible in actions.items():
+            for action in possible:
+                self.seen[point_of(action, call)] = seen[call]
+
+    def _tries_at(self, call: Call) -> dict[Action, int]:
+        return {each: count for each in ACTIONS if (count := self.tried[point_of(each, call)])}
+
+    def notes(self) -> list[str]:
+        """Return the sentences that accompany a verdict."""
+        if not self.calls:
+            return []
+        tried = sum(bool(self._tries_at(call)) for call in self.calls)
+        note = (
+            f"gong saw {count_of(len(self.calls), 'distinct call')} and tried {tried}, with "
+            f"{len(self.tried)} of the {len(self.seen | self.tried)} possible faults. The report "
+            "and result.json list them."
+        )
+        return [note]
+
+    def warnings(self) -> list[str]:
+        """Say which calls gong could not tell apart."""
+        found = [
+            f"the calls from {call.caller} to {call.callee} are encrypted, so gong cannot tell "
+            "them apart, and a replay may hit another one; turn TLS off to try each call"
+            for call in self.calls
+            if call.name.words == ENCRYPTED
+        ]
+        if len(self.calls) > CALLS_MAX:
+            found.append(f"gong tells {CALLS_MAX} calls apart, and took all further ones for one")
+        return found
+
+    def as_json(self) -> dict[str, Any] | None:
+        """Return the field `calls` of a result, ordered by link and then with the rarest first."""
+        ordered = sorted(self.calls, key=lambda call: (call.caller, call.callee, self.calls[call]))
+        calls = [
+            {
+                "caller": call.caller,
+                "callee": call.callee,
+                "request": str(call.name),
+                "seen": self.calls[call],
+                "tried": self._tries_at(call),
+            }
+            for call in ordered
+        ]
+        tried = sum(bool(each["tried"]) for each in calls)
+        return {"seen": len(calls), "tried": tried, "calls": calls} if calls else None

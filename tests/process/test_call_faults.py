@@ -1,0 +1,91 @@
+"""Faults at calls, against real processes."""
+
+import sys
+
+import pytest
+
+import gong
+from gong.harness.faults.plan import CallFault, PlannedFault
+from gong.harness.run.launch import launch
+from gong.harness.run.preparation import prepare, prepare_replay
+from tests.support import ledger
+
+pytestmark = pytest.mark.process
+
+
+class Client(gong.StackClient):
+    def order(self, number):
+        ledger.ask(self.store.address, f"ORDER {number}")
+
+    def charges(self):
+        return ledger.ask(self.store.address, "GET charges")
+
+
+def shop(charge):
+    program = [sys.executable, "-I", "-S", ledger.__file__]
+    stack = gong.Stack(
+        store=gong.Service([*program, "store", "{port}"]),
+        worker=gong.Service([*program, "work", "{store.address}"], count=2),
+        env={"CHARGE": charge},
+        client=Client,
+        settle_s=2,
+    )
+    orders = gong.Workload(
+        lambda context: gong.Request("order", value=context.serial),
+        invariants=gong.exactly_once("order", "charges"),
+    )
+    return gong.Test(stack, orders, clients=2)
+
+
+careless, idempotent = shop("CHARGE"), shop("UPSERT")
+
+
+def run(test, out, plan=None, **options):
+    return launch(prepare({"test": f"{__file__}:{test}", "out": out, **options}, plan=plan))
+
+
+def planned(action, request, at="response", seconds=0.0):
+    call = CallFault(action=action, call=f"worker → store: {request}", at=at, seconds=seconds)
+    return (PlannedFault(kind=action, start_s=0.5, length_s=0.1, call=call),)
+
+
+CHARGE = '"CHARGE #"'
+
+
+@pytest.mark.parametrize(
+    ("plan", "words"),
+    [
+        (planned("lose-response", CHARGE), "the response was lost"),
+        (planned("kill-caller", CHARGE), "killed after worker-"),
+        (planned("pause-caller", CHARGE, seconds=2.5), "paused for 2.5 s after worker-"),
+        (planned("hold-request", CHARGE, "request", 2.5), "held back for 2.5 s"),
+    ],
+)
+def test_each_fault_hits_a_stored_call_and_the_finding_names_it(plan, words, tmp_path):
+    result = run("careless", tmp_path, plan, time_limit_s=4).result
+    assert result["outcome"] == "failed"
+    assert words in result["counterexample"]["explanation"]
+    assert f"sent {CHARGE} to store" in result["counterexample"]["explanation"]
+
+
+def test_a_request_before_which_the_caller_is_killed_never_arrives(tmp_path):
+    finished = run("careless", tmp_path, planned("kill-caller", CHARGE, "request"), time_limit_s=3)
+    finished.assert_passed()
+    assert finished.result["faults"] == {"kill-caller": 1}
+
+
+def test_a_correct_shop_passes_and_its_replay_has_the_calls_that_were_tried(tmp_path):
+    finished = run("idempotent", tmp_path, nemesis="calls:worker-store", time_limit_s=8)
+    finished.assert_passed()
+    calls = finished.result["calls"]["calls"]
+    assert {each["caller"] for each in calls} == {"clients", "worker"}
+    assert {each["caller"] for each in calls if each["tried"]} == {"worker"}
+    stored = [fault.call for fault in prepare_replay(finished.path, {}).plan]
+    assert {f"call: {each.action} at {each.call}" for each in stored} == {*finished.result["tried"]}
+    assert "UPSERT #" in (finished.path / "report.html").read_text()
+
+
+def test_a_replay_warns_of_a_call_that_did_not_come(tmp_path):
+    result = run("idempotent", tmp_path, planned("lose-response", CHARGE), time_limit_s=2).result
+    assert result["outcome"] == "undecided"
+    assert f"did not reach the call worker → store: {CHARGE}" in str(result["warnings"])

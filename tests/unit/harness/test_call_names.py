@@ -1,0 +1,114 @@
+"""Requests of real protocols get readable names, and few of them."""
+
+import struct
+from random import Random
+from string import ascii_lowercase
+
+import pytest
+
+from gong.harness.cluster.network.call_names import Name, Namer
+from gong.harness.cluster.network.calls import CALLS_MAX, Calls
+
+
+def postgres(kind, body):
+    return kind + struct.pack(">I", len(body) + 4) + body
+
+
+def query(text):
+    return postgres(b"Q", text.encode() + b"\0")
+
+
+def parse(statement, text):
+    return postgres(b"P", statement + b"\0" + text.encode() + b"\0\0\0")
+
+
+def execute(statement, value):
+    bind = b"\0" + statement + b"\0\0\0\0\1" + struct.pack(">I", len(value)) + value + b"\0\0"
+    return postgres(b"B", bind) + postgres(b"E", bytes(5)) + postgres(b"S", b"")
+
+
+def mysql(command, body):
+    return struct.pack("<I", len(body) + 1) + command + body
+
+
+def resp(*words):
+    return f"*{len(words)}\r\n{''.join(f'${len(w)}' + CRLF + w + CRLF for w in words)}".encode()
+
+
+def names(*requests):
+    namer = Namer()
+    return [str(namer.name(request)) for request in requests]
+
+
+CRLF = "\r\n"
+UPDATE = "UPDATE t SET owner = '{}'\n  WHERE id = 17"
+UUID = "abcdefab-1234-4bcd-abcd-0123456789ab"
+
+
+@pytest.mark.parametrize(
+    ("encode", "name"),
+    [
+        (lambda x: query(UPDATE.format(x)), "UPDATE t SET owner = ? WHERE id = #"),
+        (lambda x: mysql(b"\3", UPDATE.format(x).encode()), "UPDATE t SET owner = ? WHERE id = #"),
+        (lambda x: parse(b"", "SELECT f($1) AS g") + execute(b"", x.encode()), "SELECT f($#) AS g"),
+        (lambda x: resp("SET", f"lock:{UUID}", x), "SET lock:#"),
+        (
+            lambda x: f"PUT /orders/{len(x)} HTTP/1.1\r\nX: {x}\r\n\r\n".encode(),
+            "PUT /orders/# HTTP/#",
+        ),
+        (
+            lambda x: f"PUB jobs _INBOX.aBcDeFgHiJkLmNoPqRsTuV.{len(x)} 9\r\n{x}\r\n".encode(),
+            "PUB jobs _INBOX.# #",
+        ),
+    ],
+    ids=["postgres", "mysql", "postgres-extended", "resp", "http", "nats"],
+)
+def test_neither_data_nor_its_length_changes_a_name(encode, name):
+    assert {names(encode("z" * size))[0] for size in range(1, 400)} == {f'"{name}"'}
+
+
+def test_commits_are_told_apart_by_what_they_commit():
+    sent = map(query, ["SELECT id FROM jobs", "COMMIT", "DELETE FROM jobs", "COMMIT"])
+    assert names(*sent)[1::2] == [
+        '"COMMIT" (following "SELECT id FROM jobs")',
+        '"COMMIT" (following "DELETE FROM jobs")',
+    ]
+
+
+def test_a_prepared_statement_keeps_its_words():
+    first, second = parse(b"_pg3_0", "DELETE FROM jobs"), parse(b"_pg3_1", "SELECT id FROM jobs")
+    assert names(first, second, execute(b"_pg3_0", b"some words")) == [
+        '"# DELETE FROM jobs"',
+        '"# SELECT id FROM jobs"',
+        '"DELETE FROM jobs"',
+    ]
+
+
+def test_requests_without_words_are_named_by_their_position():
+    run = mysql(b"\x17", struct.pack("<IBI", 1, 0, 1))
+    assert names(mysql(b"\x16", b"DELETE FROM jobs"), run, run)[1:] == [
+        'binary data (following "DELETE FROM jobs")',
+        'binary data (request 2 after "DELETE FROM jobs")',
+    ]
+
+
+def test_nothing_is_read_into_a_connection_that_has_switched_to_tls():
+    found = names(
+        query("STARTTLS now"), b"\x16\x03\x01\x02\x00\x01", b"\x17\x03\x03\0\x09by chance"
+    )
+    assert found[1:] == ["encrypted data"] * 2
+
+
+def test_random_words_make_few_calls_and_leave_room_for_others():
+    calls, random = Calls(str), Random(1)
+    for _ in range(500):
+        calls.count(1, 2, Name(f"GET user:{''.join(random.choices(ascii_lowercase, k=8))}"))
+    assert len(calls.seen) == 13
+    assert calls.count(1, 2, Name("GET cart:#")).call.name == Name("GET cart:#")
+
+
+def test_random_bytes_make_a_bounded_number_of_calls():
+    calls, namer, random = Calls(str), Namer(), Random(1)
+    for _ in range(1000):
+        calls.count(random.randrange(20), 2, namer.name(random.randbytes(100)))
+    assert CALLS_MAX <= len(calls.seen) <= CALLS_MAX + 20
