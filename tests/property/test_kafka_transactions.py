@@ -36,7 +36,7 @@ def precedes(one, other):
 def possible_logs(actions):
     """Yield each placement of the committed sends, as a list of (action, key, message, offset)."""
     entries = {entry for action in actions for entry in entries_of(action)}
-    unknown = [action for action in actions if action.outcome == "info"]
+    unknown = [action for action in actions if action.outcome == "info" and action.steps]
     for chosen in subsets(unknown):
         sends = sends_of([a for a in actions if a.outcome == "ok" or a in chosen])
         choices = []
@@ -68,7 +68,11 @@ def consumers_advance(actions, placed):
         own = positions.setdefault(action.process, {})
         if action.f == "subscribe":
             subscribers.add(action.process)
+            own.clear()
+        elif action.f == "assign" and action.outcome == "info":
+            own.clear()
         elif action.f == "assign":
+            subscribers.discard(action.process)
             kept = {key: own[key] for key in action.keys if key in own}
             positions[action.process] = dict.fromkeys(KEYS, 0) if action.is_final else kept
         moved = {}

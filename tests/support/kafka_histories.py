@@ -95,6 +95,12 @@ class _Broker:
                 keys = tuple(random.sample(KEYS, random.randint(1, 2)))
                 self.begin(process, f, keys=keys)
                 positions = {key: positions.get(key, 0) for key in keys}
+            if random.random() < 0.1:
+                keys = (random.choice(KEYS),)
+                attempt = random.choice(("assign", "subscribe"))
+                self.begin(process, attempt, keys=keys, outcome="info")
+                if attempt == f and random.random() < 0.5:
+                    positions = {key: positions.get(key, 0) for key in keys}
             if f == "subscribe" and random.random() < 0.3:
                 self.rebalance(positions)
             before, action = dict(positions), self.begin(process, "txn")
