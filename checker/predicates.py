@@ -66,10 +66,12 @@ class Condition(NamedTuple):
     def holds(self, key: Any, value: Any) -> bool:  # noqa: ANN401 - `applies_to` checks the types
         """Whether the row meets the condition."""
         name, first, second = self
+        if name == "range":  # most rows are tested against a range, so this avoids `applies_to`
+            if type(key) is not type(second if first is None else first):
+                return False
+            return (first is None or first <= key) and (second is None or key < second)
         if not self.applies_to(key, value):
             return False
-        if name == "range":
-            return (first is None or first <= key) and (second is None or key < second)
         if name == "mod":
             return bool(value % first == second)
         return bool(value == first if name == "=" else _COMPARISONS[name](value, first))

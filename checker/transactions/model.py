@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from gong.checker.errors import UnsupportedError
+from gong.checker.garbage import without_gc
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.isolation import DEFAULT_LEVEL, LEVEL_NAMES, Claim, KeyRule, Ordering, claim_named
 from gong.checker.transactions.found import Analysis
@@ -37,6 +38,7 @@ class TransactionModel(GuaranteeModel):
         native = native_analysis(history, self.name) if is_native else None
         return native or Reference(history.operations, self.name, rules)
 
+    @without_gc()  # the reference keeps most objects that it creates, and each pass would scan them
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check the history at the levels in `guarantee`. A violation names the first that fails."""
         claim = claim_named(guarantee)

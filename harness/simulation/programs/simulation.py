@@ -21,7 +21,7 @@ from weakref import WeakKeyDictionary
 import trio
 from trio.testing import MockClock
 
-from gong.harness.garbage import without_gc
+from gong.checker.garbage import without_gc
 from gong.harness.simulation.programs.agenda import Agenda
 from gong.harness.simulation.programs.boundary import SharedStateWarning, watched
 from gong.harness.simulation.programs.connecting import Connecting
