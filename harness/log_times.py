@@ -17,6 +17,7 @@ from typing import Final
 import msgspec
 
 POLL_S: Final = 0.02
+_IDLE_POLL_S: Final = 2.0
 
 
 class Arrival(msgspec.Struct, frozen=True):
@@ -42,8 +43,13 @@ def log_sizes(directory: Path) -> dict[str, int]:
 
 
 @contextmanager
-def timing_logs(directory: Path, clock: Callable[[], int]) -> Iterator[None]:
-    """Record the growth of the files `*.log` in `directory` during the block."""
+def timing_logs(
+    directory: Path, clock: Callable[[], int], is_idle: Callable[[], bool] = bool
+) -> Iterator[None]:
+    """Record the growth of the files `*.log` in `directory` during the block.
+
+    While `is_idle` returns True, the times are coarse, so that a long wait in virtual time is cheap.
+    """
     directory.mkdir(parents=True, exist_ok=True)
     sizes: dict[str, int] = {}
     done = threading.Event()
@@ -57,7 +63,7 @@ def timing_logs(directory: Path, clock: Callable[[], int]) -> Iterator[None]:
                     file.write(msgspec.json.encode(Arrival(log.name, clock(), size)) + b"\n")
 
     def keep_polling() -> None:
-        while not done.wait(POLL_S):
+        while not done.wait(_IDLE_POLL_S if is_idle() else POLL_S):
             poll()
 
     with times_file(directory).open("ab", buffering=0) as file:

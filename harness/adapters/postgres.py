@@ -13,6 +13,7 @@ import pwd
 import shutil
 import subprocess
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from gong.harness.adapters import Node, StartError
@@ -100,25 +101,22 @@ class _Servers(Configurable):
         first, place = node.all[0], node.data / "postgres"
         settings = [f"listen_addresses = '{node.host}'", f"port = {node.port()}"]
         settings += ["unix_socket_directories = ''", "shared_buffers = 16MB"]
-        shutil.chown(node.data, *_account())
         if node.number == first.number:
-            initdb = [find_program("initdb", _DEBIAN) or "initdb", "-U", _USER]
-            initdb += ["--auth=trust", "--encoding=UTF8", "--no-locale", "--no-sync"]
-            _run(_on_data(node, *initdb))
-            with (place / "pg_hba.conf").open("a") as rules:
-                rules.write("host all all all trust\nhost replication all all trust\n")
+            self._create_data(node.data)
         else:
-            _run(["cp", "-a", str(first.data / "postgres"), str(place)])
+            copy_data(first.data, node.data)
             host, port = node.way_to(first).rsplit(":", 1)
             settings.append(f"primary_conninfo = 'host={host} port={port} user={_USER}'")
             (place / "standby.signal").touch()
         (place / "postgresql.auto.conf").write_text("\n".join(settings) + "\n")
 
+    def _create_data(self, directory: Path) -> None:
+        init_data(directory, "--no-sync")
+
     def command(self, node: Node) -> Sequence[str]:
         """Start one server, under another account if gong runs as root."""
-        program = find_program("postgres", _DEBIAN) or "postgres"
         settings = [f"--{name}={value}" for name, value in (self.settings or {}).items()]
-        return _on_data(node, program, *settings)
+        return _on_data(node.data, "postgres", *settings)
 
     def is_healthy(self, node: Node) -> bool:
         """Return whether the primary responds, or whether a standby is streaming the log."""
@@ -128,7 +126,7 @@ class _Servers(Configurable):
 
     def missing(self) -> str:
         """Say how to install the server if it is neither on PATH nor in Debian's directory."""
-        if find_program("postgres", _DEBIAN):
+        if find("postgres"):
             return ""
         return "PostgreSQL is missing: apt install postgresql"
 
@@ -220,6 +218,31 @@ def _without_table(nodes: Sequence[Node]) -> str:
     return f"the table has not been replicated to {', '.join(late)}" if late else ""
 
 
+def find(program: str) -> str | None:
+    """Return the path of one of PostgreSQL's programs, if it is installed."""
+    return find_program(program, _DEBIAN)
+
+
+def init_data(directory: Path, *options: str) -> None:
+    """Create a cluster that needs no passwords in the directory of a node. Raises StartError."""
+    shutil.chown(directory, *_account())
+    common = ("-U", _USER, "--auth=trust", "--encoding=UTF8", "--no-locale")
+    run_on_data(directory, "initdb", *common, *options)
+    with (directory / "postgres" / "pg_hba.conf").open("a") as rules:
+        rules.write("host all all all trust\nhost replication all all trust\n")
+
+
+def copy_data(source: Path, directory: Path) -> None:
+    """Copy the cluster of a stopped node to the directory of another. Raises StartError."""
+    shutil.chown(directory, *_account())
+    _run(["cp", "-a", str(source / "postgres"), str(directory / "postgres")])
+
+
+def run_on_data(directory: Path, program: str, *arguments: str) -> None:
+    """Run one of PostgreSQL's programs on the cluster in a node's directory. Raises StartError."""
+    _run(_on_data(directory, program, *arguments))
+
+
 def _account() -> tuple[int, int]:
     """Return the user ID and group ID that own the server's files."""
     if os.geteuid() != 0:
@@ -229,17 +252,18 @@ def _account() -> tuple[int, int]:
     return entry.pw_uid, entry.pw_gid
 
 
-def _on_data(node: Node, *command: str) -> Sequence[str]:
+def _on_data(directory: Path, program: str, *arguments: str) -> Sequence[str]:
     """Return the command that runs a PostgreSQL program on the node's data, as its owner.
 
     If gong runs as root, that account may be unable to enter a directory above the data, such as
     /root. The program therefore inherits the node's directory as an open file descriptor.
     """
+    command = (find(program) or program, *arguments)
     if os.geteuid() != 0:
-        return [*command, "-D", str(node.data / "postgres")]
+        return [*command, "-D", str(directory / "postgres")]
     user, group = _account()
     return [
-        *("sh", "-c", 'exec 9<"$0" && cd / && exec "$@"', str(node.data)),
+        *("sh", "-c", 'exec 9<"$0" && cd / && exec "$@"', str(directory)),
         *("setpriv", f"--reuid={user}", f"--regid={group}", "--clear-groups"),
         *(*command, "-D", "/proc/self/fd/9/postgres"),
     ]

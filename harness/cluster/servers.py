@@ -213,6 +213,11 @@ class LocalServer:
         """Return the status of the keeper, which exits with that of the server."""
         return None if self._keeper is None else self._keeper.poll()
 
+    async def wait_exit(self) -> None:
+        """Wait until the server of the last launch has ended, for whatever reason."""
+        if self._keeper is not None:
+            await self._keeper.wait()
+
     def processes(self) -> Sequence[int]:
         """Return the process IDs of the server and all its descendants."""
         return () if self._keeper is None else tuple(keeper.children_of({self._keeper.pid}))

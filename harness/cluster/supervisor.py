@@ -63,8 +63,8 @@ class Supervisor(ABC):
         self._launching = trio.Lock()
         self.unexpected_ends: list[str] = []
         """Descriptions of servers that exited without being told to."""
-        self._restarts: dict[str, list[str]] = {}
-        """For each node that was restarted after exits of its own, what it had logged."""
+        self._exits: dict[str, list[int]] = {}
+        """The exit statuses after which `restart_after_exits` has restarted each node."""
 
     def is_up(self, node: int) -> bool:
         """Return whether the node's server is running. It may still be starting, or be paused."""
@@ -132,23 +132,21 @@ class Supervisor(ABC):
 
     async def restart_after_exits(self, node: int) -> None:
         """Start the node again whenever it exits by itself, as a process manager does."""
-        member, delay_s, started = self._members[node], _RESTART_S[0], trio.current_time()
+        member, delay_s = self._members[node], 0.0
+        assert isinstance(member.server, LocalServer), "gong did not start it"
         while True:
-            await trio.sleep(_RESTART_S[0])
+            started = trio.current_time()
+            await member.server.wait_exit()
             if not member.is_up or (status := member.server.exit_status()) is None:
+                await trio.sleep(_RESTART_S[0])  # a fault has ended it, and will start it
                 continue
-            said, ends = f"status {status}{_SIGNALS.get(status, '')}", member.ends
-            self._restarts.setdefault(member.name, []).append(
-                f"{said}: {member.server.last_words()}"
-            )
-            is_loop = trio.current_time() - started < _RESTART_S[1]
-            await trio.sleep(
-                delay_s := min(2 * delay_s, _RESTART_S[1]) if is_loop else _RESTART_S[0]
-            )
+            self._exits.setdefault(member.name, []).append(status)
+            is_loop, ends = trio.current_time() - started < _RESTART_S[1], member.ends
+            delay_s = min(max(2 * delay_s * is_loop, _RESTART_S[0]), _RESTART_S[1])
+            await trio.sleep(delay_s)
             async with self._launching:
                 if self.is_up(node) and member.ends == ends:
                     await self._relaunch(member)
-            started = trio.current_time()
 
     async def _relaunch(self, member: Member) -> None:
         try:
@@ -169,10 +167,14 @@ class Supervisor(ABC):
     def restart_notes(self) -> list[str]:
         """Describe the exits after which `restart_after_exits` has stepped in."""
         return [
-            f"{name} exited by itself {times(len(exits))}, and gong restarted it as a process "
-            f"manager would. The first exit had {exits[0]}"
-            for name, exits in self._restarts.items()
+            f"{name} exited by itself {times(len(exits))}, first with status {exits[0]}"
+            f"{_SIGNALS.get(exits[0], '')}. gong restarted it, as a process manager would."
+            for name, exits in self._exits.items()
         ]
+
+    def last_words(self, node: int) -> str:
+        """Return what the node has logged about its problems since it was last launched."""
+        return self._members[node].server.last_words()
 
     def kill(self, node: int) -> None:
         """End all processes of the node, as a crash would."""

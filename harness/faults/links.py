@@ -10,7 +10,7 @@ from typing import ClassVar, Final
 import trio
 
 from gong.harness.cluster.hooks import HookedNetwork
-from gong.harness.cluster.network.interface import CLIENTS, Ability, Network
+from gong.harness.cluster.network.interface import CLIENTS, Ability, Network, hits_of
 from gong.harness.cluster.network.partitions import SHAPES, Cut, cut_links
 from gong.harness.cluster.roles import layout_of
 from gong.harness.faults.control import ClusterControl
@@ -23,6 +23,9 @@ JITTER_S: Final = 0.1
 LAG_MAX_S: Final = 3.0
 _LAG_STEP_S: Final = 0.04
 """A lag grows in steps that are much shorter than any election timeout."""
+_CONNECTION_WAIT_S: Final = 2.0
+"""How long `break` waits in a stack, whose services may open a connection for each request."""
+_CONNECTION_POLL_S: Final = 0.005
 SHARE: Final = 0.2
 """The share of packets that are lost, duplicated or reordered. TCP still works at this rate, at a
 tenth of its speed."""
@@ -280,9 +283,16 @@ class Break(Links):
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Reset the connections. That leaves no lasting state in the links."""
         await cluster.set_links(None, counts=self.ability)
-        nodes = cluster.nodes
-        for link in self.links or (*permutations(nodes, 2), *((CLIENTS, node) for node in nodes)):
-            cluster.network.break_connections(*link)
+        nodes, network = cluster.nodes, cluster.network
+        links = self.links or (*permutations(nodes, 2), *((CLIENTS, node) for node in nodes))
+        hits, deadline = hits_of(network, self.ability), trio.current_time() + _CONNECTION_WAIT_S
+        while True:
+            for link in links:
+                network.break_connections(*link)
+            is_late = trio.current_time() >= min(deadline, cluster.deadline)
+            if not self.links or is_late or hits_of(network, self.ability) > hits:
+                break
+            await trio.sleep(_CONNECTION_POLL_S)
         cluster.begin(*_callers(self.links))
 
 

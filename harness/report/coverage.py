@@ -78,7 +78,8 @@ class Fault:
         return declared_by(self.name, self.value)
 
     def __str__(self) -> str:
-        text = f"{self.name} on {', '.join(self.nodes)}" if self.nodes else self.name
+        is_named = not self.nodes or self.nodes == (self.name.partition(":")[2],)
+        text = self.name if is_named else f"{self.name} on {', '.join(self.nodes)}"
         moment = "; then ".join(self.crash_points) or self.event
         return f"{text} ({moment})" if moment else text
 

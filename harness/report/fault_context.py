@@ -41,6 +41,12 @@ def faults_in_words(found: Counterexample, history: History) -> list[str]:
     active = [fault for fault in faults if fault.start <= end and begin <= fault.end]
     if not active:
         return [f"No fault was active at that time. {_nearest(faults, begin, history)}"]
+    if "roles" in history.header:
+        # An application does the work soon after the request, and long before the final reads.
+        lines = [f"  - {fault}{_when(fault, steps)}" for fault in active[:LISTED_MAX]]
+        later = count_of(len(active) - len(lines), "later fault")
+        lines += [f"  - {later}, which the report lists"] * (len(active) > LISTED_MAX)
+        return ["Faults active at that time:", *lines]
     # If the list is cut short, it keeps the faults during a step, and then the latest.
     ranked = sorted(active, key=lambda fault: any(active_during(o, [fault]) for o in involved))
     times = Counter(f"{fault}{_when(fault, steps)}" for fault in ranked)

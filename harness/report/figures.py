@@ -83,6 +83,7 @@ def _read_verdict(judged: Mapping[str, Any], model: str, word: str, moment: str)
         )
     if name == "valid" and not reason:
         sentence = f"The history has this guarantee of the model {visible(model)}."
+        sentence = "The invariants hold." if model == "<unnamed>" else sentence
         return Verdict(name=name, word=word, mood="good", sentence=sentence)
     if name in ("not-linearizable", "invalid"):
         evidence = judged.get("counterexample")

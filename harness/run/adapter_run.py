@@ -13,10 +13,10 @@ from gong.harness.cluster.clients import Client, closing_all
 from gong.harness.cluster.final_reads import read_each_node
 from gong.harness.cluster.interface import MAIN, Node, System
 from gong.harness.cluster.nodes import SystemCluster
-from gong.harness.cluster.roles import layout_of
+from gong.harness.cluster.roles import Layout, layout_of
 from gong.harness.run.leaders import recording_leaders
 from gong.harness.run.loading import Loading
-from gong.harness.run.observations import Quiet
+from gong.harness.run.observations import DRAINING, Quiet
 from gong.harness.run.options import RunOptions
 from gong.harness.run.quiet import patience_for, results_of, wait_quiet, waits_for_quiet
 from gong.harness.run.system_under_test import NodePlace, RunContext
@@ -79,7 +79,7 @@ class AdapterRun(Loading):
         try:
             await self.cluster.start_all()
         finally:
-            self._context.observed.program = self.cluster.program
+            self._context.observed.program = "" if layout_of(self._system) else self.cluster.program
 
     def watched(self) -> AbstractAsyncContextManager[None]:
         """Record the changes of leader during the block."""
@@ -157,18 +157,37 @@ class AdapterRun(Loading):
     async def wait_serving(self) -> str | None:
         """Wait until every node is healthy."""
         await self.cluster.settle()
-        with trio.move_on_after(HEAL_TIMEOUT_S):
+        system, layout = self._system, layout_of(self._system)
+        # A service may have to wait for a lease of its previous process.
+        limit_s = HEAL_TIMEOUT_S if layout is None else system.start_timeout_s + system.settle_s
+        healthy: list[int] = []
+        with trio.move_on_after(limit_s):
             while len(healthy := await self.cluster.healthy()) < len(self.cluster.nodes):
                 if down := self._node_down():
                     return down
                 await trio.sleep(_LOOK_AGAIN_S)
             return None
+        if layout is not None:
+            return self._not_back(layout, healthy, limit_s)
         names = [place.name for place in self.cluster.places if place.number in healthy]
         said = (
             f"not every node was healthy within {HEAL_TIMEOUT_S:.0f} s of healing the cluster; "
             f"healthy nodes: {', '.join(names) or 'none'}"
         )
         return "; ".join((said, *self._system.complaints()))
+
+    def _not_back(self, layout: Layout, healthy: Sequence[int], limit_s: float) -> str:
+        """Name a node of a stack that has not recovered. A dependency is no fault of the application."""
+        late = [node for node in self.cluster.nodes if node not in healthy]
+        trusted = [node for node in late if layout.role_of(node) in layout.dependencies]
+        node = (trusted or late)[0]
+        said = (
+            f"{layout.names[node - 1]} was not healthy within {limit_s:.0f} s of healing: "
+            f"{self.cluster.last_words(node)}"
+        )
+        if trusted:
+            self._context.observed.add_problems([f"the dependency {said}"])
+        return said
 
     def _node_down(self) -> str | None:
         """Say which node has exited, if any. Waiting for it would be pointless."""
@@ -264,7 +283,7 @@ class AdapterRun(Loading):
                 )
             return None if problem or self._node_down() else scratch.events
 
-        context.progress.phase = "draining"
+        context.progress.phase = DRAINING
         patience = patience_for(self._system, is_virtual=context.options.virtual_time)
         try:
             return await wait_quiet(read, context.recorder.events, self.workload, patience)

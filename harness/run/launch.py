@@ -159,6 +159,7 @@ def perform(
             "--keep: the servers of a run in virtual time cannot be reached from outside"
         )
     test = pickled_test(run) if is_virtual else None
+    run.system.fill_caches()
     try:
         directory = RunDirectory.create(run.options, model=run.model)
     except OSError as error:

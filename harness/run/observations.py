@@ -2,11 +2,14 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Literal
+from typing import Final, Literal
 
 from gong.harness.client_errors import Tracebacks
 from gong.harness.faults.interface import FaultStats
 from gong.harness.run.result import VirtualTime
+
+DRAINING: Final = "draining"
+"""The phase in which gong waits until the system is quiet, which may take minutes."""
 
 
 @dataclass(slots=True)

@@ -25,7 +25,6 @@ from gong.harness.run.fault_selection import select_faults
 from gong.harness.run.options import OWN_OPTIONS, RunOptions
 from gong.harness.run.references import PYTEST, UNNAMED, is_reference, load_reference
 from gong.harness.run.replay import replayed_options, replayed_plan
-from gong.harness.run.stacked import Stacked
 from gong.harness.run.system_under_test import SystemFactory
 from gong.harness.run.variation import varied
 from gong.harness.virtual.supervisor import why_not as why_no_virtual_time
@@ -36,6 +35,7 @@ _FACTORIES: Final = {
     MAELSTROM_TEST: ("gong.harness.run.maelstrom.exercise", "Exercise"),
 }
 """The systems that are not adapters, by the part of their names before any colon."""
+_STACKED: Final = ("gong.harness.run.stacked", "Stacked")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -215,8 +215,6 @@ def _variant(given: Mapping[str, Any]) -> str:
 
 
 def _factory_of(system: str, test: Test) -> type[SystemFactory]:
-    if layout_of(test.system):
-        return Stacked
-    place = _FACTORIES.get(system.partition(":")[0])
+    place = _STACKED if layout_of(test.system) else _FACTORIES.get(system.partition(":")[0])
     factory: type[SystemFactory] = getattr(import_module(place[0]), place[1]) if place else Adapted
     return factory

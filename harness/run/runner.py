@@ -31,7 +31,7 @@ from gong.harness.log_times import timing_logs
 from gong.harness.run.changes import follow_branches, read_changes
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fail_fast import Watch, open_watch
-from gong.harness.run.observations import Observed, Progress
+from gong.harness.run.observations import DRAINING, Observed, Progress
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.quiet import waits_for_quiet
 from gong.harness.run.system_under_test import NodePlace, RunContext
@@ -81,7 +81,9 @@ async def run_cluster(
 
     async with until_signal(note_signal):
         with (
-            timing_logs(directory.path / "logs", time.monotonic_ns),
+            timing_logs(
+                directory.path / "logs", time.monotonic_ns, lambda: progress.phase == DRAINING
+            ),
             Recorder(
                 directory.history, time.monotonic_ns, header=header, keep_events=waits
             ) as recorder,

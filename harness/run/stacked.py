@@ -5,13 +5,14 @@ from random import Random
 from typing import Any, Final
 
 from gong.harness.cluster.network.opening import Kind
-from gong.harness.errors import InputError
+from gong.harness.errors import InputError, StartError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.run.adapted import Adapted
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.definition import Test
 from gong.harness.run.fault_selection import OF_PACKETS
 from gong.harness.run.options import RunOptions
+from gong.harness.stack.stack import Stack
 
 _RATES: Final = (3.0, 5.0, 8.0)
 _CLIENTS: Final = (4, 6, 10)
@@ -55,6 +56,12 @@ class Stacked(Adapted):
     def network(self, needs: Collection[object]) -> Kind:
         """Prefer proxies, because each service gets its addresses from gong."""
         return "namespaces" if any(each in needs for each in OF_PACKETS) else "proxies"
+
+    def fill_caches(self) -> None:
+        """Let the dependencies prepare their data."""
+        assert isinstance(self.adapter, Stack)
+        with as_input_error(StartError, where="cannot set up a dependency"):
+            self.adapter.fill_caches()
 
     def header(self, options: RunOptions) -> Mapping[str, Any]:
         """Add the names of each role's nodes."""

@@ -170,6 +170,9 @@ class SystemFactory(ABC):
     def open(self, context: RunContext) -> AbstractAsyncContextManager[SystemUnderTest]:
         """Prepare the system without starting it. Leaving the block ends all its processes."""
 
+    def fill_caches(self) -> None:  # noqa: B027 - most systems have none
+        """Do what later runs need not repeat. This is never in virtual time. Raises InputError."""
+
     def state_for_checks(self) -> object:
         """Return what `checks` and `complete` need of the run, if it was in another process."""
         return None

@@ -22,7 +22,7 @@ from gong.harness.run.checks.mistakes import ClientOutline
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fault_selection import registry_for
-from gong.harness.run.observations import Observed, Progress
+from gong.harness.run.observations import DRAINING, Observed, Progress
 from gong.harness.run.options import RunOptions
 from gong.harness.run.preparation import PreparedRun, prepare
 from gong.harness.run.references import UNNAMED
@@ -133,7 +133,7 @@ async def _run(run: PreparedRun, folder: Path) -> Observed:
                 figures={name: getattr(progress, name) for name in names},
             )
             (folder / PROGRESS).write_bytes(msgspec.json.encode(shown))
-            await trio.sleep(_PROGRESS_EVERY_S)
+            await trio.sleep(_PROGRESS_EVERY_S * (10 if progress.phase == DRAINING else 1))
 
     async with trio.open_nursery() as publishing:
         publishing.start_soon(publish)

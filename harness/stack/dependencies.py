@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import closing
 from dataclasses import replace
 from decimal import Decimal
+from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from gong.harness.adapters import Node, System, etcd, mariadb, nats, postgres, redis_single
@@ -17,6 +18,7 @@ from gong.harness.adapters.programs import find_program
 from gong.harness.adapters.redis_sentinel import ask
 from gong.harness.adapters.settings import Configurable
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.stack import postgres_template
 from gong.harness.stack.handles import Handle
 
 _USER: Final = "gong"
@@ -52,6 +54,9 @@ class Dependency(ABC):
             adapter.use_settings({**self.defaults, **self.settings, **overrides})
         return adapter
 
+    def fill_caches(self) -> None:  # noqa: B027 - most servers start quickly
+        """Do what later runs need not repeat. Raises StartError."""
+
     @abstractmethod
     def _adapter(self) -> Configurable: ...
 
@@ -70,6 +75,10 @@ class _PostgresHandle(Handle):
 
 
 class _PostgresServer(postgres.System):
+    def _create_data(self, directory: Path) -> None:
+        if not postgres_template.copy_to(directory):
+            super()._create_data(directory)
+
     def command(self, node: Node) -> Sequence[str]:
         # A kill during the start can leave the lock file empty, which an operator would remove.
         lock = node.data / "postgres" / "postmaster.pid"
@@ -84,6 +93,12 @@ class Postgres(Dependency):
     variable, url = "DATABASE_URL", f"postgresql://{_USER}@{{}}/postgres"
     fields: ClassVar[Mapping[str, str]] = {"user": _USER, "database": "postgres"}
     handle: ClassVar[type[Handle]] = _PostgresHandle
+    # Otherwise they would be those of the machine at the time when the template was created.
+    defaults: ClassVar[Mapping[str, str]] = {"timezone": "UTC", "log_timezone": "UTC"}
+
+    def fill_caches(self) -> None:
+        """Create the empty cluster that each run copies."""
+        postgres_template.create()
 
     def _adapter(self) -> Configurable:
         return _PostgresServer()

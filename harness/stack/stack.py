@@ -1,5 +1,6 @@
 """`gong.Stack`: the services of an application and their dependencies, as one system."""
 
+import re
 import shlex
 import subprocess
 import sys
@@ -19,7 +20,7 @@ from gong.harness.cluster.interface import listens
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.roles import WithRoles
 from gong.harness.cluster.servers import inherited_environment
-from gong.harness.errors import InputError
+from gong.harness.errors import InputError, as_input_error
 from gong.harness.stack.client import StackClient
 from gong.harness.stack.dependencies import Dependency, alone
 from gong.harness.stack.handles import Handle, HttpHandle, OperationState
@@ -46,6 +47,7 @@ class Stack(WithRoles, Configurable):
         drain_limit_s: the time after healing within which the application must finish its backlog.
         start_timeout_s: the time limit for starting a node, and for the migrations.
         operation_timeout_s: the time after which the outcome of a client's method is unknown.
+        log_patterns: regular expressions for log lines that fail the run.
         roles: each a `gong.Service`, or a dependency such as `gong.Postgres()`.
     """
 
@@ -71,6 +73,7 @@ class Stack(WithRoles, Configurable):
         drain_limit_s: float | None = None,
         start_timeout_s: float = 60.0,
         operation_timeout_s: float = 15.0,
+        log_patterns: Sequence[str] = (),
         **roles: Part,
     ) -> None:
         self._parts, self._client = roles, client
@@ -96,7 +99,11 @@ class Stack(WithRoles, Configurable):
                 raise InputError(f"{name} is {seconds!r}; expected a positive number of seconds")
         # Other adapters declare these in their classes.
         vars(self).update({name: each for name, each in durations.items() if each is not None})
-        vars(self).update(nodes=len(self.layout.names), async_library=library_of(client))
+        vars(self).update(
+            nodes=len(self.layout.names),
+            async_library=library_of(client),
+            log_patterns=_patterns(log_patterns),
+        )
 
     @classmethod
     def from_procfile(
@@ -161,6 +168,12 @@ class Stack(WithRoles, Configurable):
         """Say how to install the dependencies that are missing."""
         parts = [part for part in self._parts.values() if isinstance(part, Dependency)]
         return "; ".join(dict.fromkeys(filter(None, (p.adapter({}).missing() for p in parts))))
+
+    def fill_caches(self) -> None:
+        """Do what later runs need not repeat, outside virtual time. Raises StartError."""
+        for part in self._parts.values():
+            if isinstance(part, Dependency):
+                part.fill_caches()
 
     def set_up(self, node: Node) -> None:
         """Install a dependency's data, or run the migrations before the first service starts."""
@@ -253,6 +266,14 @@ class Stack(WithRoles, Configurable):
     def definite(self) -> tuple[type[BaseException], ...]:
         """The exceptions that the client declares as definite."""
         return self._client.definite
+
+
+def _patterns(given: str | Sequence[str]) -> tuple[str, ...]:
+    patterns = (given,) if isinstance(given, str) else tuple(given)
+    for pattern in patterns:
+        with as_input_error(re.error, TypeError, where=f"log_patterns: {pattern!r}"):
+            re.compile(pattern)
+    return patterns
 
 
 def _callers_directory() -> Path:

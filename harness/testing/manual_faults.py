@@ -145,19 +145,20 @@ class ManualFaults:
 
     async def _available(self, fault: Kind | str) -> Kind:
         """Return the kind of a fault, or raise Misuse if this system cannot have it."""
-        kind = KINDS.get(fault) if isinstance(fault, str) else fault
+        kind = KINDS.get(fault.partition(":")[0]) if isinstance(fault, str) else fault
         if kind is None or not issubclass(kind if isinstance(kind, type) else type(kind), Fault):
             raise Misuse(f"{fault!r} is not a gong.Fault or one of {', '.join(KINDS)}")
-        options = replace(self._options, nemesis=(kind.name,))
+        name = fault if isinstance(fault, str) else kind.name
+        options = replace(self._options, nemesis=(name,))
         custom = [] if KINDS.get(kind.name) is type(kind) else [kind]
         try:
             select = partial(select_faults, options, self._system, custom=custom)
-            await trio.to_thread.run_sync(select)  # it may run programs
+            selected = await trio.to_thread.run_sync(select)  # it may run programs
         except InputError as why:
             raise Misuse(f"cannot inject {str(why).removeprefix('--faults: ')}") from why
         for need in kind.needs:
             self._require_set_up(need)
-        return kind
+        return selected.kinds[name] if self._system.layout else kind
 
     def kill(self, node: int = 1) -> None:
         """Send SIGKILL to all processes of a node.

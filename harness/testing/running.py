@@ -171,6 +171,7 @@ class RunningSystem(ManualFaults):
         self._refuse_ends(tested, observed)
         with bare_errors():
             stuck = await tested.read_finally(has_faults=self._has_active_fault())
+        self._observed.quiet = observed.quiet
         self._refuse_ends(tested, observed)
         if stuck is not None:
             raise NoAnswer(f"{stuck}{self._last_error()}")

@@ -175,7 +175,7 @@ class Effects:
                 "not promise that nothing happened, let the client treat it as unknown."
             )
         if len(names) > 1:
-            more = ", …" * (len(names) > _IDS_SHOWN)
+            more = " and others" * (len(names) > _IDS_SHOWN)
             reason += (
                 f" This happened to {len(names):,} requests: {', '.join(names[:_IDS_SHOWN])}{more}."
             )

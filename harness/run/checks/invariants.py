@@ -61,7 +61,7 @@ def check_invariants(
                 reason = (
                     found.reason
                     if found.is_permanent
-                    else f"{found.reason} {_waited(quiet)}".strip()
+                    else f"{found.reason}\n{_waited(quiet)}".strip()
                 )
                 tally.examples[found.anomaly] = counterexample_of(
                     found.anomaly, None, found.summary, found.lines, reason
@@ -128,7 +128,7 @@ def _explain(
     reasons = [f"The invariant reported {len(findings):,} violations."] * (len(findings) > 1)
     if not operations:
         reasons.append("It named no operation, so the report points at the end of the history.")
-    reason = " ".join((*reasons, waited)).strip()
+    reason = f"{' '.join(reasons)}\n{waited}".strip()
     if operations:
         lines = [(each, _describe(each)) for each in operations[-_CITED_MAX:]]
         key = operations[-1].key

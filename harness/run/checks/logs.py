@@ -7,8 +7,10 @@ from functools import partial
 from math import inf
 from pathlib import Path
 
+from gong.harness.cluster.crash_signs import TRACEBACK
 from gong.harness.cluster.log_findings import LogFinding, scan_logs
 from gong.harness.log_times import read_arrivals
+from gong.harness.plurals import times
 from gong.harness.report.coverage import Fault, faults_of
 from gong.harness.report.declared import GRADUAL_STOPS
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
@@ -32,6 +34,11 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
     yield from findings(Level.FAILURE, matches)
     problem = None if run.is_violated else observed.problem
     shown = [*filter(None, (problem, observed.stuck)), *observed.unexpected_ends, *matches]
+    if "roles" in run.history.header and run.coverage:
+        yield from findings(
+            Level.NOTE, [_during_faults([each for each in logged if not each.fails])]
+        )
+        return
     for found in logged:
         is_quoted = any(
             all(part in text for part in (found.log, *found.quote[:3])) for text in shown
@@ -44,6 +51,18 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
             yield Finding(Level.FAILURE, f"dead thread: {found}")
         else:
             yield Finding(Level.WARNING, str(found))
+
+
+def _during_faults(logged: Sequence[LogFinding]) -> str:
+    """Sum up the logs of a stack, whose services fail in many ways when another one is down."""
+    lines = [f"{each.log}, line {each.line:,}: {_gist(each)}" for each in logged]
+    return "\n    ".join(("The logs have errors, which faults often cause:", *lines)) * bool(lines)
+
+
+def _gist(found: LogFinding) -> str:
+    often = f" ({times(found.count)})" * (found.count > 1)
+    line = found.quote[-1].strip() if found.what == TRACEBACK and found.quote else found.what
+    return f"{line:.100}{often}"
 
 
 def log_findings(

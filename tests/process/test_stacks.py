@@ -1,0 +1,155 @@
+"""Whole runs of stacks: a small shop on Redis, and each of the ready-made dependencies."""
+
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+
+import gong
+from gong.harness.virtual.supervisor import why_not
+from tests.support.needed import is_missing
+
+pytestmark = pytest.mark.process
+
+SHOP = [sys.executable, "-S", str(Path(__file__).parents[1] / "support" / "shop.py")]
+
+
+class Shop(gong.StackClient):
+    def order(self, number):
+        self.api.post(f"/orders/{number}")
+
+    def charges(self):
+        return self.queue.command("LRANGE", "charges", 0, -1)
+
+
+def order(context):
+    return gong.Request("order", value=context.serial)
+
+
+ORDERS = gong.Workload(order, invariants=gong.exactly_once("order", "charges"))
+
+
+def shop(**changes):
+    parts = {
+        "queue": gong.Redis(),
+        "api": gong.Service([*SHOP, "api"], port=True),
+        "worker": gong.Service([*SHOP, "worker"], count=2),
+        "client": Shop,
+    }
+    stack = gong.Stack(**(parts | changes))
+    if problem := stack.missing():
+        is_missing(problem)
+    return stack
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+
+    def perform(stack, faults, workload=ORDERS, *, replay=None, **options):
+        options = {"seed": 1, "time_limit_s": 6, "virtual_time": True, **options}
+        if options["virtual_time"] and (problem := why_not()):
+            is_missing(problem)
+        return gong.run(gong.Test(stack, workload, faults, **options), out=tmp_path, replay=replay)
+
+    return perform
+
+
+def test_a_correct_shop_survives_its_faults_and_its_workers_are_restarted(run):
+    faults = ["kill:queue", "pause:api", "partition:worker-queue", "kill:worker@log:working on 5$"]
+    finished = run(shop(), faults, time_limit_s=14)
+    finished.assert_passed()
+    assert str(finished).startswith("EXACTLY ONCE\n")
+    assert any(note.startswith("worker-1 exited by itself") for note in finished.result["notes"])
+    logs = {log.name for log in (finished.path / "logs").iterdir()}
+    assert logs == {"queue.log", "api.log", "worker-1.log", "worker-2.log"}
+
+
+def test_a_duplicate_is_found_when_the_lease_has_expired(run):
+    finished = run(shop(env={"BUG": "double"}), ["kill:worker@log:working on 9$"])
+    assert str(finished).startswith("NOT EXACTLY ONCE\n")
+    assert "Duplicate effect: order 9 took effect 2 times." in str(finished)
+    assert 20 < finished.result["healing_s"] < 45
+
+
+def test_an_effect_is_lost_only_after_the_stated_time(run):
+    finished = run(shop(env={"BUG": "lost"}, settle_s=20), ["kill:worker@log:working on 9$"])
+    assert "Lost effect: order 9 was acknowledged" in str(finished)
+    assert "nothing changed in the last 20 s" in str(finished)
+
+
+def test_a_backlog_that_outlasts_the_limit_is_undecided(run):
+    finished = run(shop(env={"WORK_S": 3}, drain_limit_s=10), [])
+    assert finished.outcome == "undecided"
+    assert "the system was still working" in finished.result["reason"]
+
+
+def test_an_exit_fails_the_run_if_the_service_is_not_to_be_restarted(run):
+    finished = run(shop(worker=gong.Service([*SHOP, "worker"], restart=False)), ["kill:queue"])
+    assert finished.outcome == "failed"
+    assert "worker exited unexpectedly with status 1" in finished.result["reason"]
+
+
+@pytest.mark.parametrize(
+    ("changes", "message"),
+    [
+        ({"worker": gong.Service("no-such-worker")}, "worker did not start: "),
+        ({"migrate": "echo no table; exit 3"}, "exited with status 3: no table"),
+    ],
+)
+def test_a_stack_that_cannot_start_is_undecided(run, changes, message):
+    finished = run(shop(**changes), [])
+    assert finished.outcome == "undecided"
+    assert message in finished.result["reason"]
+
+
+class Tables(gong.StackClient):
+    def order(self, number):
+        self.db.query(f"INSERT INTO charges VALUES ({number:d})")
+
+    def charges(self):
+        return self.db.query("SELECT id FROM charges")
+
+    def sample(self):
+        return self.db.query("SELECT sum(1), 1.5, 'a', NULL")
+
+
+def values_have_their_types(history):
+    assert history.operations[-1].output == [[1, 1.5, "a", None]]
+
+
+TABLE = "CREATE TABLE charges (id int)"
+QUERIES = gong.Workload(
+    order,
+    invariants=[gong.exactly_once("order", "charges"), values_have_their_types],
+    final=[gong.Request("charges"), gong.Request("sample")],
+)
+
+
+def test_a_replay_is_identical_even_with_a_new_template_of_postgres(run, tmp_path):
+    migrate = f"psql {{db.url}} -c '{TABLE}'"
+    stack = shop(db=gong.Postgres(), migrate=migrate, client=Tables, settle_s=2)
+    first = run(stack, ["kill:db"], QUERIES, time_limit_s=4)
+    first.assert_passed()
+    shutil.rmtree(tmp_path / "cache" / "gong")
+    assert run(stack, None, QUERIES, replay=first.path).result["replay"] == "identical"
+
+
+def test_the_other_dependencies_come_back_with_their_data_in_real_time(run):
+    stack = shop(
+        db=gong.MariaDB(),
+        bus=gong.NATS(),
+        locks=gong.Etcd(),
+        migrate=f"mariadb --no-defaults -h {{db.host}} -P {{db.port}} -u gong gong -e '{TABLE}'",
+        client=Tables,
+        settle_s=1,
+        start_timeout_s=180,
+    )
+    run(stack, ["kill-all"], QUERIES, virtual_time=False, time_limit_s=4).assert_passed()
+
+
+def test_the_pytest_fixture_aims_faults_and_waits_for_the_backlog(system):
+    running = system(shop(settle_s=3), network="proxies")
+    with running.load(ORDERS, rate=40), running.inject("pause:worker") as paused:
+        assert running.node(*paused).name.startswith("worker-")

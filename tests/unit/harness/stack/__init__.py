@@ -1,0 +1,1 @@
+"""The tests of applications that consist of services."""

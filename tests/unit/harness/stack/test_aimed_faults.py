@@ -1,0 +1,98 @@
+"""Faults are aimed at the roles and links of a stack, and planned without a leader."""
+
+import re
+
+import pytest
+
+import gong
+from gong.harness.run.preparation import prepare
+
+STACK = gong.Stack(
+    db=gong.Service("db {port}"),
+    api=gong.Service("api {port} {db.url}", count=2),
+    worker=gong.Service("work {db.url}", count=2),
+)
+WORKER = (4, 5)
+
+
+def prepared(*faults, **given):
+    return prepare({"seed": 1, **given}, test=gong.Test(STACK, faults=faults or None))
+
+
+def test_all_is_the_default_and_has_every_role_and_link():
+    run = prepared(time_limit_s=300)
+    links = ("api-db", "worker-db", "clients-api")
+    expected = {f"{kind}:{role}" for kind in ("kill", "pause") for role in ("db", "api", "worker")}
+    expected |= {f"{kind}:{link}" for kind in ("partition", "break", "slow") for link in links}
+    assert expected | {"kill-all"} <= {fault.kind for fault in run.plan}
+    assert not any(name.startswith(("power", "disk", "crash")) for name in run.kinds)
+    assert not any(fault.awaits_failover or isinstance(fault.target, str) for fault in run.plan)
+    assert (run.options.network, run.faults_skipped) == ("proxies", {})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("given", [{"nemesis": ("swarm",)}, {"vary": True}])
+def test_swarms_and_varied_runs_reach_every_role(given):
+    kinds = {f.kind for seed in range(50) for f in prepared(**given, seed=seed).plan}
+    assert {"kill:worker", "partition:api-db"} <= kinds
+    assert not {"kill", "kill-recovering", "reelect-leader"} & kinds
+
+
+def test_a_fault_of_a_role_hits_each_of_its_nodes_and_no_other():
+    run = prepared("kill:worker", "pause:api-2")
+    targets = {(fault.kind, fault.target) for fault in run.plan}
+    assert targets == {("kill:worker", 4), ("kill:worker", 5), ("pause:api-2", 3)}
+
+
+@pytest.mark.parametrize(
+    ("name", "links"),
+    [
+        ("partition:api-db", {(2, 1), (3, 1)}),
+        ("slow:db-api", {(2, 1), (3, 1)}),
+        ("break:worker-2-db", {(5, 1)}),
+        ("partition:api-1", {(2, 1), (0, 2)}),
+    ],
+)
+def test_a_link_is_named_by_two_roles_or_nodes(name, links):
+    assert set(prepared(name).kinds[name].links) == links
+
+
+def test_a_kind_or_one_of_its_targets_can_be_left_out():
+    kinds = prepared("all", "-kill:db", "-pause").kinds
+    assert "kill:api" in kinds
+    assert not any(name == "kill:db" or name.startswith("pause") for name in kinds)
+
+
+def test_some_pauses_outlast_a_lease():
+    lengths = [fault.length_s for fault in prepared("pause:worker", time_limit_s=300).plan]
+    assert min(lengths) < 6
+    assert max(lengths) > 30
+
+
+def test_an_event_counts_only_in_the_role():
+    when = prepared(gong.When("kill:worker", log="x")).kinds["kill:worker@log:x"]
+    assert when.fault.among == WORKER
+
+
+@pytest.mark.parametrize(
+    ("name", "message"),
+    [
+        ("kill:wroker", "there is no role 'wroker'; the roles are db, api, worker"),
+        ("kill:wroker@log:x", "there is no role 'wroker'"),
+        ("kill:api-db", "kill needs a role, not a link"),
+        ("partition:api-worker", "the links are api-db, worker-db, clients-api"),
+        ("kil:api", "'kil' is not one of "),
+        ("kill-leader", "a stack has no leader"),
+        ("partition-half:api", "splits the replicas of one server"),
+    ],
+)
+def test_a_wrong_target_is_refused(name, message):
+    with pytest.raises(gong.InputError, match=re.escape(message)):
+        prepared(name)
+
+
+def test_only_a_stack_has_roles_and_its_size_is_fixed():
+    with pytest.raises(gong.InputError, match="has no roles"):
+        prepare({"nemesis": ("kill:db",)})
+    with pytest.raises(gong.InputError, match="`count` of each service"):
+        prepared(replicas=3)

@@ -1,0 +1,118 @@
+"""The ready-made invariants, and the wait that comes before them."""
+
+from itertools import product
+
+import pytest
+import trio
+
+import gong
+from gong.harness.errors import UserCodeError
+from gong.harness.run.checks.invariants import check_invariants
+from gong.harness.run.observations import Quiet
+from gong.harness.run.quiet import Patience, patience_for, wait_quiet
+from gong.history.history import history_of
+
+EXACTLY_ONCE = gong.exactly_once("order", "charges")
+
+
+def events_of(orders, charges=None, first=0):
+    recorder = gong.Recorder(None, keep_events=True)
+    for process, (value, ending) in enumerate(orders, start=first):
+        getattr(recorder, ending)(recorder.invoke(process, "order", value), value)
+    if charges is not None:
+        recorder.ok(recorder.invoke(99, "charges"), charges)
+    return recorder.events
+
+
+def check(orders, charges, invariant=EXACTLY_ONCE, quiet=None):
+    events = enumerate(events_of(orders, charges), start=1)
+    history = history_of(events, source=None, format="gong", warnings=())
+    return check_invariants(history, [invariant], 10, quiet)
+
+
+@pytest.mark.parametrize(
+    ("kind", "allowed"),
+    [
+        (gong.exactly_once, {"ok": [1], "fail": [0], "info": [0, 1]}),
+        (gong.at_least_once, {"ok": [1, 2], "fail": [0], "info": [0, 1, 2]}),
+        (gong.at_most_once, {"ok": [0, 1], "fail": [0], "info": [0, 1]}),
+    ],
+)
+def test_each_outcome_allows_some_numbers_of_effects(kind, allowed):
+    for ending, count in product(allowed, range(3)):
+        verdict = check([(1, "ok"), (2, ending)], [1, *[2] * count], kind("order", "charges"))
+        assert isinstance(verdict, gong.Valid if count in allowed[ending] else gong.Invalid)
+        assert verdict.guarantee == kind.__name__.replace("_", " ")
+
+
+def test_requests_with_one_id_are_attempts_of_one_request():
+    attempts = [(7, "fail"), (7, "info"), (7, "ok"), (7, "ok")]
+    assert isinstance(check(attempts, [["7"]]), gong.Valid)
+    assert isinstance(check(attempts[:2], [7]), gong.Valid)
+    explanation = check(attempts, [["7"], [7]]).counterexample.explanation
+    assert explanation.startswith("Duplicate effect: order 7 took effect 2 times.")
+
+
+def test_a_lost_effect_says_how_long_gong_waited():
+    verdict = check([(1, "ok"), (2, "ok")], [1], quiet=Quiet("quiet", 70, 60))
+    explanation = verdict.counterexample.explanation
+    assert explanation.startswith("Lost effect: order 2 was acknowledged, but never took effect.")
+    assert "waited 70 s after healing, and nothing changed in the last 60 s" in explanation
+
+
+def test_only_a_duplicate_counts_while_the_backlog_is_draining():
+    orders, draining = [(1, "ok"), (2, "ok")], Quiet("changing", 180)
+    assert "still working 180 s after healing" in check(orders, [1], quiet=draining).reason
+    assert isinstance(check(orders, [1], lambda _: False, draining), gong.Undecided)
+    assert isinstance(check(orders, [1, 1], quiet=draining), gong.Invalid)
+
+
+@pytest.mark.parametrize(
+    ("orders", "charges", "invariant", "message"),
+    [
+        ([(1, "ok")], None, EXACTLY_ONCE, "needs a successful charges after the last order"),
+        ([(1, "ok")], 5, EXACTLY_ONCE, "charges returned 5, but exactly_once needs a list"),
+        ([(1, "ok")], [[1, "x"]], EXACTLY_ONCE, "but none is that of any order"),
+        ([({"id": 1}, "ok")], [1], EXACTLY_ONCE, "needs an ID for each order"),
+        ([(1, "ok")], [1], gong.exactly_once("oder", "charges"), "'oder', which no client sent"),
+        ([(1, "ok")], [], gong.at_most_once("order", "charges"), "listed no effect at all"),
+    ],
+)
+def test_a_mistake_in_the_test_is_neither_a_violation_nor_a_pass(
+    orders, charges, invariant, message
+):
+    with pytest.raises(UserCodeError, match=message):
+        check(orders, charges, invariant)
+
+
+@pytest.mark.parametrize(
+    ("charged_at", "ending", "waited_s"),
+    [
+        ({0: [1], 3: [1, 2]}, "quiet", (13, 16)),
+        ({0: [1], 80: [1, 2]}, "quiet", (90, 125)),  # a lease expires
+        ({0: [1]}, "quiet", (100, 101)),
+        ({0: [1, 2], 8: [1, 2, 2]}, "cut short", (8, 11)),
+        ({n: [1, *range(3, n)] for n in range(999)}, "changing", (200, 215)),
+    ],
+)
+async def test_the_wait_outlasts_pauses_but_not_a_duplicate(
+    autojump_clock, monkeypatch, charged_at, ending, waited_s
+):
+    async def in_place(function, *arguments, **_):  # the clock would jump while a thread runs
+        return function(*arguments)
+
+    async def read():
+        return events_of([], charged_at[max(at for at in charged_at if at <= trio.current_time())])
+
+    monkeypatch.setattr(trio.to_thread, "run_sync", in_place)
+    workload = gong.Workload(gong.Request("order"), invariants=EXACTLY_ONCE)
+    patience = Patience(holds_s=10, broken_s=100, drain_limit_s=200)
+    quiet, _ = await wait_quiet(read, events_of([(1, "ok"), (2, "ok")]), workload, patience)
+    assert quiet.ending == ending
+    assert waited_s[0] <= quiet.waited_s <= waited_s[1]
+
+
+def test_a_stated_settle_s_replaces_both_defaults_even_if_it_is_the_default_of_adapters():
+    api = gong.Service("serve")
+    assert patience_for(gong.Stack(api=api), is_virtual=True) == Patience(45, 900, 1800)
+    assert patience_for(gong.Stack(api=api, settle_s=10), is_virtual=True) == Patience(10, 10, 1800)
