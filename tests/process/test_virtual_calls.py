@@ -154,6 +154,13 @@ def test_a_run_that_cannot_go_on_names_the_process_and_the_cause(tools, case, ca
     assert f"process 2 (calls {case}) {cause}" in done.stderr
 
 
+def test_a_computation_that_watches_the_clock_cannot_hang_a_run(tools):
+    script = "import time\nend = time.time() + 60\nwhile time.time() < end: sum(range(1000))"
+    done = run([*command(tools, patience=1)[:-1], sys.executable, "-S", "-c", script])
+    assert done.returncode == REFUSED
+    assert "has computed for 1 s without a system call that waits" in done.stderr
+
+
 def test_a_connection_to_a_program_outside_the_run_is_refused(tools):
     with socket.socket(socket.AF_UNIX) as server:
         server.bind(str(path := tools / "socket"))

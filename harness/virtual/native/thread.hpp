@@ -96,6 +96,11 @@ struct Thread {
   std::vector<Watched> watched;
   pid_t vfork_child = 0;  // the thread cannot run until this child has called `execve` or has ended
   int spins = 0;          // the number of calls in a row that only looked for something to do
+  // When the watchdog first saw the thread run since its last call that was not a poll or a read of the clock.
+  struct BusySince {
+    Time cpu_time, virtual_time;
+  };
+  mutable std::optional<BusySince> busy_since;
 
   Registers registers() const;
   void set_registers(const Registers& registers) const;

@@ -51,6 +51,7 @@ class Turn {
       thread_.ready_at = action.retry_at;
       thread_.latency = world_.random.between(50 * kMicrosecond, kTimerSlackMax);
       thread_.spins = 0;
+      thread_.busy_since.reset();
       return false;
     }
     thread_.watched.clear();
@@ -120,6 +121,7 @@ class Turn {
     world_.trace.log(world_.now(), thread_, call_.type->name);
 
     const Cost cost = call_.type->cost;
+    if (cost != Cost::kSpin) thread_.busy_since.reset();
     if (cost == Cost::kFree) return true;
     if ((cost == Cost::kReceive || cost == Cost::kSend) && inspect_descriptor(world_, thread_)) return true;
     const Time time = cost_of(world_, thread_, cost);

@@ -46,7 +46,6 @@ int take_stop_request() {
 }
 
 pid_t await_change(World& world, const Thread& running, pid_t id, int& status, bool may_sleep) {
-  std::optional<Time> cpu_time_before;
   Time asleep = 0, since_request = 0;
   while (true) {
     const pid_t changed = may_sleep && !world.devices.empty() ? await_change_or_sleep(world, running, id, status)
@@ -56,8 +55,10 @@ pid_t await_change(World& world, const Thread& running, pid_t id, int& status, b
 
     // A thread that only waits for a processor of a busy machine counts neither as computing nor as asleep.
     const Time cpu_time = cpu_time_of(running);
-    if (!cpu_time_before) cpu_time_before = cpu_time;
-    if (cpu_time - *cpu_time_before >= world.patience) {
+    // A loop that polls is harmless only while virtual time passes at a useful rate.
+    auto& since = running.busy_since;
+    if (!since || world.now() - since->virtual_time >= kSecond) since = {cpu_time, world.now()};
+    if (cpu_time - since->cpu_time >= world.patience) {
       throw Refusal{running.describe() + " has computed for " + std::to_string(world.patience / kSecond) +
                     " s without a system call that waits. Virtual time runs one thread at a time, so a loop that "
                     "waits for another thread in this way never ends"};
