@@ -88,7 +88,7 @@ def prepare(
         _refuse_misplaced(given, system)
         options = system.configure(varied(given, system))
         if options.virtual_time:
-            _refuse_virtual_time(options, system)
+            _refuse_virtual_time(system)
         faults = select_faults(
             options,
             system,
@@ -144,10 +144,8 @@ def as_replay(prepared: PreparedRun, run: Path, given: Mapping[str, Any]) -> Pre
     return replace(prepared, replayed=directory.path, is_repetition=is_exact)
 
 
-def _refuse_virtual_time(options: RunOptions, system: SystemFactory) -> None:
-    if options.test == PYTEST:
-        problem = "the fixture `system` runs in real time; call gong.run in the test instead"
-    elif system.shares_servers:
+def _refuse_virtual_time(system: SystemFactory) -> None:
+    if system.shares_servers:
         problem = "gong must start the servers itself, on this machine"
     else:
         problem = why_no_virtual_time()

@@ -38,6 +38,7 @@ if TYPE_CHECKING:
 
 SEEDS: Final = 20
 
+_VIRTUAL_TIME: Final = "gong_virtual_time"
 _EVENTS: Final = 40
 """The number of final events to show from a failed run."""
 
@@ -65,6 +66,25 @@ def pytest_addoption(parser: "pytest.Parser") -> None:
         "folder for the histories and seeds of failed tests, relative to the root directory",
         default="gong-failures",
     )
+
+
+def pytest_configure(config: "pytest.Config") -> None:
+    """Declare the marker for virtual time."""
+    config.addinivalue_line(
+        "markers",
+        f"{_VIRTUAL_TIME}: run the test and its servers deterministically, in virtual time",
+    )
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> Iterator[None]:
+    """Replace the tests that must run in virtual time, after other plugins have selected them."""
+    yield
+    for index, item in enumerate(items):
+        if item.get_closest_marker(_VIRTUAL_TIME):
+            from gong.harness.testing.supervised import stand_in_for  # noqa: PLC0415 - see above
+
+            items[index] = stand_in_for(item)
 
 
 @pytest.fixture
@@ -160,6 +180,8 @@ def pytest_runtest_makereport(
     if error is not None and "gong.checker.assertion" in sys.modules:
         _name_reports(_evidence(item), error)
     outcome = yield
+    if outcome.excinfo is None:
+        outcome.get_result().sections += getattr(item, "relayed_sections", ())
     if item in _EVIDENCE and outcome.excinfo is None:
         report = outcome.get_result()
         try:

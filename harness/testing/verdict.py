@@ -25,6 +25,7 @@ from gong.harness.run.references import PYTEST, UNNAMED, model_name
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.verdicts import judge
 from gong.harness.testing.recording import SharedRecording
+from gong.harness.virtual.supervisor import is_supervised
 from gong.harness.workloads import Workload
 from gong.harness.workloads.workload import Invariant
 from gong.history import History, Recorder
@@ -59,6 +60,7 @@ def prepare_manual(adapter: System, seed: int, out: Path, given: Mapping[str, An
     """Prepare a run that has no plan. An option that is None is not given. Raises InputError."""
     options = {name: value for name, value in given.items() if value is not None}
     options |= {"test": PYTEST, "clients": ASKING, "seed": seed, "out": out}
+    options["virtual_time"] = is_supervised()
     return prepare(options, test=Test(adapter), factory=_ByHand)
 
 

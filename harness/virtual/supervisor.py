@@ -105,6 +105,7 @@ def start(
     *,
     seed: int,
     output: int,
+    cwd: Path | None = None,
     branches: Sequence[tuple[int, int]] = (),
     stop_at: int | None = None,
     **files: Path | None,
@@ -115,6 +116,7 @@ def start(
         command: the program and its arguments.
         seed: decides the schedule and all random bytes.
         output: the descriptor of a file, for the standard output and error of the command.
+        cwd: the working directory of the command, if it is not that of this process.
         branches: times of the monotonic clock, each with the seed that decides from then on.
         stop_at: the time at which all processes are killed, except those of gong's disks.
         files: the options of `native/main.cpp` that are paths, such as `report`.
@@ -130,6 +132,7 @@ def start(
         stdin=subprocess.DEVNULL,
         stdout=output,
         stderr=output,
+        cwd=cwd,
         env=environment(),
         start_new_session=True,  # Ctrl-C in the terminal is for gong to handle
     )

@@ -7,9 +7,9 @@ from gong.harness.run.checks.findings import EndedRun, Finding, Level
 
 def remark_on_virtual_time(run: EndedRun) -> Iterator[Finding]:
     """Say that the times are virtual, and whether a replay has failed to repeat its run."""
-    if (virtual := run.observed.virtual_time) is None:
+    if not run.options.virtual_time:
         return
-    if virtual.difference is not None:
+    if (virtual := run.observed.virtual_time) and virtual.difference is not None:
         yield Finding(Level.WARNING, f"the replay diverged: {virtual.difference}")
     yield Finding(
         Level.NOTE,
