@@ -51,6 +51,7 @@ def read_settings(
         "nemesis": _split(options["nemesis"]),
         "availability": _availability(options["availability"]),
         "consistency_models": (),
+        "cas_chains": False,
     }
     fields = {name: options[name] for name in Settings.__struct_fields__ if name not in parsed}
     settings = Settings(**fields, **parsed)

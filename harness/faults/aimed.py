@@ -18,7 +18,14 @@ _OF_ROLES: Final = ("kill", "pause")
 _OF_LINKS: Final = ("partition", "break", "slow")
 """The kinds that `all` aims at every role and at every link."""
 _OF_EVERYTHING: Final = "kill-all"
-_OF_REPLICAS: Final = ("partition-half", "partition-ring", "partition-bridge", "partition-at-event")
+_OF_REPLICAS: Final = (
+    "partition-half",
+    "partition-ring",
+    "partition-bridge",
+    "partition-at-event",
+    "partition-new-leaders",
+    "kill-new-leaders",
+)
 """The kinds that split a group of peers, which a stack does not have."""
 
 

@@ -31,7 +31,7 @@ class AtEvent(Fault):
     """Takes out one node and brings it back, and meanwhile takes out the node that has an event."""
 
     affects = "nodes at an event"
-    placement = (Placement.EVERY_OTHER_ROUND,)
+    placement, in_all = (Placement.EVERY_OTHER_ROUND,), False
     marks_start = is_momentary = chooses_moment = True
     out_s = 0.0
     """How long the node that had the event stays out."""
@@ -131,7 +131,7 @@ class Hold(Fault):
     nodes_min, affects = 2, "messages"
     needs = (Need.MESSAGES, Ability.CUT)
     # A background fault would only delay its failovers.
-    placement = (Placement.EVERY_ROUND, Placement.ALONE)
+    placement, in_all = (Placement.EVERY_ROUND, Placement.ALONE), False
     marks_start = is_momentary = chooses_moment = True
 
     @classmethod

@@ -23,6 +23,7 @@ from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.record import FaultRecord
 from gong.harness.faults.traits import Traits
 from gong.harness.user_code import user_code
+from gong.harness.workloads.steering import Burst, Steering
 
 CROWD_MIN: Final = 10
 """The number of operations that must be in flight when a leader is killed. Fewer prove little."""
@@ -112,6 +113,13 @@ class ClusterControl(FaultRecord):
         """Return whether the node led when gong last asked."""
         return self._cluster.leads(node)
 
+    @property
+    def has_leaders(self) -> bool:
+        """Whether gong can tell which node leads, even if none does at the moment."""
+        if isinstance(self._cluster, SystemCluster):
+            return self._cluster.has_leaders
+        return any(map(self.leads, self._cluster.nodes))
+
     def leadership(self, *nodes: int) -> Leadership:
         """Return what the nodes lead now, with which a fault can wait for their successors."""
         return self._cluster.leadership(*nodes)
@@ -179,6 +187,24 @@ class ClusterControl(FaultRecord):
     async def hold_clients(self, seconds: float) -> None:
         """Keep the clients from sending requests for this long, or until this is cancelled."""
         await self._run.barrier.gather(maxsize, timeout_s=seconds)
+
+    @property
+    def steering(self) -> Steering:
+        """The load, as far as a fault can direct it."""
+        return self._run.barrier.steering
+
+    def send_reads(self, node: int, count: int, *, retries: int = 0) -> Burst:
+        """Have the node's clients send reads of different keys at once, whatever the rate."""
+        return self.steering.send(self._clients_of(node), count, is_read=True, retries=retries)
+
+    def send_writes(self, node: int, count: int, *, retries: int = 0) -> Burst:
+        """Have the node's clients send writes at once, whatever the rate."""
+        return self.steering.send(self._clients_of(node), count, is_read=False, retries=retries)
+
+    def _clients_of(self, node: int) -> range:
+        """Clients are assigned to the nodes in turn. If the node has none, any client will do."""
+        clients = range(self._run.clients)
+        return clients[node - 1 :: len(self.nodes)] or clients
 
     def expect_failover(self) -> None:
         """Let the plan lengthen this fault until other nodes have taken over, as after a kill."""

@@ -20,6 +20,7 @@ from gong.harness.faults.event_coverage import EventCoverage
 from gong.harness.faults.plan import CallFault, Crash, FaultTimes, PlannedFault
 from gong.harness.faults.point_coverage import PointCoverage
 from gong.harness.faults.traits import Traits
+from gong.harness.workloads.steering import Steering
 from gong.history import Recorder
 from gong.old_members import with_old_members
 
@@ -169,6 +170,10 @@ class Cluster(Protocol):
 
 class ClientBarrier(Protocol):
     """Holds clients back so that they send their requests together."""
+
+    @property
+    def steering(self) -> Steering:
+        """What sends bursts of requests, and pauses the others."""
 
     async def gather(self, size: int, *, timeout_s: float) -> None:
         """Hold the clients until `size` of them are about to send, then release them together."""

@@ -11,6 +11,7 @@ from gong.harness.faults import (
     election,
     links,
     maintenance,
+    new_leaders,
     process,
     sequences,
 )
@@ -26,6 +27,8 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     election.KillVoters,
     sequences.KillRecovering,
     sequences.ReelectLeader,
+    new_leaders.PartitionNewLeaders,
+    new_leaders.KillNewLeaders,
     links.AnyPartition,
     links.PartitionLeader,
     links.PartitionOne,

@@ -91,7 +91,7 @@ class Partition(Links):
                 "gong cannot see the traffic of these servers, so it has not measured the effect "
                 "of the adapter's `partition` hook"
             )
-        cluster.begin(*hit, details=_describe_cuts(cluster, shape, cuts))
+        cluster.begin(*hit, details=describe_cuts(cluster, shape, cuts))
 
     async def _cut_in_stack(self, cluster: ClusterControl, random: Random) -> None:
         """Cut all links of one node, or of one pair of roles, or of one caller in that pair."""
@@ -111,7 +111,7 @@ class Partition(Links):
         if self.shapes == ("one-way",):
             cuts = random.choice((links, [(end, source) for source, end in links]))
         await cluster.set_links(partial(cut_links, cuts), counts=self.ability)
-        cut = _describe_cuts(cluster, "", cuts)["cut"]
+        cut = describe_cuts(cluster, "", cuts)["cut"]
         cluster.begin(*hit or _callers(links), details={"cut": cut})
 
 
@@ -198,11 +198,11 @@ async def partition_step(
 ) -> None:
     """Replace what a fault of several steps does to the links with a partition around `nodes`."""
     await cluster.set_links(partial(cut_links, cuts))
-    described = {**_describe_cuts(cluster, shape, cuts), **(details or {})}
+    described = {**describe_cuts(cluster, shape, cuts), **(details or {})}
     cluster.begin(*nodes, details=described, step=f"partition-{shape}")
 
 
-def _describe_cuts(cluster: ClusterControl, shape: str, cuts: Iterable[Cut]) -> dict[str, object]:
+def describe_cuts(cluster: ClusterControl, shape: str, cuts: Iterable[Cut]) -> dict[str, object]:
     """Return the details for the annotation of a partition."""
 
     def name(end: int) -> object:

@@ -202,6 +202,12 @@ class _Planner:
         fault = self._fault(name, at, self._length(name, is_long=is_long), aim)
         if Placement.DURING_RECOVERY in kind.placement and settings.shuffles:
             return [replace(fault, wait_s=WAIT_S if settings.nodes == 1 else _CLUSTER_WAIT_S)]
+        if (
+            Placement.AT_ROLE_CHANGES in kind.placement
+            and settings.shuffles
+            and not settings.is_dense
+        ):
+            return [replace(fault, wait_s=_CLUSTER_WAIT_S)]
         if Placement.ALONE in kind.placement:
             return [fault]
         if is_long and name in self._of_followers and settings.interval_s is None:

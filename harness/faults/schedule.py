@@ -90,6 +90,7 @@ class Schedule:
         self._injections: list[Injection] = []
         self._running: list[int] = []
         """The indexes of the faults that have been started and are not over."""
+        self._one_ended = trio.Event()
         self._triggers = Triggers(
             self._injections, lambda: (kinds[self._plan[each].kind] for each in self._running)
         )
@@ -165,7 +166,9 @@ class Schedule:
                 if all(map(self._is_background, self._running)):
                     return self._admit(index)
                 return self._affords_restart(fault)
-            await trio.sleep(_LOOK_AGAIN_S)
+            self._one_ended = trio.Event()
+            with trio.move_on_after(_LOOK_AGAIN_S if overlaps else _GAP_MIN_S):
+                await self._one_ended.wait()
 
     async def _wait_gap(self, index: int, began: float, latest: float) -> bool:
         """Wait out the quiet time before a fault, and return False if the fault must be left out."""
@@ -237,6 +240,7 @@ class Schedule:
                 )
         self._next = max(self._next, index + 1)  # the fault may have found no target
         self._running.remove(index)
+        self._one_ended.set()
 
     def _without_leader(self, fault: PlannedFault) -> PlannedFault:
         """Aim a similar fault at any node if Maelstrom nodes turn out to have no leader."""

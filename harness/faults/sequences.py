@@ -26,7 +26,7 @@ class KillRecovering(NodeFault):
     """Kills a node, and kills it again while it recovers."""
 
     needs = (Need.KILL,)
-    placement, family = (Placement.EVERY_SWARM,), "crash"
+    family = "crash"
     in_all, is_momentary, tests_failover = False, True, False
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:

@@ -72,6 +72,9 @@ class Placement(Enum):
     """It starts as soon as the previous fault has ended, and the plan limits how long it waits."""
     ALONE = auto()
     """No background fault overlaps it."""
+    AT_ROLE_CHANGES = auto()
+    """It goes on for several elections. `all` limits its time, and a varied run adds it to the kind
+    of which it is a variant."""
     BEFORE_FAILOVER = auto()
     """It is a background fault that is in place when most failovers begin."""
     LONG_BEFORE = auto()

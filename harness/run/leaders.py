@@ -2,12 +2,16 @@
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from typing import Final
 
 import trio
 
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.supervisor import LOOK_AGAIN_S
 from gong.harness.run.system_under_test import RunContext
+
+_VARIED_POLL_S: Final = 0.25
+"""A search is limited by CPU time, and asking for the leader can cost more than its light load."""
 
 
 @asynccontextmanager
@@ -33,4 +37,4 @@ async def _watch(cluster: SystemCluster, context: RunContext) -> None:
             named = cluster.named(leader)
             context.progress.leader = str(named["node"])
             context.recorder.annotate("nemesis", "leader", dict(named))
-        await trio.sleep(2 * LOOK_AGAIN_S)
+        await trio.sleep(_VARIED_POLL_S if context.options.vary else 2 * LOOK_AGAIN_S)

@@ -13,6 +13,7 @@ from gong.harness.run.changes import filtering_requests
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.workloads import Gate, Load, Played, Request, Worker, Workload, play, stagger
 from gong.harness.workloads.per_client import READS
+from gong.harness.workloads.steering import steered
 from gong.harness.workloads.write_once import VALUE_BYTES, positions, with_writes, writes_of
 from gong.history import MISMATCH, Fail, Info, Ok, Response
 
@@ -56,7 +57,7 @@ class Loading:
         context, observed = self._context, self._context.observed
         with self._filtered([*map(self._counted, workers)] if counts else workers) as filtered:
             await play(
-                stagger(load, rate=self._rate) if self._rate else load,
+                self._paced(load),
                 filtered,
                 random=context.random,
                 stop=self._stop,
@@ -72,6 +73,12 @@ class Loading:
         elif context.test.own_workload is not None:
             sent = ", ".join(f"{f} {count:,}" for f, count in self.played.sent.items())
             observed.notes.append(f"The load sent these requests: {sent}.")
+
+    def _paced(self, load: Load) -> Load:
+        if not self._context.options.nemesis:
+            return stagger(load, rate=self._rate) if self._rate else load
+        is_pure = self._context.test.own_workload is None
+        return steered(load, self._gate.steering, rate=self._rate, is_pure=is_pure)
 
     def _filtered(self, workers: Sequence[Worker]) -> AbstractContextManager[Sequence[Worker]]:
         """In virtual time, leave out the requests that `gong shrink` has removed."""

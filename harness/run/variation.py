@@ -30,14 +30,23 @@ class _Focus:
     kinds_max: int
     rate: tuple[float, float]
     length_s: tuple[float, float]
+    clients_per_node: tuple[int, ...] = (2, 4)
+    """A burst of requests needs a free client for each."""
+    keys: tuple[int, ...] = (2, 4, 10)
 
 
 def _disturbs_elections(kind: Kind) -> bool:
-    return kind.role is Role.ELECTION
+    return kind.role is Role.ELECTION or Placement.AT_ROLE_CHANGES in kind.placement
 
 
 _ELECTIONS: Final = _Focus(
-    weight=2, has=_disturbs_elections, kinds_max=2, rate=(2, 10), length_s=(25, 45)
+    weight=2,
+    has=_disturbs_elections,
+    kinds_max=1,
+    rate=(2, 10),
+    length_s=(25, 45),
+    clients_per_node=(12, 24),
+    keys=(1, 2, 3),
 )
 _STORAGE: Final = _Focus(
     weight=1,
@@ -55,8 +64,7 @@ _OTHERS: Final = _Focus(
 )
 _RECOMMENDED_SHARE: Final = 0.25
 """The share of runs that inject the faults which the adapter recommends, if it does."""
-_CLIENTS_PER_NODE: Final = (2, 4, 6)
-_KEYS: Final = (2, 4, 10)
+_FRUITFUL: Final = frozenset({Placement.EVERY_ROUND, Placement.AT_ROLE_CHANGES})
 
 
 def varied(given: Mapping[str, Any], system: SystemFactory) -> dict[str, Any]:
@@ -79,8 +87,8 @@ def varied(given: Mapping[str, Any], system: SystemFactory) -> dict[str, Any]:
     drawn: dict[str, Any] = {
         "rate": _between(focus.rate, random),
         "time_limit_s": float(round(_between(focus.length_s, random))),
-        "clients": options.replicas * random.choice(_CLIENTS_PER_NODE),
-        "keys": random.choice(_KEYS),
+        "clients": options.replicas * random.choice(focus.clients_per_node),
+        "keys": random.choice(focus.keys),
     }
     # A recommendation may be a limit of the system. Its length suits only the faults next to it.
     for name in advice.keys() - ({"time_limit_s"} if "nemesis" in given else set()):
@@ -107,6 +115,15 @@ def _draw_faults(
     registry = registry_for(options, system.test.own_faults, system.layout)
     named = [registry[name] for name in requested(options.named_faults, registry)]
     if not options.mixes_faults:
+        aimed = [
+            kind
+            for kind in registry.values()
+            if Placement.AT_ROLE_CHANGES in kind.placement and kind not in named
+            if kind.variant_of in options.named_faults
+        ]
+        kinds = available_kinds(aimed, options, system, network)
+        if kinds or (named and all(map(_ELECTIONS.has, named))):
+            return _ELECTIONS, [kind.name for kind in kinds]
         return (_STORAGE if any(map(_STORAGE.has, named)) else _OTHERS), []
     exclusions = [name for name in options.nemesis if name.startswith("-")]
     pool = [registry[name] for name in requested([SWARM, *exclusions], registry)]
@@ -120,12 +137,12 @@ def _draw_faults(
 
 
 def _some(kinds: Sequence[Kind], most: int, random: Random) -> list[str]:
-    """Draw a few kinds. Those that get several turns in a round of `all` are drawn more often."""
+    """Draw a few kinds. Those that choose many moments by themselves are drawn more often."""
 
     def rank(kind: Kind) -> float:
-        return random.expovariate(5 if Placement.EVERY_ROUND in kind.placement else 1)
+        return random.expovariate(5 if _FRUITFUL & {*kind.placement} else 1)
 
-    return [kind.name for kind in sorted(kinds, key=rank)[: random.randint(most // 2, most)]]
+    return [kind.name for kind in sorted(kinds, key=rank)[: random.randint((most + 1) // 2, most)]]
 
 
 def _between(bounds: tuple[float, float], random: Random) -> float:

@@ -5,11 +5,15 @@ Killing a leader while no request is in flight proves little.
 
 import trio
 
+from gong.harness.workloads.steering import Steering
+
 
 class Gate:
     """A barrier that is open except during `gather`. Only one `play` may use it at a time."""
 
     def __init__(self) -> None:
+        self.steering = Steering()
+        """What faults ask of a load that is `steered`."""
         self._size = 0
         self._waiting = 0
         self._gathered = trio.Event()

@@ -32,7 +32,7 @@ def stagger(source: Source, *, rate: float) -> Load:
     The gaps are random. This is a closed loop: while all clients are waiting for responses, no
     request is sent, and the load does not catch up afterwards.
     """
-    return _Paced(load_of(source), 1 / rate, is_random=True)
+    return Paced(load_of(source), 1 / rate, is_random=True)
 
 
 def delay(source: Source, seconds: float) -> Load:
@@ -40,7 +40,7 @@ def delay(source: Source, seconds: float) -> Load:
 
     `each_client(delay(load, 0.1))` gives every client its own think time.
     """
-    return _Paced(load_of(source), seconds, is_random=False)
+    return Paced(load_of(source), seconds, is_random=False)
 
 
 def open_loop(source: Source, *, rate: float, timeout_s: float = 1.0) -> Load:
@@ -74,12 +74,15 @@ def log(text: str) -> Load:
 
 
 @dataclass(frozen=True, slots=True)
-class _Paced(Around):
+class Paced(Around):
+    """A load that leaves a gap between its requests."""
+
     gap_s: float
     is_random: bool
     due: float | None = None
 
     def next(self, context: Context) -> Step:
+        """Return the inner load's next step, unless it is too early."""
         due = context.time if self.due is None else self.due
         if context.time < due:
             return NotYet(due)
@@ -92,7 +95,7 @@ class _Paced(Around):
                     due = max(due, context.time - CATCH_UP_S) + gap
                 else:
                     due = context.time + self.gap_s
-                return request, _Paced(after, self.gap_s, self.is_random, due)
+                return request, Paced(after, self.gap_s, self.is_random, due)
             case NotYet() as step:
                 return self.waiting(step)
             case None:

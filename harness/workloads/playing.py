@@ -131,11 +131,17 @@ class _Player:
         self._free = self._clients
         self._is_stopped = False
         # A client has one request at a time, so one slot per client is enough and sending never
-        # blocks. The extra slot for responses is for the stop signal from `watch`.
+        # blocks. The extra slots for responses are for the signals from `watch` and `_wake`.
         desks = [trio.open_memory_channel[Request](1) for _ in workers]
         self._to_client = [sender for sender, _ in desks]
         self._at_client = [receiver for _, receiver in desks]
-        self._answer, self._answers = trio.open_memory_channel[Answered | None](len(workers) + 1)
+        self._answer, self._answers = trio.open_memory_channel[Answered | None](len(workers) + 2)
+        if gate is not None:
+            gate.steering.wake = self._wake
+
+    def _wake(self) -> None:
+        if not self._answers.statistics().current_buffer_used:
+            self._answer.send_nowait(None)
 
     async def work(self, number: int, worker: Worker) -> None:
         """Perform the requests of one client."""

@@ -142,7 +142,7 @@ def test_a_partition_of_nodes_that_never_talk_is_harmless(run):
 def test_a_mix_of_faults_leaves_out_what_maelstrom_nodes_need_not_survive(run, mix):
     result = run(f"-w unique-ids --node-count 2 --nemesis {mix}", *example("unique_ids"))
     assert result["outcome"] == "passed"
-    assert "add kill" in result["faults_skipped"]["kill-at-event"]
+    assert "add kill" in result["faults_skipped"]["kill-new-leaders"]
     assert "never duplicates" in result["faults_skipped"]["duplicate"]
     options = RunDirectory(Path(result["run"])).read_options()
     assert prepare_replay(Path(result["run"]), {}).options == options

@@ -10,7 +10,7 @@ Every message passes through gong, so link faults work without any privileges.
 import fcntl
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from heapq import heappop, heappush
 from itertools import product
@@ -404,7 +404,11 @@ class Messages(OnLoopback):
             return arrive
         heading = heading_of(message.body)
         self.traffic.note_sent(source, target, heading.type, is_reply=bool(heading.in_reply_to))
-        return partial(self.traffic.deliver, target, heading.type, arrive)
+        return partial(self.traffic.arrive, source, target, heading.type, arrive)
+
+    def limit_latency(self, mean_s: float) -> None:
+        """Lower the mean latency of all further messages to at most this."""
+        self._wiring = replace(self._wiring, latency_s=min(self._wiring.latency_s, mean_s))
 
     def _latency_s(self, message: Message) -> float:
         wiring = self._wiring

@@ -37,6 +37,9 @@ class Settings(Struct, frozen=True, kw_only=True):
     key_count: _Count = 10
     max_txn_length: _Count = 4
     max_writes_per_key: _Count = 16
+    cas_chains: bool = False
+    """Whether lin-kv changes a key only with `cas` once it has a value. A write would repair a replica
+    whose value has diverged."""
     log_stderr: bool = False
     log_net_send: bool = False
     log_net_recv: bool = False

@@ -57,6 +57,8 @@ class Binding:
     timeout_s: float = TIMEOUT_S
     availability: float | None = None
     """The share of operations that must succeed if no node is stopped, unless the settings differ."""
+    needs_majority: bool = False
+    """Whether the nodes are meant to serve whenever a majority of them is connected."""
     follow_ups: tuple[str, ...] = ()
     """The operations that Maelstrom counts as a part of the client's previous operation."""
     settings: tuple[str, ...] = ()
@@ -83,8 +85,12 @@ class _Arguments(Habit):
 class _IntegerRegisters(Registers):
     """Requests with unique integers, because typed nodes accept neither strings nor null."""
 
+    has_chains: bool = False
+
     def ask(self, f: str, number: int, seen: Any, random: Random) -> tuple[str, Any]:  # noqa: ANN401
         del random
+        if self.has_chains and f != "read":
+            f = "write" if seen is None else "cas"
         expected = number if seen is None else seen
         return f, {"read": None, "write": number, "cas": (expected, number)}[f]
 
@@ -195,7 +201,10 @@ def _lin_kv(settings: Settings) -> Binding:
     return Binding(
         workload=Workload(
             ask_objects(
-                _IntegerRegisters(), shares, keys=keys, requests_a_key=_REQUESTS_PER_REGISTER
+                _IntegerRegisters(has_chains=settings.cas_chains),
+                shares,
+                keys=keys,
+                requests_a_key=_REQUESTS_PER_REGISTER,
             ),
             model="kv",
         ),
@@ -207,6 +216,7 @@ def _lin_kv(settings: Settings) -> Binding:
             ),
         },
         timeout_s=max(1.0, 10 * settings.latency_ms / 1000),
+        needs_majority=True,
     )
 
 

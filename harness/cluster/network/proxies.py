@@ -22,6 +22,7 @@ from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsola
 from gong.harness.cluster.network.relay import Link, Port
 from gong.harness.cluster.network.relay_fast_path import Mover, open_mover
 from gong.harness.cluster.network.threads import on_trio
+from gong.harness.cluster.network.traffic import Tap
 
 
 class Proxies(OnLoopback):
@@ -37,6 +38,10 @@ class Proxies(OnLoopback):
             for source, target in product(ends, ends)
             if source != target
         }
+        self.taps: list[Tap] = []
+        for (source, target), link in self._links.items():
+            if CLIENTS not in {source, target}:
+                link.on_delayed = partial(self._tell_taps, source, target)
         self._ports: dict[tuple[int, int, int], tuple[str, Port]] = {}
         self.calls: Calls | None = None
         """If this is set, it follows the connections that are opened from then on."""
@@ -78,6 +83,10 @@ class Proxies(OnLoopback):
         """Restore all links, and deliver the data that was held back."""
         for link in self._links.values():
             link.heal()
+
+    def _tell_taps(self, source: int, target: int) -> None:
+        for tap in self.taps:
+            tap(source, target, "")
 
     def _way(self, source: int, target: int, port: int) -> str:
         if (source, target, port) not in self._ports:

@@ -11,12 +11,20 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import partial
+from math import inf
 from typing import Final, TypeAlias
 
 import trio
 
 Listener: TypeAlias = Callable[[str, int, str], None]
 """Is called with "sent" or "received", the node that did so, and the type of the message."""
+Tap: TypeAlias = Callable[[int, int, str], None]
+"""Is called with the source, the target and the type of a message that is being sent. A network of
+proxies calls it without a type, for each chunk of bytes on a slow link."""
+Interceptor: TypeAlias = Callable[[int, int, Callable[[], None]], bool]
+"""Is called with the source, the target and the delivery of a message that is about to arrive. If it
+returns true, the message arrives only when it calls the delivery."""
 
 TYPES_MAX: Final = 100
 """The limit on the types that are tracked, in case a node puts data into the type."""
@@ -72,6 +80,15 @@ class Traffic:
         """The number of messages of each type."""
         self.responses = Counter[str]()
         self.listeners: list[Listener] = []
+        self.taps: list[Tap] = []
+        self.interceptors: list[Interceptor] = []
+        self.last_types: dict[int, str] = {}
+        """The type of each node's last message. Taps see that of the message before."""
+        self.leader_type: str | None = None
+        """The type of the requests that leaders keep sending, once it is known."""
+        self._campaigning: set[int] = set()
+        """The nodes that have sent a new type of request since they last behaved like leaders."""
+        self._sent_at: dict[tuple[int, str], float] = {}
         self._peers = max(2, nodes // 2)
         self._rounds: dict[str, _Rounds] = {}
         self._holds: list[Held] = []
@@ -79,16 +96,45 @@ class Traffic:
     def note_sent(self, source: int, target: int, kind: str, *, is_reply: bool) -> None:
         """Note a message, whether or not it will arrive."""
         if kind in self.sent or len(self.sent) < TYPES_MAX:
+            for tap in self.taps:
+                tap(source, target, kind)
+            if kind == self.leader_type:
+                self._campaigning.discard(source)
+            elif not is_reply and self.is_new(source, kind):
+                self._campaigning.add(source)
+            self._sent_at[source, kind], self.last_types[source] = trio.current_time(), kind
             self.sent[kind] += 1
             if is_reply:
                 self.responses[kind] += 1
             else:
                 self._rounds.setdefault(kind, _Rounds()).add(source, target, self._peers)
+                # An isolated candidate also completes rounds alone, but fewer than leaders do.
+                of_leaders = [each for each, rounds in self._rounds.items() if rounds.silence_s]
+                self.leader_type = max(
+                    of_leaders, key=lambda k: self._rounds[k].count, default=None
+                )
         for listener in self.listeners:
             listener("sent", source, kind)
 
+    def is_new(self, node: int, kind: str) -> bool:
+        """Return whether the node has sent no message of this type for several heartbeats.
+
+        A former leader may be elected again within that time. It has then sent a new request first.
+        """
+        usual = self.leader_type
+        if kind == usual and node in self._campaigning:
+            return True
+        silence_s = _SILENCE_S[0] if usual is None else self._rounds[usual].silence_s
+        return trio.current_time() - self._sent_at.get((node, kind), -inf) > silence_s
+
+    def arrive(self, source: int, target: int, kind: str, deliver: Callable[[], None]) -> None:
+        """Deliver a message that has passed its link, unless a fault intercepts it."""
+        onward = partial(self.deliver, target, kind, deliver)
+        if not any(intercept(source, target, onward) for intercept in self.interceptors):
+            onward()
+
     def deliver(self, target: int, kind: str, deliver: Callable[[], None]) -> None:
-        """Deliver a message that has passed its link, or keep it if its type is held back."""
+        """Deliver a message, or keep it if its type is held back."""
         for held in self._holds:
             if held.type == kind and len(held.deliveries) < HELD_MAX:
                 held.deliveries.append(lambda: self.deliver(target, kind, deliver))
@@ -112,13 +158,11 @@ class Traffic:
     @property
     def has_leaders(self) -> bool:
         """Whether some node has behaved like a leader so far."""
-        return any(rounds.silence_s for rounds in self._rounds.values())
+        return self.leader_type is not None
 
     def leads(self, node: int) -> bool:
         """Return whether the node behaves like a leader, as one that is cut off may still do."""
-        # An isolated candidate also completes rounds alone, but fewer than leaders do.
-        of_leaders = [rounds for rounds in self._rounds.values() if rounds.silence_s]
-        rounds = max(of_leaders, key=lambda each: each.count, default=None)
+        rounds = None if (kind := self.leader_type) is None else self._rounds[kind]
         if rounds is None or node not in rounds.completed_at:
             return False
         return trio.current_time() - rounds.completed_at[node] < rounds.silence_s
@@ -128,3 +172,9 @@ def traffic_of(network: object) -> Traffic | None:
     """Return the traffic of a network that relays whole messages, or else None."""
     traffic = getattr(network, "traffic", None)
     return traffic if isinstance(traffic, Traffic) else None
+
+
+def taps_of(network: object) -> list[Tap] | None:
+    """Return the list to which a fault adds its `Tap`, or None if gong does not see the traffic."""
+    taps: list[Tap] | None = getattr(traffic_of(network) or network, "taps", None)
+    return taps

@@ -5,6 +5,7 @@ violation: to the checker of lin-kv, a counter is a store that returns values th
 """
 
 from dataclasses import dataclass
+from math import inf
 from typing import Any, Final
 
 import msgspec
@@ -30,6 +31,9 @@ _SHARED_TYPES: Final = ("read", "txn")
 """Several workloads have these requests, and only the form of the response differs."""
 _REJECTIONS_MAX: Final = 5
 """The test ends when a type of request has been rejected this often and has never been accepted."""
+_LATE_MAX: Final = 2000
+"""The limit on the requests that wait for a late response. Further requests time out as usual."""
+_TIMED_OUT: Final = "no response in time"
 
 
 class Reactions:
@@ -90,6 +94,8 @@ class Shared:
     concurrency: int
     """The number of clients. Process numbers grow by it, so they never collide."""
     reactions: Reactions
+    late: trio.Nursery | None = None
+    """Waits for the responses to requests that have timed out, if those are recorded."""
 
 
 class Client:
@@ -102,10 +108,12 @@ class Client:
         self._process = process
         self._asker = shared.messages.asker()
 
-    async def perform(self, request: Request) -> Response:
-        """Send one request, and record it and its outcome."""
+    async def perform(self, request: Request, *, is_patient: bool = False) -> Response:
+        """Send one request, and record it and its outcome.
+
+        If late responses are recorded, a client that `is_patient` waits for them too.
+        """
         shared = self._shared
-        call = shared.binding.calls[request.f]
         invocation = shared.recorder.invoke(
             self._process,
             request.f,
@@ -113,9 +121,33 @@ class Client:
             key=UNSET if request.key is None else request.key,
             node=self._name,
         )
+        if shared.late is None or (len(shared.late.child_tasks) >= _LATE_MAX and not is_patient):
+            response = await self._ask(invocation, request, shared.binding.timeout_s)
+        else:
+            sender, responses = trio.open_memory_channel[Response](1)
+            shared.late.start_soon(self._ask_patiently, invocation, request, sender)
+            response = Info(process=self._process, f=request.f, error=_TIMED_OUT)
+            with trio.move_on_after(inf if is_patient else shared.binding.timeout_s):
+                response = await responses.receive()
+        if isinstance(response, Info):
+            self._process += shared.concurrency
+        return response
+
+    async def _ask_patiently(
+        self, invocation: Invocation, request: Request, sender: trio.MemorySendChannel[Response]
+    ) -> None:
+        try:
+            sender.send_nowait(await self._ask(invocation, request, inf))
+        except trio.Cancelled:
+            self._shared.recorder.info(invocation, _TIMED_OUT)
+            raise
+
+    async def _ask(self, invocation: Invocation, request: Request, timeout_s: float) -> Response:
+        shared = self._shared
+        call = shared.binding.calls[request.f]
         body = {"type": call.type, **call.arguments(request.key, request.value)}
         try:
-            with trio.fail_after(shared.binding.timeout_s):
+            with trio.fail_after(timeout_s):
                 answer = await self._asker.ask(self._node, body)
         except ConnectionRefusedError as error:
             response: Response = shared.recorder.fail(invocation, str(error))
@@ -124,12 +156,10 @@ class Client:
             response = shared.recorder.info(invocation, str(error))
         except trio.TooSlowError:
             shared.reactions.note_request(call.type, has_response=False)
-            response = shared.recorder.info(invocation, "no response in time")
+            response = shared.recorder.info(invocation, _TIMED_OUT)
         else:
             shared.reactions.note_request(call.type, has_response=True)
             response = self._record(invocation, request, body, answer)
-        if isinstance(response, Info):
-            self._process += shared.concurrency
         return response
 
     def _record(

@@ -59,6 +59,7 @@ _TRACEBACK: Final = re.compile(
 """How Python, Java, Rust and Ruby report an exception that ends only one thread or task."""
 _LATENCIES_MS: Final = ("1", "3", "10")
 """The mean latencies of varied runs. They are far below the timeouts that nodes commonly have."""
+_CHAINS_SHARE: Final = 0.75
 _SEARCHED_BYTES: Final = 1 << 20
 _LOOK_AGAIN_S: Final = 0.1
 
@@ -85,7 +86,7 @@ class Exercise(Adapted):
         self._overflows = 0
 
     def varied(self, given: Mapping[str, Any], random: Random) -> dict[str, Any]:
-        """Draw the number of nodes unless they are named, and the latency."""
+        """Draw the number of nodes unless they are named, the latency, and the form of the writes."""
         named = settings_of(RunOptions(settings=given.get("settings", ())))
         chosen = dict(given) if "nodes" in named else super().varied(given, random)
         if per_node := named.pop(CLIENTS_PER_NODE, None):
@@ -95,6 +96,7 @@ class Exercise(Adapted):
         if "latency" not in named:
             drawn = {"latency": random.choice(_LATENCIES_MS), "latency-dist": "exponential"}
             named = drawn | named
+        named.setdefault("cas-chains", str(random.random() < _CHAINS_SHARE).lower())
         return chosen | {"settings": tuple(f"{name}={text}" for name, text in named.items())}
 
     def configure(self, given: Mapping[str, Any]) -> RunOptions:
@@ -132,8 +134,8 @@ class Exercise(Adapted):
         return with_guarantee(options, find_model(self._binding.workload.model))
 
     def plan(self, options: RunOptions, kinds: Mapping[str, Kind]) -> Plan | None:
-        """Plan named faults in Maelstrom's rhythm."""
-        if options.mixes_faults:
+        """Plan named faults in Maelstrom's rhythm, which is too slow for a varied run."""
+        if options.mixes_faults or (options.vary and options.replicas > 2):
             return None
         standing = standing_plan([kinds[name] for name in options.named_faults], options.seed)
         return (*standing, *plan_faults(self.settings, Random(options.seed), kinds))
@@ -228,7 +230,8 @@ class Exercise(Adapted):
         if crash := self._reactions.crash:
             advice = "if the node was written for another workload, pass that one with -w"
             yield Finding(Level.WARNING, f"{crash}; {advice}")
-        if rate * observed.load_s >= _REQUESTS_MIN and sent < rate * observed.load_s / 2:
+        is_slow = rate * observed.load_s >= _REQUESTS_MIN and sent < rate * observed.load_s / 2
+        if is_slow and not run.options.vary:
             yield Finding(
                 Level.WARNING,
                 f"the clients sent only {sent / observed.load_s:,.0f} of {rate:g} requests per "
@@ -264,7 +267,8 @@ class Exercise(Adapted):
                 "availability": f"{int(share * 10_000) / 100:g}% of the operations succeeded",
             }
             result = msgspec.structs.replace(result, system_figures=figures)
-        write_message_diagram(run.directory, run.history, self.settings, result)
+        if result.outcome != "passed" or not run.options.vary:  # a search discards those runs
+            write_message_diagram(run.directory, run.history, self.settings, result)
         return result
 
 

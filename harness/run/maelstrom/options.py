@@ -39,6 +39,7 @@ _SETTINGS: Final = {
     "availability": "availability",
     "max-txn-length": "max_txn_length",
     "max-writes-per-key": "max_writes_per_key",
+    "cas-chains": "cas_chains",
     "log-stderr": "log_stderr",
     "log-net-send": "log_net_send",
     "log-net-recv": "log_net_recv",

@@ -1,6 +1,9 @@
 """The phases in which a Maelstrom test differs from a run with any other adapter."""
 
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from dataclasses import replace
+from itertools import count
 from typing import Final
 
 import trio
@@ -9,16 +12,22 @@ from gong.harness.adapters.maelstrom.network import Messages
 from gong.harness.adapters.maelstrom.services import Body
 from gong.harness.adapters.maelstrom.settings import Settings
 from gong.harness.adapters.maelstrom.workloads import Binding
+from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.interface import ActiveFault, FaultStats, Target
 from gong.harness.report.text import value_text
 from gong.harness.run.adapter_run import AdapterRun
 from gong.harness.run.maelstrom.clients import Client, Reactions, Shared, rejected_field
+from gong.harness.run.maelstrom.final_progress import FinalProgress, bound_for
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.workloads import Load, Request, Worker, time_limit
 from gong.history import Response
 
 FINAL_READS_S: Final = 30.0
 """The time after which a client starts no further final reads."""
+_FINAL_LATENCY_S: Final = 0.001
+_FINAL_KEYS_MAX: Final = 20
 _EXIT_S: Final = 5.0
 _LOOK_AGAIN_S: Final = 0.1
 
@@ -55,6 +64,15 @@ class Running(AdapterRun):
         """Start all nodes; raises StartError."""
         self._context.observed.program = " ".join(self._settings.command)
         await self.cluster.start_all()
+
+    @asynccontextmanager
+    async def watched(self) -> AsyncIterator[None]:
+        """In a varied run of lin-kv, also record the responses that arrive after the timeout."""
+        async with super().watched(), trio.open_nursery() as late:
+            if self._context.options.vary and self._binding.needs_majority:
+                self._shared = replace(self._shared, late=late)
+            yield
+            late.cancel_scope.cancel()
 
     async def wait_ready(self) -> str | None:
         """Send the workload's setup request to every node. Return the problem if one refuses it."""
@@ -107,6 +125,8 @@ class Running(AdapterRun):
     async def read_finally(self, *, has_faults: bool = False) -> str | None:
         """Let every client perform the final reads, and at least one client for each node."""
         del has_faults
+        if self._shared.late is not None:
+            return await self._require_progress()
         final, silent = self._workload.final, list[str]()
 
         async def read(load: Load, number: int) -> None:
@@ -121,6 +141,36 @@ class Running(AdapterRun):
                     reading.start_soon(read, final(self._keys), number)
         names = ", ".join(name for name in self._settings.nodes if name in silent)
         return f"no final read succeeded on {names} after the recovery time" if names else None
+
+    async def _require_progress(self) -> str | None:
+        """Return the problem if a majority serves no write. `--availability` replaces that rule."""
+        context, settings = self._context, self._settings
+        if settings.availability is not None or not settings.rate or self._node_down():
+            return None
+        self._shared.messages.limit_latency(_FINAL_LATENCY_S)
+        processes = count(settings.clients, self._shared.concurrency)
+        progress = FinalProgress(
+            self._final_control(),
+            lambda node: Client(self._shared, node=node, process=next(processes)),
+            self._keys[-_FINAL_KEYS_MAX:],
+            context.options.progress_within_s or bound_for(self.played.sent.total()),
+        )
+        return await progress.require(may_partition=Ability.CUT in context.needs)
+
+    def _final_control(self) -> ClusterControl:
+        """Return a control whose partitions the history records, but which count as no fault."""
+        context = self._context
+        target = Target(
+            cluster=self.cluster,
+            recorder=context.recorder,
+            barrier=self.barrier,
+            clients=0,
+            interval_s=0.0,
+            random=context.random,
+            fault_stats=FaultStats(faults=dict(context.observed.fault_stats.faults)),
+        )
+        state = ActiveFault(number=0, nodes=())
+        return ClusterControl("final-partition", target, state, aims_at_leader=False)
 
     def _worker_for(self, number: int, *, process: int | None = None) -> Worker:
         reactions = self._reactions

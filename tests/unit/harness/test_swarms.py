@@ -22,8 +22,8 @@ def test_a_swarm_has_a_few_kinds_from_its_seed_and_lists_the_others_as_untested(
     assert runs[0].kinds != runs[2].kinds
     for run in runs:
         kinds = {each.kind for each in run.plan}
-        assert {"kill-recovering", "reelect-leader"} < kinds == set(run.kinds) - {"pause"}
-        assert len(kinds) <= 6
+        assert {"reelect-leader"} < kinds == set(run.kinds) - {"pause"}
+        assert len(kinds) <= 5
         assert any("did not draw" in why for why in run.faults_skipped.values())
 
 

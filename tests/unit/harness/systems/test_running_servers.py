@@ -135,4 +135,4 @@ def test_a_fault_without_a_hook_is_refused_by_name(adapter, fault, said):
 
 def test_all_faults_are_those_that_have_hooks():
     run = prepare({"system": f"{__name__}:Killable", "nemesis": "all", "time_limit_s": 60})
-    assert {fault.kind for fault in run.plan} == {"kill", "kill-all", "kill-at-event"}
+    assert {fault.kind for fault in run.plan} == {"kill", "kill-all"}

@@ -1,0 +1,286 @@
+"""Faults that take out one new leader after another.
+
+Most protocol bugs need several elections in a row, each of which is cut short: a leader is isolated
+with entries that no other node has, its successor too, and the first one returns. These faults
+therefore repeat one step. They wait until a node changes its role, let it receive a few messages or
+serve a request, and take it out, which brings back the nodes that were out before. The node gets a
+burst of writes at that moment.
+
+A replica whose state has diverged shows it only while it leads. The last steps therefore give the
+lead to each node in turn, and read through it.
+"""
+
+from collections.abc import Collection, Sequence
+from contextlib import ExitStack
+from dataclasses import dataclass, replace
+from itertools import permutations
+from math import inf
+from random import Random
+from typing import Final, Self
+
+import trio
+from msgspec import UNSET
+
+from gong.harness.cluster.network.interface import Ability, Network
+from gong.harness.cluster.network.partitions import Cut, cut_links
+from gong.harness.cluster.network.traffic import traffic_of
+from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.events import LEADER, Event
+from gong.harness.faults.fault import Family, Fault, Need, Needs, Placement
+from gong.harness.faults.injection import ELECTION_TIMEOUT_S
+from gong.harness.faults.late_messages import LateMessages
+from gong.harness.faults.links import describe_cuts
+from gong.harness.faults.role_changes import RoleChanges
+
+_LATENCY_S: Final = (0.004, 0.02)
+"""The least delay of the links. It gives gong the time to act while a message is on its way."""
+_SERVING_S: Final = 3.0
+"""How long a new leader gets to serve a request."""
+_PATIENCE_S: Final = 1.5
+"""How long a step waits for a change of role if there need be no election."""
+_SENDING_S: Final = 0.002
+"""The time in which idle clients send a burst."""
+_READS: Final = 3
+_RETRIES: Final = 6
+"""A client notices only at its next request that a kill has closed its connection."""
+_LONG_BURST: Final = 30
+"""More entries than the last steps add, so that a log stays shorter after they have been discarded."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Style:
+    """The choices that hold for a whole fault. A bug often needs the same one at every step."""
+
+    steps: int
+    latency_s: float
+    is_quiet: bool
+    """Whether the clients send nothing but the fault's bursts."""
+    only_leaders: bool
+    serving_share: float
+    """The share of the steps that let the node serve, instead of counting its messages."""
+    messages_mean: float
+    one_way_share: float
+    late_share: float
+    burst_max: int
+
+    @classmethod
+    def draw(cls, random: Random) -> Self:
+        return cls(
+            steps=random.randint(3, 6),
+            latency_s=random.uniform(*_LATENCY_S),
+            is_quiet=random.random() < 0.8,
+            only_leaders=random.random() < 0.85,
+            serving_share=random.choice((0, 0, 0.3, 0.6)),
+            messages_mean=random.choice((2, 4, 6)),
+            one_way_share=random.choice((0, 0, 0, 0.4)),
+            late_share=random.choice((0, 0.1, 0.2, 0.2)),
+            burst_max=random.choice((1, 2, 4)),
+        )
+
+
+class PartitionNewLeaders(Fault):
+    """Isolates each new leader just after its election, with writes that only it has received."""
+
+    nodes_min, variant_of, affects = 3, "partition", "traffic"
+    family: Family = "partition"
+    needs: Needs = (Ability.CUT, Ability.SLOW)
+    placement = (Placement.EVERY_OTHER_ROUND, Placement.ALONE, Placement.AT_ROLE_CHANGES)
+    marks_start = is_momentary = chooses_moment = True
+
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Perform the steps, until the time that the plan allows is over."""
+        self._cluster, self._random = cluster, random
+        self._style = style = self._draw_style(random)
+        self._changes = RoleChanges(cluster)
+        self._out: list[int] = []
+        """The nodes that the last step has taken out."""
+        self._struck: set[int] = set()
+        """The nodes that were struck as leaders, and have not served in the last steps."""
+        self._late: LateMessages | None = None
+        limit_s = (
+            inf
+            if not cluster.planned or cluster.planned.wait_s is UNSET
+            else cluster.planned.wait_s
+        )
+        async with trio.open_nursery() as self._restarts:
+            with ExitStack() as stack:
+                stack.enter_context(
+                    trio.move_on_at(min(cluster.deadline, trio.current_time() + limit_s))
+                )
+                stack.enter_context(cluster.steering.taken_over(is_quiet=style.is_quiet))
+                if traffic := traffic_of(cluster.network):
+                    self._late = LateMessages(traffic, style.late_share, Random(random.random()))
+                    stack.enter_context(self._late.keeping())
+                await self._cut(())
+                await self._perform_steps()
+            await cluster.set_links(None)  # a restart may not finish before this
+            cluster.end()
+
+    def _draw_style(self, random: Random) -> _Style:
+        return _Style.draw(random)
+
+    async def _perform_steps(self) -> None:
+        style, random, has_leaders = self._style, self._random, self._cluster.has_leaders
+        node, event = await self._leader_or_any(), None
+        for step in range(style.steps):
+            leads = event is None or event.source == LEADER
+            if leads and random.random() < (style.serving_share if step else 0.5):
+                await self._let_serve(node)
+            elif event or not has_leaders:
+                await self._let_receive(node)
+            is_last = step == style.steps - 1
+            is_long = random.random() < (0.7 if is_last else 0.05)
+            await self._strike(
+                node, event, _LONG_BURST if is_long else random.randint(1, style.burst_max)
+            )
+            self._struck.add(node)
+            node, event = await self._next_node(only_leaders=style.only_leaders or is_last)
+        for _ in self._cluster.nodes[1:] if has_leaders else ():
+            await self._let_serve(node)
+            self._struck.discard(node)
+            await self._isolate(self._side(node, is_bare=True), event)
+            node, event = await self._next_node(only_leaders=True)
+        await self._let_serve(node)
+
+    async def _next_node(self, *, only_leaders: bool) -> tuple[int, Event | None]:
+        """Wait for a change of role. If none is to be expected, return the leader or any node."""
+        began = trio.current_time()
+        while True:
+            with trio.move_on_after(_PATIENCE_S):
+                event = await self._changes.wait(self._out, only_leaders=only_leaders)
+                return event.node, event
+            is_electing = self._cluster.has_leaders and not await self._leaders()
+            if not is_electing or trio.current_time() > began + ELECTION_TIMEOUT_S:
+                return await self._leader_or_any(), None
+
+    async def _leaders(self) -> list[int]:
+        hosts = map(self._cluster.host_of, await self._cluster.leaders())
+        return [node for node in hosts if node not in self._out]
+
+    async def _leader_or_any(self) -> int:
+        leaders = await self._leaders() if self._cluster.has_leaders else []
+        return self._random.choice(
+            leaders or [n for n in self._cluster.nodes if n not in self._out]
+        )
+
+    async def _let_serve(self, node: int) -> None:
+        """Read and write through the node, and then read from those that have missed the write."""
+        cluster = self._cluster
+        with trio.move_on_after(_SERVING_S):
+            await cluster.send_reads(node, _READS, retries=_RETRIES).is_served.wait()
+            await cluster.send_writes(node, 1, retries=_RETRIES).is_served.wait()
+        for other in cluster.running(*self._out)[:1]:
+            cluster.send_reads(other, _READS, retries=_READS)
+            await trio.sleep(_SENDING_S)
+
+    async def _let_receive(self, node: int) -> None:
+        """Wait until a few messages have reached the node, and the next one is on its way."""
+        cluster, random = self._cluster, self._random
+        if not self._cluster.has_leaders:  # an idle node without a leader receives nothing
+            cluster.send_writes(node, 1)
+        peers = max(1, len(cluster.nodes) - len(self._out) - 1)
+        count = int(random.expovariate(1 / (self._style.messages_mean * peers)))
+        await self._changes.wait_messages(node, count, self._out)
+
+    async def _strike(self, node: int, event: Event | None, writes: int) -> None:
+        random = self._random
+        side = self._side(node, is_bare=random.random() < 0.7)
+        is_one_way = random.random() < self._style.one_way_share
+        await self._isolate(side, event, writes=writes, is_one_way=is_one_way)
+
+    def _side(self, node: int, *, is_bare: bool) -> list[int]:
+        """Return the node and, to leave a bare majority, some of its peers.
+
+        The nodes that return are behind, so the next leader is a peer that stays. A former leader
+        stays if possible, because it may remember something of its earlier term.
+        """
+        peers = [each for each in self._cluster.nodes if each != node and each not in self._out]
+        self._random.shuffle(peers)
+        count = (len(self._cluster.nodes) - 1) // 2 if is_bare else 1
+        return [node, *sorted(peers, key=self._struck.__contains__)][:count]
+
+    async def _isolate(
+        self, side: list[int], event: Event | None, *, writes: int = 0, is_one_way: bool = False
+    ) -> None:
+        """Cut off `side`, whose first node gets the writes. What is on its way to it still arrives."""
+        cluster = self._cluster
+        rest = [node for node in cluster.nodes if node not in side]
+        outgoing = [(source, target) for source in side for target in rest]
+        incoming = [] if is_one_way else [(target, source) for source, target in outgoing]
+        await self._cut(outgoing, muted=side)
+        shape = "one-way" if is_one_way else "one" if len(side) == 1 else "half"
+        details = describe_cuts(cluster, shape, [*outgoing, *incoming])
+        cluster.begin(*side, details=details | self._described(event), step=f"partition-{shape}")
+        self._note_out(side)
+        if writes:
+            cluster.send_writes(side[0], writes)
+        await trio.sleep(2 * self._style.latency_s)
+        await self._cut([*outgoing, *incoming], muted=side)
+
+    def _described(self, event: Event | None) -> dict[str, object]:
+        return {"event": event.describe(self._cluster.name_of(event.node))} if event else {}
+
+    def _note_out(self, nodes: list[int]) -> None:
+        self._out = nodes
+        self._cluster.steering.drop_bursts()
+
+    async def _cut(self, cuts: Sequence[Cut], *, muted: Collection[int] = ()) -> None:
+        def change(network: Network) -> None:
+            latency_s = self._style.latency_s
+            for link in permutations(self._cluster.nodes, 2):
+                network.slow(*link, delay_s=latency_s, jitter_s=latency_s / 2)
+            cut_links(cuts, network)
+
+        if self._late is not None:
+            self._late.muted = frozenset(muted)
+        await self._cluster.set_links(change, counts=Ability.CUT)
+
+
+class KillNewLeaders(PartitionNewLeaders):
+    """Kills the leader, and then the nodes that have just voted for its successor or followed it."""
+
+    variant_of, family = "kill", "crash"
+    needs = (Need.KILL, Ability.CUT, Ability.SLOW)
+
+    def _draw_style(self, random: Random) -> _Style:
+        """Take few steps, because restarts are slow, and strike before much has been stored."""
+        self._kills, self._down = 0, list[int]()
+        self._killed_at = trio.current_time()
+        steps, mean = random.choice((2, 2, 3)), random.choice((0.3, 0.3, 2))
+        return replace(_Style.draw(random), steps=steps, serving_share=0.45, messages_mean=mean)
+
+    async def _strike(self, node: int, event: Event | None, writes: int) -> None:
+        cluster, elapsed_s = self._cluster, trio.current_time() - self._killed_at
+        self._kills += 1
+        if self._restarts.child_tasks:  # a node that is starting must not be killed
+            await super()._strike(node, event, writes)
+        elif self._kills < self._style.steps or self._random.random() < 0.1:
+            await self._kill([node], event)
+            await self._cut(())
+            self._note_out([node])
+        else:
+            await self._kill([each for each in cluster.nodes if each != node], event)
+            # With a head start, the former leader runs for the term that `node` has won.
+            self._restart([each for each in self._down if each not in self._out], elapsed_s / 2)
+            await self._isolate([node], event)
+
+    async def _kill(self, nodes: Sequence[int], event: Event | None) -> None:
+        self._cluster.end()
+        self._killed_at = trio.current_time()
+        await self._cluster.kill(*self._cluster.colocated(*nodes), details=self._described(event))
+        self._down = [*dict.fromkeys([*self._down, *nodes])]
+
+    def _note_out(self, nodes: list[int]) -> None:
+        super()._note_out(nodes)
+        self._restart([node for node in self._down if node not in nodes], 0.0)
+
+    def _restart(self, nodes: Sequence[int], delay_s: float) -> None:
+        async def restart() -> None:
+            await self._cluster.sleep(delay_s)
+            # A node may become healthy only when the partitions have healed.
+            grace_s = ELECTION_TIMEOUT_S * len(self._cluster.nodes)
+            await self._cluster.start(*self._cluster.colocated(*nodes), grace_s=grace_s)
+
+        if nodes:
+            self._down = [node for node in self._down if node not in nodes]
+            self._restarts.start_soon(restart)

@@ -1,0 +1,146 @@
+"""Let a fault decide when the clients send their requests, and to which node.
+
+A request that arrives at the moment of a fault is far more likely to expose a bug than the others.
+The others can even hide one, because each write that a majority stores repairs the nodes' logs.
+"""
+
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from typing import Any, Final
+
+import trio
+
+from gong.harness.workloads.load import (
+    Answered,
+    Around,
+    Context,
+    Load,
+    NotYet,
+    Request,
+    Source,
+    Step,
+    load_of,
+)
+from gong.harness.workloads.pace import Paced
+from gong.harness.workloads.per_client import READS
+from gong.history import MISMATCH, Fail, Ok
+
+_DRAWS_MAX: Final = 12
+"""The number of requests that are generated in search of one that suits a burst."""
+_LOOK_AGAIN_S: Final = 1.0
+
+
+@dataclass(slots=True, eq=False)
+class Burst:
+    """Requests that some clients send as soon as they are free, whatever the rate."""
+
+    clients: Collection[int]
+    unsent: int
+    is_read: bool
+    retries: int = 0
+    """How many more requests replace those that fail, until one is served."""
+    keys: list[Any] = field(default_factory=list)
+    """The keys of the requests so far."""
+    is_served: trio.Event = field(default_factory=trio.Event)
+    """Set when the system has executed one of the requests."""
+
+    def suits(self, request: Request) -> bool:
+        """Return whether the request is of the right kind. Reads also spread over the keys."""
+        if self.is_read:
+            return request.f in READS and request.key not in self.keys
+        return request.f not in READS
+
+
+class Steering:
+    """What the faults of a run ask of its load."""
+
+    def __init__(self) -> None:
+        self.bursts: list[Burst] = []
+        self.in_flight: dict[int | None, Burst] = {}
+        """The burst to which each client's request belongs."""
+        self.is_quiet = False
+        self.wake: Callable[[], None] = lambda: None
+        """Makes the player ask its load for a request. The player sets it."""
+
+    def send(
+        self, clients: Collection[int], count: int, *, is_read: bool, retries: int = 0
+    ) -> Burst:
+        """Have these clients send `count` reads or writes."""
+        self.bursts.append(burst := Burst(clients, count, is_read, retries))
+        self.wake()
+        return burst
+
+    def drop_bursts(self) -> None:
+        """Give up the requests that are still waiting for a free client."""
+        self.bursts = []
+
+    @contextmanager
+    def taken_over(self, *, is_quiet: bool) -> Iterator[None]:
+        """Drop the rest of all bursts after the block. If `is_quiet`, it has no other requests."""
+        self.is_quiet = is_quiet
+        try:
+            yield
+        finally:
+            self.is_quiet = False
+            self.drop_bursts()
+            self.wake()
+
+
+def steered(source: Source, steering: Steering, *, rate: float | None, is_pure: bool) -> Load:
+    """Limit the rate as `stagger` does, except for bursts.
+
+    A request of a load that `is_pure` can be generated and discarded. Otherwise any request suits.
+    """
+    paced = Paced(load_of(source), 1 / rate if rate else 0.0, is_random=bool(rate))
+    return _Steered(paced, steering, _DRAWS_MAX if is_pure else 1)
+
+
+@dataclass(frozen=True, slots=True)
+class _Steered(Around):
+    load: Paced
+    steering: Steering
+    draws: int
+
+    def next(self, context: Context) -> Step:
+        steering = self.steering
+        for burst in steering.bursts:
+            # The client that was used last is the most likely to have a working connection.
+            free = tuple(client for client in context.free if client in burst.clients)[-1:]
+            if (
+                burst.unsent
+                and free
+                and isinstance(step := self._draw(burst, replace(context, free=free)), tuple)
+            ):
+                request, after = step
+                if burst.is_read and burst.keys and not burst.suits(request):
+                    burst.unsent = 0  # every key has been read
+                    continue
+                burst.unsent -= 1
+                burst.keys.append(request.key)
+                steering.in_flight[request.client] = burst
+                return request, replace(self, load=replace(self.load, load=after))
+        if steering.is_quiet:
+            return NotYet(context.time + _LOOK_AGAIN_S)
+        return Around.next(self, context)
+
+    def update(self, answered: Answered, context: Context) -> Load:
+        burst, response = (
+            self.steering.in_flight.pop(answered.request.client, None),
+            answered.response,
+        )
+        is_mismatch = isinstance(response, Fail) and response.error == MISMATCH
+        if burst and (isinstance(response, Ok) or is_mismatch):
+            burst.is_served.set()
+        elif burst and burst.retries and not burst.is_served.is_set():
+            burst.retries, burst.unsent = burst.retries - 1, burst.unsent + 1
+            burst.keys.remove(answered.request.key)
+        return Around.update(self, answered, context)
+
+    def _draw(self, burst: Burst, context: Context) -> Step:
+        step = None
+        for _ in range(self.draws):
+            step = self.load.load.next(context)
+            if not isinstance(step, tuple) or burst.suits(step[0]):
+                break
+        return step
