@@ -32,6 +32,8 @@ _SECTIONS: Final = {
         "run": "Test a cluster under load and faults, and check its history.",
         "suite": "Run a matrix of systems, workloads, faults and seeds.",
         "shrink": "Replay a failing run with fewer faults, clients and seconds.",
+        "explain": "Find the moment at which the failure of a run became inevitable.",
+        "inspect": "Replay a run up to a moment, and show the nodes' files.",
         "maelstrom": "Test a node for one of Maelstrom's workloads.",
         "list": "List the built-in systems, workloads, faults or models.",
     },

@@ -9,11 +9,12 @@ import click
 import msgspec
 
 from gong.harness.cli import ExitCode
-from gong.harness.cli.common_options import out_option
+from gong.harness.cli.common_options import jobs_option, out_option
 from gong.harness.cli.numbers import POSITIVE
 from gong.harness.plurals import count_of
 from gong.harness.report.text import visible
-from gong.harness.shrink.shrinking import shrink, size_of
+from gong.harness.shrink.candidates import size_of
+from gong.harness.shrink.shrinking import shrink
 
 _EPILOG = """\b
 Example:
@@ -45,24 +46,35 @@ _ENDINGS = {
     type=click.IntRange(1, 1000),
     default=3,
     show_default=True,
-    help="The number of attempts after which a candidate that has not failed is rejected.",
+    help="The number of attempts after which a candidate that has not failed is rejected. In "
+    "virtual time, each has another schedule.",
 )
 @click.option(
     "--measure",
     type=click.IntRange(1, 1000),
-    default=5,
-    show_default=True,
-    help="The number of fresh attempts that measure how often the smallest run fails.",
+    help="The number of fresh attempts that measure how often the smallest run fails.  "
+    "[default: 5, or 2 in virtual time]",
 )
+@jobs_option
 @out_option(help="The directory in which the directory of the attempts is created.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON object.")
 def command(
-    *, run: Path, budget_s: float, attempts: int, measure: int, out: Path, as_json: bool
+    *,
+    run: Path,
+    budget_s: float,
+    attempts: int,
+    measure: int | None,
+    jobs: int | None,
+    out: Path,
+    as_json: bool,
 ) -> ExitCode:
     """Replay a failing run with fewer faults, clients and seconds.
 
     gong reports the smallest schedule that still fails in the same way, how often it does, and the
     command that replays it. RUN is never changed. Ctrl-C prints the best result so far.
+
+    For a run in virtual time, gong also removes single operations and uses all CPUs. The result
+    then fails on every replay, and its report shows what led to the failure.
     """
     result = shrink(
         run,
@@ -70,6 +82,7 @@ def command(
         attempts=attempts,
         measure=measure,
         out=out,
+        jobs=jobs,
         say=partial(click.echo, err=True),
     )
     click.echo(msgspec.json.encode(result) if as_json else summary(result))
@@ -81,7 +94,7 @@ def summary(result: Mapping[str, Any]) -> str:
     anomaly, attempts = visible(result["anomaly"]), count_of(result["attempts"], "attempt")
     if not result["reproduced"]:
         advice = {
-            None: "Raise --attempts if the failure is rare.",
+            None: _divergence(result) or "Raise --attempts if the failure is rare.",
             "budget": "The budget ran out. Raise --budget.",
             "interrupt": "The search was interrupted.",
         }
@@ -95,16 +108,49 @@ def summary(result: Mapping[str, Any]) -> str:
             ]
         )
     rate = f"in {result['failures']} of {count_of(result['measured'], 'fresh attempt')}"
+    faults = map(_fault, result["smallest"]["faults"])
+    if is_exact := "identical" in result:
+        replays = count_of(result["measured"], "replay")
+        rate = f"in {result['failures']} of {replays}; {result['identical']} identical"
+        faults = map(_injected, result["injected"])
     return "\n".join(
         [
             f"REPRODUCED: {anomaly} with {size_of(result['smallest'])}",
             f"  original     {size_of(result['original'])}",
+            *([f"  removed      {_removed(result)}"] if is_exact else []),
             f"  fails        {rate if result['measured'] else 'at a rate that was not measured'}",
             f"  search       {attempts}; {_ENDINGS[result['stopped_by']]}",
-            *(f"  fault        {_fault(fault)}" for fault in result["smallest"]["faults"]),
+            *(f"  fault        {fault}" for fault in faults),
+            *([f"  warning      {_divergence(result)}"] if result.get("difference") else []),
+            *([f"  report       {result['report']}"] if is_exact else []),
             f"  replay       {result['replay']}",
         ]
     )
+
+
+def _divergence(result: Mapping[str, Any]) -> str:
+    difference = result.get("difference")
+    return f"A replay diverged: {visible(difference)}" if difference else ""
+
+
+def _removed(result: Mapping[str, Any]) -> str:
+    before, after = result["original"], result["smallest"]
+    counts = {
+        "fault": len(before["faults"]) - len(after["faults"]),
+        "operation": before["operations"] - after["operations"],
+        "client": before["clients"] - after["clients"],
+    }
+    parts = [count_of(count, noun) for noun, count in counts.items() if count > 0]
+    if (seconds := round(before["time_limit_s"] - after["time_limit_s"], 1)) > 0:
+        parts.append(f"the last {seconds:g} s")
+    return ", ".join(parts) or "nothing"
+
+
+def _injected(fault: Mapping[str, Any]) -> str:
+    """Describe a fault with the times that the report shows."""
+    where = f" on {', '.join(fault['nodes'])}" if fault["nodes"] else ""
+    length = "" if fault["seconds"] is None else f", for {fault['seconds']:.3f} s"
+    return visible(f"{fault['fault']}{where} at {fault['start_s']:.3f} s{length}")
 
 
 def _fault(fault: Mapping[str, Any]) -> str:

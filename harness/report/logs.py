@@ -1,9 +1,10 @@
 """Select the lines that the servers logged closest in time to a violation.
 
-`gong.harness.log_times` recorded when each part of a log arrived. Only the selected parts are read,
-so the size of a log does not matter.
+`gong.harness.log_times` recorded when each part of a log arrived. The reading is bounded, so the size
+of a log does not matter.
 """
 
+from bisect import bisect_left
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,6 +20,8 @@ _PART_BYTES_MAX: Final = 64 * 1024
 """Of a larger burst of output, only the end is read."""
 _PARTS_MAX: Final = 2_000
 """Limits the reading of a log that has no line breaks."""
+_TAIL_BYTES_MAX: Final = 16 << 20
+"""Of a larger log, `timed_lines` reads only the end."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,6 +60,23 @@ def log_lines(
             with path.open("rb") as file:
                 found += _closest(file, log_text(name), parts, moments)
     return found
+
+
+def timed_lines(directory: Path) -> Iterator[LogLine]:
+    """Yield the lines of each `*.log` whose times are known, log by log. Their text is raw."""
+    arrivals = read_arrivals(directory)
+    for path in sorted(filter(Path.is_file, directory.glob("*.log")))[:LOGS_MAX]:
+        sizes = arrivals.get(path.name, [])
+        with path.open("rb") as file:
+            if (skipped := path.stat().st_size - _TAIL_BYTES_MAX) > 0:
+                file.seek(skipped)
+            while line := file.readline(_PART_BYTES_MAX):
+                index = bisect_left(sizes, file.tell(), key=lambda arrival: arrival.size)
+                if index < len(sizes) and line.strip():
+                    text = line.decode(errors="backslashreplace").rstrip()
+                    yield LogLine(
+                        log=path.stem, time=sizes[index].time, text=text, follows_gap=False
+                    )
 
 
 def _parts(arrivals: Sequence[Arrival], size: int) -> list[_Part]:

@@ -57,6 +57,8 @@ class Subject:
     time_limit_s: float | None = None
     max_unavailable_s: float | None = None
     """The options of a run that determine what counts as an outage."""
+    explained: object = None
+    """The `Explained` of a run. Its module is not imported here, because it needs Linux."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -157,6 +159,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         calls=(judged.get("calls") or {}).get("calls", ()),
         logs=_logs(shown, judged, subject.logs),
         log_lines_max=LINES_MAX,
+        explained=subject.explained,
         style=Markup(style),  # noqa: S704 - our own file
         script=Markup(script),  # noqa: S704 - our own files
         style_hash=content_hash(style),

@@ -10,6 +10,7 @@ import msgspec
 from gong.harness.client_errors import TRACEBACKS_FILE
 from gong.harness.errors import InputError
 from gong.harness.report.assembly import ReportError, write_page
+from gong.harness.report.explained import Explained, read_explained
 from gong.harness.report.page import Subject, render, table_block
 from gong.harness.report.stored import check_command
 from gong.harness.stored_json import read_json
@@ -114,10 +115,18 @@ def write_run_report(run_dir: Path) -> Path:
         logs=[run_dir / "logs"],
         time_limit_s=limits.time_limit_s,
         max_unavailable_s=limits.max_unavailable_s,
+        explained=_explained(run_dir, history, judged),
     )
     report = run_dir / "report.html"
     write_page(report, render(history, judged, subject))
     return report
+
+
+def _explained(run_dir: Path, history: History, judged: Mapping[str, Any]) -> Explained:
+    try:
+        return read_explained(run_dir, history, judged)
+    except InputError as error:
+        raise ReportError(str(error)) from error
 
 
 def _history_name(run_dir: Path) -> str:

@@ -32,6 +32,8 @@ CHANGES: Final = Path("virtual-time/changes.json")
 REQUESTS: Final = Path("virtual-time/requests.json")
 """The requests that the load has sent, as a list of `Sent`."""
 _EXPECTED: Final = "a run directory as gong writes it"
+_ROUNDING_S: Final = 1e-5
+"""A request that takes as long as in the original must not wait, because that would be a change."""
 
 
 class Branch(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -56,6 +58,11 @@ class Sent(Struct, frozen=True, array_like=True):
     response_time: int | None = None
     """The time of its response in the history, by which its operation can be found."""
 
+    @property
+    def name(self) -> tuple[int, int]:
+        """What identifies the request in all runs that were made from one original."""
+        return self.client, self.number
+
 
 class Changes(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
     """The contents of `changes.json`."""
@@ -65,8 +72,8 @@ class Changes(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unkn
     """The faults to inject instead. The nodes keep the disks and clocks of the original plan."""
     load_s: Seconds | None = None
     """The time from the first response at which the load and the faults end early."""
-    kept: tuple[tuple[int, int], ...] | None = None
-    """The client and the number of each request that is sent. By default, all are."""
+    kept: tuple[Sent, ...] | None = None
+    """The requests of the original that are sent. By default, every request of the load is."""
     removed: tuple[Sent, ...] = ()
     """The requests of the original that are not sent."""
     shrunk_from: str | None = None
@@ -110,28 +117,33 @@ def filtering_requests(
     """Yield workers that send only the requests that the run keeps, and store which they sent.
 
     The load still generates a removed request, and is told that it failed, so a workload never
-    releases a lock that it has not acquired. The request occupies its client for as long as it did in
-    the original, and it counts as it did there for the faults that wait for progress. The other
-    requests and the faults thus keep their times.
+    releases a lock that it has not acquired. It counts as it did in the original for the faults that
+    wait for progress. Every request, kept or removed, occupies its client at least as long as it did
+    there. The later requests and faults thus keep their clients and their times.
     """
     changes, began = read_changes(run), trio.current_time()
-    kept = None if changes.kept is None else set(changes.kept)
-    removed = {(each.client, each.number): each for each in changes.removed}
+    kept = {each.name: each for each in changes.kept or ()}
+    removed = {each.name: each for each in changes.removed}
     counts, sent = Counter[int](), list[Sent]()
     keys: dict[Any, None] = {}
 
+    async def wait_until(end_s: float) -> None:
+        with trio.move_on_at(began + end_s):
+            await stop.wait()
+
     async def perform(client: int, request: Request) -> Response:
-        number = counts[client]
+        name = client, counts[client]
         counts[client] += 1
-        if kept is None or (client, number) in kept:
+        if changes.kept is None or name in kept:
             keys.update(request.keys)
             response = await workers[client](request)
             end_s = round(trio.current_time() - began, 6)
-            sent.append(Sent(client, number, end_s, _outcome(request, response), response.time))
+            if name in kept and end_s + _ROUNDING_S < kept[name].end_s:
+                await wait_until(end_s := kept[name].end_s)
+            sent.append(Sent(*name, end_s, _outcome(request, response), response.time))
             return response
-        original = removed.get((client, number))
-        with trio.move_on_at(inf if original is None else began + original.end_s):
-            await stop.wait()
+        original = removed.get(name)
+        await wait_until(inf if original is None else original.end_s)
         if original is not None and original.outcome in {"read", "wrote"}:
             progress.count(is_ok=True, is_unknown=False, is_read=original.outcome == "read")
         return Fail(process=client, f=request.f, error="removed by gong shrink")

@@ -1,4 +1,7 @@
-"""Shrink a failing run to fewer faults, clients and seconds.
+"""Shrink a failing run, and find the moment that matters in it.
 
-`candidates` proposes smaller runs, `search` decides which to try, and `attempts` performs them.
+`shrinking` is the entry point of `gong shrink`. In real time, `candidates` proposes smaller runs,
+`search` decides which to try, and `attempts` performs them. In virtual time, `removals`,
+`exact_search` and `exact` have these jobs. `branching` and `stopping` implement `gong explain` and
+`gong inspect`. All work in virtual time rests on `replays`.
 """

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import trio
 
-from gong.harness.errors import InputError
+from gong.harness.errors import InputError, as_input_error
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import RunOptions
 from gong.harness.run.result import RunResult, Violation
 from gong.harness.shrink.candidates import Candidate
 from gong.harness.shrink.search import Attempt
 from gong.harness.suite.child import run_in_child
-from gong.history import HistoryError, load
+from gong.history import History, HistoryError, load
 from gong.history.analysis import NS_PER_S, Timings
 
 
@@ -24,6 +24,12 @@ def read_failure(run: Path) -> Attempt:
     if attempt.anomaly is None:
         raise InputError(f"{run}: this run did not fail; expected a run whose outcome is failed")
     return attempt
+
+
+def read_history(run: Path) -> History:
+    """Return the history of a stored run. Raises InputError."""
+    with as_input_error(OSError, HistoryError):
+        return load(RunDirectory(run).history)
 
 
 async def perform(candidate: Candidate, *, options: RunOptions, out: Path) -> Attempt:

@@ -1,15 +1,16 @@
 """The size of a run, and the ways to make it smaller."""
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 from math import ceil
-from typing import Final
+from typing import Any, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from gong.harness.faults.plan import WAIT_S, FaultTimes, Plan, PlannedFault
+from gong.harness.plurals import count_of
 
 MARGIN_S: Final = 1.0
 """The time without faults that is left around a fault, and the shortest time limit."""
@@ -114,3 +115,13 @@ def _identities(faults: tuple[PlannedFault, ...]) -> Counter[object]:
         for fault in faults
         for crash in fault.points or (None,)
     )
+
+
+def size_of(run: Mapping[str, Any]) -> str:
+    """Describe the faults, clients and seconds of a candidate in its JSON form."""
+    faults, clients = count_of(len(run["faults"]), "fault"), count_of(run["clients"], "client")
+    if later := sum(len(fault.get("crashes", ())[1:]) for fault in run["faults"]):
+        faults += f" and {later} more during recovery"
+    if "operations" in run:
+        faults += f", {count_of(run['operations'], 'operation')}"
+    return f"{faults}, {clients}, {run['time_limit_s']:g} s"

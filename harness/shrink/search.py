@@ -13,6 +13,7 @@ import trio
 from msgspec import Struct
 
 from gong.harness.faults.plan import FaultTimes
+from gong.harness.report.text import visible
 from gong.harness.shrink.candidates import Candidate, smaller
 
 _MISSED_WRITE: Final = frozenset({"stale read", "lost write", "lost update"})
@@ -32,6 +33,12 @@ class Attempt(Struct, frozen=True, kw_only=True):
     """The time of the violation, counted from the first response."""
     suspects: tuple[FaultTimes, ...] = ()
     """The faults that were injected, up to the likeliest cause of the failure."""
+
+    @property
+    def summary(self) -> str:
+        """The outcome and its reason, for a terminal."""
+        detail = self.anomaly or self.reason
+        return visible(f"{self.outcome} ({detail})" if detail else self.outcome)
 
     def fails_like(self, other: "Attempt") -> bool:
         """Return whether this attempt failed in the same way as a failed one."""

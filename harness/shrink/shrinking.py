@@ -3,7 +3,7 @@
 import shlex
 import tempfile
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -12,14 +12,20 @@ import msgspec
 import trio
 
 from gong.harness.errors import InputError
+from gong.harness.faults.when import When
+from gong.harness.futures import processors
 from gong.harness.interrupts import until_signal
-from gong.harness.plurals import count_of
 from gong.harness.report.text import visible
-from gong.harness.run.preparation import prepare_replay
+from gong.harness.run.preparation import PreparedRun, prepare_replay
 from gong.harness.run.replay import replay_notices
 from gong.harness.shrink.attempts import perform, read_failure
-from gong.harness.shrink.candidates import Candidate
+from gong.harness.shrink.candidates import Candidate, size_of
+from gong.harness.shrink.exact import ExactShrinking
+from gong.harness.shrink.replays import require_virtual_time
 from gong.harness.shrink.search import Attempt, Search
+
+_MEASUREMENTS, _REPLAYS = 5, 2
+"""How often the result is run again by default, in real time and in virtual time."""
 
 
 def shrink(
@@ -27,9 +33,10 @@ def shrink(
     *,
     budget_s: float,
     attempts: int,
-    measure: int,
+    measure: int | None,
     out: Path,
     say: Callable[[str], None],
+    jobs: int | None = None,
 ) -> dict[str, Any]:
     """Return the object that `gong shrink --json` prints. `say` receives the lines of progress."""
     run = run.resolve()  # another run may move the link `latest`
@@ -37,7 +44,47 @@ def shrink(
     for notice in replay_notices(run, {}):
         say(notice)
     prepared = prepare_replay(run, {})
-    options, directory = prepared.options, _create_directory(out, run)
+    if prepared.options.virtual_time:
+        require_virtual_time(run, "shrink")
+    elif jobs is not None:
+        raise InputError("--jobs: runs in real time disturb each other, so they take turns")
+    directory = _create_directory(out, run)
+    if prepared.options.virtual_time:
+        say(f"reproducing {visible(str(failure.anomaly))}")
+        found = ExactShrinking(
+            run=run,
+            failure=failure,
+            standing={name for name, kind in prepared.kinds.items() if isinstance(kind, When)},
+            directory=directory,
+            jobs=jobs or processors(),
+            say=say,
+        ).shrink(budget_s=budget_s, schedules=attempts, replays=measure or _REPLAYS)
+    else:
+        found = _shrink_in_real_time(
+            prepared,
+            failure,
+            directory,
+            say,
+            budget_s=budget_s,
+            attempts=attempts,
+            measure=measure or _MEASUREMENTS,
+        )
+    result = {"run": str(run), "directory": str(directory), **found}
+    (directory / "shrink.json").write_bytes(msgspec.json.encode(result) + b"\n")
+    return result
+
+
+def _shrink_in_real_time(
+    prepared: PreparedRun,
+    failure: Attempt,
+    directory: Path,
+    say: Callable[[str], None],
+    *,
+    budget_s: float,
+    attempts: int,
+    measure: int,
+) -> dict[str, Any]:
+    options = prepared.options
     given = Candidate(
         faults=prepared.plan, clients=options.clients, time_limit_s=options.time_limit_s
     )
@@ -45,7 +92,7 @@ def shrink(
     async def perform_and_show(candidate: Candidate) -> Attempt:
         attempt = await perform(candidate, options=options, out=directory)
         size = size_of(msgspec.to_builtins(candidate))
-        say(f"attempt {len(search.attempts) + 1}: {size}: {_outcome(attempt)}")
+        say(f"attempt {len(search.attempts) + 1}: {size}: {attempt.summary}")
         return attempt
 
     search = Search(
@@ -57,9 +104,7 @@ def shrink(
     )
     say(f"reproducing {failure.anomaly}: {size_of(msgspec.to_builtins(given))}")
     trio.run(_until_interrupted, search, budget_s)
-    result = {"run": str(run), "directory": str(directory), **result_of(search, given)}
-    (directory / "shrink.json").write_bytes(msgspec.json.encode(result) + b"\n")
-    return result
+    return result_of(search, given)
 
 
 def _create_directory(out: Path, run: Path) -> Path:
@@ -93,20 +138,7 @@ def result_of(search: Search, given: Candidate) -> dict[str, Any]:
         "measured": measured,
         "rate": search.measured_failures / measured if measured else None,
         "attempts": len(search.attempts),
-        "outcomes": dict(Counter(map(_outcome, search.attempts))),
+        "outcomes": dict(Counter(each.summary for each in search.attempts)),
         "stopped_by": search.stopped_by,
         "replay": shlex.join(replay) if is_reproduced else None,
     }
-
-
-def _outcome(attempt: Attempt) -> str:
-    detail = attempt.anomaly or attempt.reason
-    return visible(f"{attempt.outcome} ({detail})" if detail else attempt.outcome)
-
-
-def size_of(run: Mapping[str, Any]) -> str:
-    """Describe the faults, clients and seconds of a candidate in its JSON form."""
-    faults, clients = count_of(len(run["faults"]), "fault"), count_of(run["clients"], "client")
-    if later := sum(len(fault.get("crashes", ())[1:]) for fault in run["faults"]):
-        faults += f" and {later} more during recovery"
-    return f"{faults}, {clients}, {run['time_limit_s']:g} s"

@@ -26,6 +26,8 @@ RUN_ELSEWHERE = {
     ("README.md", "gong simplesvr"): "process/test_replicated_log.py",
     ("README.md", "telnet"): "process/test_replicated_log.py",
     ("README.md", "PROP"): "process/test_replicated_log.py",
+    ("debugging.md", "gong explain"): "process/test_virtual_changes.py",
+    ("debugging.md", "gong inspect"): "process/test_virtual_changes.py",
     ("systems.md", "--faults power-cut"): "manual/test_runs.py",
     ("systems.md", "--system etcd"): "process/test_systems_etcd.py",
     ("systems.md", "--system nats"): "process/test_systems_nats.py",

@@ -1,0 +1,223 @@
+"""Shrink a stored run in virtual time from start to finish, and verify that the result repeats."""
+
+import shlex
+import shutil
+from collections import Counter
+from collections.abc import Callable, Collection, Hashable
+from dataclasses import dataclass, field
+from math import inf
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+import trio
+from msgspec.structs import replace
+
+from gong.harness.faults.plan import Plan
+from gong.harness.interrupts import until_signal
+from gong.harness.plurals import count_of
+from gong.harness.report import write_run_report
+from gong.harness.report.failure import locate_failure
+from gong.harness.run.changes import CHANGES, Changes, read_changes, read_requests
+from gong.harness.run.directory import RunDirectory
+from gong.harness.run.result import RunResult
+from gong.harness.shrink.candidates import size_of
+from gong.harness.shrink.exact_search import ExactSearch
+from gong.harness.shrink.removals import Parts
+from gong.harness.shrink.replays import Replay, all_at_once, replay
+from gong.harness.shrink.search import Attempt
+from gong.harness.workloads import Request
+from gong.history import Operation, Outcome, load
+from gong.history.analysis import NS_PER_S
+
+_LATE_S: Final = 0.05
+"""A fault that started this much later than planned is planned for its actual time."""
+
+
+@dataclass(kw_only=True)
+class ExactShrinking:
+    """The runs of one `gong shrink`, which are performed in `directory`."""
+
+    run: Path
+    failure: Attempt
+    standing: Collection[str]
+    """The kinds of fault that wait for their events during the whole run."""
+    directory: Path
+    jobs: int
+    say: Callable[[str], None]
+    _attempts: list[Attempt] = field(default_factory=list)
+    _original: Parts | None = None
+    _search: ExactSearch | None = None
+    _replays: list[RunResult] = field(default_factory=list)
+    _difference: str | None = None
+    _is_late: bool = False
+
+    def shrink(self, *, budget_s: float, schedules: int, replays: int) -> dict[str, Any]:
+        """Return the fields of `gong shrink --json` that describe the search."""
+        trio.run(self._until_interrupted, budget_s, schedules, replays)
+        self._remove_others()
+        self._mark_as_shrunk()
+        return self._result()
+
+    def _mark_as_shrunk(self) -> None:
+        """Add the size of the original to the best run, whose report then explains the failure."""
+        if self._search is not None and self._original is not None:
+            path, changes = Path(str(self._search.failure.run)), self._search.best.changes
+            source = changes.shrunk_from or size_of(_size(self._original))
+            (path / CHANGES).write_bytes(msgspec.json.encode(replace(changes, shrunk_from=source)))
+            write_run_report(path)
+
+    async def _until_interrupted(self, budget_s: float, schedules: int, replays: int) -> None:
+        began = trio.current_time()
+        async with until_signal():
+            with trio.move_on_after(budget_s) as budget:
+                attempt, self._original = await self._perform(None)
+                if self._original is None:
+                    return
+                self._search = search = ExactSearch(
+                    perform=self._perform,
+                    best=self._original,
+                    failure=attempt,
+                    schedules_max=schedules,
+                    jobs=self.jobs,
+                    on_accepted=self._remove_others,
+                )
+                now = trio.current_time()
+                reserve_s = (replays / self.jobs + 1) * (now - began)
+                await search.run(budget.deadline - min(reserve_s, (budget.deadline - now) / 2))
+                self._mark_as_shrunk()
+                self.say(f"replaying the result {count_of(replays, 'time')}")
+                for done in range(0, replays, self.jobs):
+                    await all_at_once(self._verify, range(min(self.jobs, replays - done)))
+            self._is_late = budget.cancelled_caught
+
+    async def _perform(self, changes: Changes | None) -> tuple[Attempt, Parts | None]:
+        replayed = await replay(self.run, changes, self.directory)
+        attempt = _attempt_of(replayed)
+        self._attempts.append(attempt)
+        number = len(self._attempts)
+        if changes is None and replayed.result.virtual_time is not None:
+            self._difference = replayed.result.virtual_time.difference
+        if replayed.path is not None and attempt.fails_like(self.failure):
+            parts = read_parts(replayed.path, replayed.result, self.standing)
+            self.say(f"attempt {number}: {attempt.summary} with {size_of(_size(parts))}")
+            return attempt, parts
+        self.say(f"attempt {number}: {attempt.summary[:100]}")
+        replayed.discard()
+        return attempt, None
+
+    async def _verify(self, _: int) -> None:
+        assert self._search is not None
+        replayed = await replay(Path(str(self._search.failure.run)), None, self.directory)
+        self._replays.append(replayed.result)
+        replayed.discard()
+
+    def _remove_others(self) -> None:
+        best = self._search and Path(str(self._search.failure.run)).name
+        for path in self.directory.iterdir():
+            if path.is_symlink():
+                path.unlink()
+            elif path.name != best:
+                shutil.rmtree(path)
+
+    def _result(self) -> dict[str, Any]:
+        search, replays = self._search, self._replays
+        virtual = [each.virtual_time for each in replays if each.virtual_time]
+        failures = sum(_attempt_of(Replay(r, None)).fails_like(self.failure) for r in replays)
+        differences = (*(each.difference for each in virtual), self._difference)
+        unstarted = None if self._attempts else "budget" if self._is_late else "interrupt"
+        path = search and search.failure.run
+        return {
+            "reproduced": search is not None,
+            "anomaly": (search.failure if search else self.failure).anomaly,
+            "original": self._original and _size(self._original),
+            "smallest": search and _size(search.best),
+            "failures": failures,
+            "measured": len(replays),
+            "rate": failures / len(replays) if replays else None,
+            "attempts": len(self._attempts),
+            "outcomes": dict(Counter(each.summary for each in self._attempts)),
+            "stopped_by": search.stopped_by if search else unstarted,
+            "replay": path and shlex.join(["gong", "run", "--replay", path]),
+            "identical": sum(each.replay == "identical" for each in virtual),
+            "difference": next(filter(None, differences), None),
+            "injected": msgspec.to_builtins(
+                RunDirectory(Path(path)).read_result().coverage if path else []
+            ),
+            "report": path and f"{path}/report.html",
+        }
+
+
+def _attempt_of(replayed: Replay) -> Attempt:
+    result = replayed.result
+    return Attempt(
+        outcome=result.outcome, anomaly=result.anomaly, reason=result.reason, run=result.run
+    )
+
+
+def _size(parts: Parts) -> dict[str, Any]:
+    return {
+        "faults": msgspec.to_builtins(parts.faults),
+        "clients": parts.clients,
+        "operations": len(parts.requests),
+        "time_limit_s": round(parts.load_s, 1),
+    }
+
+
+def read_parts(run: Path, result: RunResult, standing: Collection[str] = ()) -> Parts:
+    """Read what a failed run in virtual time consisted of."""
+    history, changes = load(RunDirectory(run).history), read_changes(run)
+    failure = locate_failure(run, history, result.as_json())
+    requests = sorted(read_requests(run), key=lambda each: each.end_s)
+    began = first_response(history.operations, changes)
+    faults = _injected(RunDirectory(run).read_plan() or (), result, standing)
+    calls = sorted(each.call_time for each in failure.operations)
+    keys = [key for each in failure.operations for key in _keys(each)]
+
+    def names_of(operations: Collection[Operation]) -> frozenset[Hashable]:
+        times = {each.return_time for each in operations}
+        return frozenset(each.name for each in requests if each.response_time in times)
+
+    evidence = names_of(failure.operations)
+    # Without its successful requests, a healthy system would seem to be unavailable.
+    if result.anomaly in {"unavailable", "no progress"}:
+        starts = [each.start_s for each in faults if result.anomaly == "no progress"]
+        evidence = frozenset(r.name for r in requests if r.end_s >= min(starts, default=0))
+    return Parts(
+        changes=changes,
+        faults=faults,
+        requests=requests,
+        load_s=changes.load_s or RunDirectory(run).read_options().time_limit_s,
+        began=began,
+        failed_at_s=None if failure.time is None else (failure.time - began) / NS_PER_S,
+        cause_after_s=(calls[-2] - began) / NS_PER_S if len(calls) > 1 else inf,
+        evidence=evidence,
+        related=names_of([o for o in history.operations if any(k in keys for k in _keys(o))]),
+    )
+
+
+def first_response(operations: Collection[Operation], changes: Changes) -> int:
+    """Return the time from which the faults and the end of the load count."""
+    times = [each.return_time for each in operations if each.outcome is Outcome.OK]
+    times += [each.response_time for each in changes.removed if each.outcome in {"read", "wrote"}]
+    return int(min(filter(None, times), default=0))
+
+
+def _keys(operation: Operation) -> list[Any]:
+    if operation.f == "txn":
+        return list(Request(operation.f, value=operation.value or ()).keys)
+    return [operation.key]
+
+
+def _injected(plan: Plan, result: RunResult, standing: Collection[str]) -> Plan:
+    """Return the faults that took place, so that each keeps its time without the others."""
+    times = {(each.kind, each.planned_s): each for each in result.fault_times}
+    kinds = {each.planned_s: each.kind for each in result.fault_times}
+    faults = [fault for fault in plan if fault.kind in standing]
+    for fault in plan:
+        # The schedule may have replaced the kind.
+        kind = fault.kind if (fault.kind, fault.start_s) in times else kinds.get(fault.start_s, "")
+        if fault.kind not in standing and (actual := times.pop((kind, fault.start_s), None)):
+            start_s = actual.start_s if actual.start_s > fault.start_s + _LATE_S else fault.start_s
+            faults.append(replace(fault, start_s=start_s, awaits_failover=False))
+    return tuple(faults)

@@ -1,0 +1,153 @@
+"""The parts of a failing run in virtual time, and the order in which to try removing them."""
+
+from collections.abc import Collection, Hashable, Iterator, Sequence
+from dataclasses import dataclass
+from math import ceil, inf
+from typing import Final
+
+from msgspec.structs import replace
+
+from gong.harness.faults.plan import Plan, PlannedFault
+from gong.harness.run.changes import Branch, Changes, Sent
+from gong.history.analysis import NS_PER_S
+
+_STEP_S: Final = 0.1
+"""The load ends at a multiple of this time."""
+
+
+@dataclass(frozen=True, slots=True)
+class Removal:
+    """What a candidate lacks."""
+
+    parts: frozenset[Hashable] = frozenset()
+    """The names of requests and faults."""
+    end_s: float = inf
+    """The time at which the load ends."""
+
+    def includes(self, other: "Removal") -> bool:
+        """Return whether this removes everything that `other` does."""
+        return other.parts <= self.parts and self.end_s <= other.end_s
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Parts:
+    """What a failing run consisted of. Seconds count from its first response."""
+
+    changes: Changes
+    faults: Plan
+    """The faults that were injected, at their actual times."""
+    requests: Sequence[Sent]
+    load_s: float
+    began: int = 0
+    """The time of the first response, on the clock of the history."""
+    failed_at_s: float | None = None
+    cause_after_s: float = inf
+    """When the last operation of the counterexample but one began."""
+    evidence: frozenset[Hashable] = frozenset()
+    """The names of the requests that are never removed, such as those of the counterexample."""
+    related: frozenset[Hashable] = frozenset()
+    """The names of the requests that use a key of the counterexample."""
+
+    @property
+    def clients(self) -> int:
+        """The number of clients that have sent a request."""
+        return len({each.client for each in self.requests})
+
+    @property
+    def size(self) -> tuple[int, int, float]:
+        """Of two failing runs, the one with the lesser size is preferred."""
+        return len(self.faults), len(self.requests), self.load_s
+
+    def remainder(self, removal: Removal) -> Removal:
+        """Return the part of a removal that this run still has."""
+        names = {*(each.name for each in self.requests), *map(_name, self.faults)}
+        names |= {_recovery(each) for each in self.faults if len(each.crashes or ()) > 1}
+        return Removal(removal.parts & names, removal.end_s if self._is_early(removal) else inf)
+
+    def _is_early(self, removal: Removal) -> bool:
+        return removal.end_s < self.load_s - _STEP_S / 2
+
+    def removals(self) -> Iterator[Removal]:
+        """Yield what to try, first what is likely to work and makes the later tries cheaper."""
+        for removal in map(self.remainder, self._proposals()):
+            if removal != Removal():
+                yield removal
+
+    def _proposals(self) -> Iterator[Removal]:
+        requests = [each for each in self.requests if each.name not in self.evidence]
+        names = [each.name for each in requests]
+        faults = [_name(each) for each in self.faults]
+        if self.failed_at_s is not None:
+            yield _ending(self.failed_at_s)
+        yield Removal(frozenset(names))
+        yield Removal(frozenset(names) - self.related)
+        # A lost write may be noticed much later, but the first fault after it is the usual cause.
+        cause = [_name(each) for each in self.faults if each.end_s >= self.cause_after_s][:1]
+        yield Removal(frozenset(faults) - frozenset(cause or faults[-1:]))
+        yield Removal(frozenset(faults))
+        yield Removal(frozenset(map(_recovery, self.faults)))
+        yield from _halves(faults)
+        if self.failed_at_s is None or self.failed_at_s > self.load_s:
+            last_s = max((each.end_s for each in self.requests), default=0)
+            yield _ending(max([last_s, *(each.start_s for each in self.faults)]))
+            yield _ending(max([last_s, *(each.end_s for each in self.faults)]))
+            if self.load_s > 1:
+                yield from (_ending(self.load_s * share) for share in (1 / 2, 3 / 4, 7 / 8))
+        yield Removal(frozenset(each.name for each in requests if each.outcome != "wrote"))
+        for client in sorted({each.client for each in requests}, reverse=True):
+            yield Removal(frozenset(name for name in names if name[0] == client))
+        yield from _halves(names)
+
+    def without(self, removal: Removal, seed: int | None = None) -> Changes:
+        """Return the changes of a candidate.
+
+        With a `seed`, the candidate has another schedule from its first removed part on.
+        """
+        changes, names = self.changes, removal.parts
+        if removal.end_s < inf:
+            changes = replace(changes, load_s=removal.end_s)
+        if not names:
+            return changes
+        removed = tuple(each for each in self.requests if each.name in names)
+        kept = tuple(each for each in self.requests if each.name not in names)
+        changes = replace(changes, kept=kept, removed=changes.removed + removed)
+        times = [each.response_time or self.began for each in removed]
+        if hit := [each for each in self.faults if {_name(each), _recovery(each)} & names]:
+            changes = replace(changes, faults=tuple(_remaining(self.faults, names)))
+            times.append(self.began + round(hit[0].start_s * NS_PER_S))
+        if seed is None:
+            return changes
+        branch = Branch(at=min(times), seed=seed, is_only_schedule=True)
+        return replace(changes, branches=(*changes.branches, branch))
+
+
+def _name(fault: PlannedFault) -> Hashable:
+    return fault.kind, fault.seed
+
+
+def _recovery(fault: PlannedFault) -> Hashable:
+    """Return the name of the crashes that a fault causes while a node recovers from its first."""
+    return fault.kind, fault.seed, "recovery"
+
+
+def _remaining(faults: Plan, names: Collection[Hashable]) -> Iterator[PlannedFault]:
+    for fault in faults:
+        if _name(fault) not in names:
+            is_cut = fault.crashes and _recovery(fault) in names
+            yield replace(fault, crashes=(fault.crashes or ())[:1]) if is_cut else fault
+
+
+def _ending(after_s: float) -> Removal:
+    return Removal(end_s=round(ceil((after_s + 0.001) / _STEP_S) * _STEP_S, 3))
+
+
+def _halves(names: Sequence[Hashable]) -> Iterator[Removal]:
+    """Remove each half, then each quarter, and so on, as delta debugging does.
+
+    Later parts come first, because the run before the first removed part stays exactly the same.
+    """
+    size = ceil(len(names) / 2)
+    while size:
+        for end in range(len(names), 0, -size):
+            yield Removal(frozenset(names[max(end - size, 0) : end]))
+        size = ceil(size / 2) if size > 1 else 0

@@ -1,0 +1,103 @@
+"""Replay a run in virtual time with changes, and compare the replay with it."""
+
+import shutil
+import tempfile
+from collections.abc import Awaitable, Callable, Iterable
+from dataclasses import dataclass
+from itertools import takewhile
+from math import inf
+from pathlib import Path
+from typing import Final, TypeVar
+
+import msgspec
+import trio
+
+from gong.harness.errors import InputError
+from gong.harness.run.changes import CHANGES, Changes
+from gong.harness.run.directory import RunDirectory
+from gong.harness.run.result import RunResult
+from gong.harness.suite.child import run_in_child
+from gong.harness.virtual.supervisor import START, read_report
+from gong.node.runtime.nursery import bare_errors
+
+_T = TypeVar("_T")
+_R = TypeVar("_R")
+
+_NEEDED: Final = ("run.json", "plan.json", "virtual-time/inputs.json", "virtual-time/trace")
+
+
+@dataclass(frozen=True, slots=True)
+class Replay:
+    """A finished replay."""
+
+    result: RunResult
+    path: Path | None
+    """Its directory, or None if it broke before it had one."""
+
+    def discard(self) -> None:
+        """Remove the directory."""
+        if self.path is not None:
+            shutil.rmtree(self.path)
+
+
+def require_virtual_time(run: Path, command: str) -> None:
+    """Raise InputError unless the run can be repeated exactly."""
+    if not RunDirectory(run).read_options().virtual_time:
+        raise InputError(
+            f"{run}: this run was in real time, so it cannot be repeated exactly; `gong {command}` "
+            "expects a run that was made with --virtual-time"
+        )
+    for name in _NEEDED:
+        if not (run / name).is_file():
+            raise InputError(f"{run / name} is missing; expected a run directory as gong writes it")
+
+
+async def replay(run: Path, changes: Changes | None, out: Path) -> Replay:
+    """Replay a run under `out`. `changes` replace those that it has."""
+    with tempfile.TemporaryDirectory(prefix="gong-replay-") as scratch:
+        if changes is not None:
+            (Path(scratch) / CHANGES).parent.mkdir()
+            (Path(scratch) / CHANGES).write_bytes(msgspec.json.encode(changes))
+            for name in _NEEDED:
+                shutil.copyfile(run / name, Path(scratch, name))
+        result = await run_in_child([f"--replay={run if changes is None else scratch}"], out)
+    await trio.Path(out / "latest").unlink(missing_ok=True)
+    return Replay(result, None if result.run is None else Path(result.run))
+
+
+async def all_at_once(perform: Callable[[_T], Awaitable[_R]], items: Iterable[_T]) -> list[_R]:
+    """Apply a function to all items concurrently, and return the results in their order."""
+    results: dict[int, _R] = {}
+
+    async def store(index: int, item: _T) -> None:
+        results[index] = await perform(item)
+
+    with bare_errors(InputError):
+        async with trio.open_nursery() as nursery:
+            for index, item in enumerate(items):
+                nursery.start_soon(store, index, item)
+    return [results[index] for index in sorted(results)]
+
+
+def same_schedule_until(replayed: Path) -> float:
+    """Return the time up to which a replay had the steps of its run, and sent the same bytes."""
+    report = read_report(replayed / "virtual-time" / "report.json")
+    if report is None:
+        return -inf
+    return START + (report.difference or report).elapsed_ns
+
+
+def has_same_prefix(run: Path, replayed: Path, moment: int) -> bool:
+    """Return whether the schedule and the history of a replay equal the run's up to a moment."""
+    histories = [_events_before(each, moment) for each in (run, replayed)]
+    return same_schedule_until(replayed) >= moment and histories[0] == histories[1]
+
+
+class _Timed(msgspec.Struct):
+    time: int = 0
+
+
+def _events_before(run: Path, moment: int) -> list[bytes]:
+    decode = msgspec.json.Decoder(_Timed).decode
+    with RunDirectory(run).history.open("rb") as file:
+        return list(takewhile(lambda line: decode(line).time < moment, file))

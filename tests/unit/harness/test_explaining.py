@@ -1,0 +1,201 @@
+"""Exact shrinking, branching and the story of a failure, with fake runs."""
+
+import json
+from random import Random
+
+import msgspec
+import pytest
+import trio
+
+from gong.harness.faults.plan import PlannedFault
+from gong.harness.report.explained import Branching
+from gong.harness.report.failure import locate_failure
+from gong.harness.report.story import story_of
+from gong.harness.run.changes import CHANGES, Changes, Sent, filtering_requests, read_requests
+from gong.harness.run.directory import RunDirectory
+from gong.harness.run.observations import Progress
+from gong.harness.run.options import RunOptions
+from gong.harness.run.result import RunResult
+from gong.harness.shrink.branching import Bisection
+from gong.harness.shrink.exact import read_parts
+from gong.harness.shrink.exact_search import ExactSearch
+from gong.harness.shrink.removals import Parts
+from gong.harness.shrink.search import Attempt
+from gong.harness.workloads import Played, Request, play, time_limit
+from gong.history import Ok, Recorder, load
+from tests.support.command_line import caller
+
+MS = 10**6
+GIVEN = Parts(
+    changes=Changes(),
+    faults=tuple(
+        PlannedFault(kind="kill", start_s=1.0 + n, length_s=0.5, seed=n) for n in range(8)
+    ),
+    requests=[Sent(n % 4, n // 4, n / 4, "wrote", 1 + n * 250 * MS) for n in range(40)],
+    load_s=10.0,
+)
+NEEDED = {(1, 1), (2, 5)}
+
+
+async def shrunk(fails, *, schedules=3, jobs=2):
+    async def perform(changes):
+        await trio.sleep(1)
+        end_s = changes.load_s or GIVEN.load_s
+        faults = GIVEN.faults if changes.faults is None else changes.faults
+        requests = GIVEN.requests if changes.kept is None else changes.kept
+        parts = Parts(
+            changes=changes,
+            faults=tuple(each for each in faults if each.start_s < end_s),
+            requests=[each for each in requests if each.end_s < end_s],
+            load_s=end_s,
+        )
+        return Attempt(outcome="failed"), parts if fails(parts) else None
+
+    search = ExactSearch(
+        perform=perform,
+        best=GIVEN,
+        failure=Attempt(outcome="failed"),
+        schedules_max=schedules,
+        jobs=jobs,
+    )
+    await search.run(1e6)
+    assert search.stopped_by is None
+    return search.best
+
+
+def has_the_cause(parts):
+    return {1, 3} <= {f.seed for f in parts.faults} and {r.name for r in parts.requests} >= NEEDED
+
+
+@pytest.mark.parametrize("jobs", [1, 5])
+async def test_only_the_needed_faults_requests_and_clients_remain(autojump_clock, jobs):
+    best = await shrunk(has_the_cause, jobs=jobs)
+    assert [each.seed for each in best.faults] == [1, 3]
+    assert {each.name for each in best.requests} == NEEDED
+    assert (best.clients, best.load_s) == (2, 5.6)
+    assert not best.changes.branches
+
+
+async def test_another_schedule_brings_back_a_failure_that_a_removal_has_hidden(autojump_clock):
+    def fails(parts):
+        return has_the_cause(parts) and bool(parts.changes.branches)
+
+    assert await shrunk(fails, schedules=1) == GIVEN
+    best = await shrunk(fails, schedules=2)
+    assert {each.name for each in best.requests} == NEEDED
+    assert all(each.is_only_schedule for each in best.changes.branches)
+
+
+async def test_the_kept_requests_keep_their_times(autojump_clock, tmp_path):
+    (tmp_path / CHANGES).parent.mkdir()
+
+    async def sent(latency_s):
+        began, calls, played, stop = trio.current_time(), [], Played(), trio.Event()
+        keys, progress = iter(range(100)), Progress()
+
+        async def worker(request):
+            calls.append((request.key, round(trio.current_time() - began, 3)))
+            await trio.sleep(latency_s)
+            return Ok()
+
+        with filtering_requests(
+            tmp_path, [worker], played=played, progress=progress, stop=stop
+        ) as workers:
+            writes = time_limit(lambda _: Request("write", next(keys), 1), 4.5)
+            await play(writes, workers, random=Random(0), stop=stop, played=played)
+        return calls, list(played.keys), progress.writes
+
+    assert await sent(1) == ([(n, n) for n in range(5)], [0, 1, 2, 3, 4], 0)
+    requests = tuple(read_requests(tmp_path))
+    changes = Changes(kept=requests[1::2], removed=requests[::2])
+    (tmp_path / CHANGES).write_bytes(msgspec.json.encode(changes))
+    assert await sent(0.1) == ([(1, 1), (3, 3)], [1, 3], 3)
+
+
+@pytest.mark.parametrize(("kind", "count"), [("stuck", 0), ("no progress", 2), ("unavailable", 3)])
+def test_requests_that_show_progress_are_not_removed(tmp_path, kind, count):
+    run = RunDirectory.create(RunOptions(out=tmp_path))
+    run.history.write_text("")
+    run.write_plan(GIVEN.faults[:1])
+    (run.path / CHANGES).parent.mkdir()
+    requests = [Sent(0, n, 0.5 + n, "wrote") for n in range(3)]
+    (run.path / "virtual-time/requests.json").write_bytes(msgspec.json.encode(requests))
+    times = [{"kind": "kill", "planned_s": 1.0, "start_s": 1.25, "end_s": 9}]
+    result = RunResult.of({"outcome": "failed", "reason": f"{kind}: …", "fault_times": times})
+    parts = read_parts(run.path, result)
+    assert len(parts.evidence) == count
+    assert [each.start_s for each in parts.faults] == [1.25]
+
+
+async def bisected(share_at):
+    async def branch(at_s, seed):
+        await trio.sleep(1)
+        share = share_at(at_s)
+        if share is None:
+            return "diverged"
+        return "failed" if seed % 4 < 4 * share else "did not fail"
+
+    found = Branching(anomaly="stale read", end_s=60.0)
+    await Bisection(branch=branch, found=found, branches=12, resolution_s=0.6, jobs=2).run(1e6)
+    return found
+
+
+async def test_bisection_finds_both_jumps_with_few_branches(autojump_clock):
+    found = await bisected(lambda at_s: 0 if at_s < 13 else 0.75 if at_s < 41 else 1)
+    (_, low, high), (_, before, after) = found.windows()
+    assert high.at_s - 2.4 <= low.at_s < 13 <= high.at_s
+    assert after.at_s - 0.6 <= before.at_s < 41 <= after.at_s
+    assert (
+        "inevitable between 40.781 s and 41.250 s: it occurred in 9 of 12" in found.sentences()[1]
+    )
+    assert sum(each.branches for each in found.moments) < 12 * len(found.moments)
+    assert len(found.moments) <= 12
+
+
+@pytest.mark.parametrize(
+    ("share", "words"),
+    [(1, "inevitable from the start"), (0, "not inevitable at 60.000 s"), (None, "did not repeat")],
+)
+async def test_a_search_without_a_jump_says_so(autojump_clock, share, words):
+    found = await bisected(lambda _: share)
+    assert not found.windows()
+    assert words in " ".join(found.sentences())
+
+
+def test_the_story_has_what_could_influence_the_violation_and_merges_routine(tmp_path):
+    times = iter([0, 5000 * MS, 5010 * MS])
+    with Recorder(tmp_path / "history.jsonl", lambda: next(times)) as recorder:
+        recorder.annotate("nemesis", "note")
+        recorder.ok(recorder.invoke(0, "read", key="x", node="a"), 7)
+    messages = [(100 * n, "b", "a", "beat", {"n": n}, True) for n in range(1, 40)]
+    messages += [(4100, "c", to, "vote", {"term": 2}, to == "b") for to in "ab"]
+    messages += [(4200, "b", "a", "news", {}, True), (4300, "c", "b", "too late", {}, True)]
+    with (tmp_path / "messages.jsonl").open("w") as file:
+        for ms, by, to, kind, body, arrives in messages:
+            entry = {"id": 0, "sent": ms * MS, "arrived": (ms + 1) * MS if arrives else None}
+            entry |= {"by": by, "src": by, "dest": to, "type": kind, "body": body}
+            print(json.dumps(entry), file=file)
+    lines = ["tick 1\n", "tick 2\n", 'got {"type": "news"}\n', "I lead\n", "after the end\n"]
+    (tmp_path / "logs").mkdir()
+    (tmp_path / "logs" / "a.log").write_text("".join(lines))
+    with (tmp_path / "log-times.jsonl").open("w") as file:
+        for count, ms in enumerate((50, 150, 4210, 4220, 6000), start=1):
+            size = len("".join(lines[:count]))
+            print(json.dumps({"log": "a.log", "time": ms * MS, "size": size}), file=file)
+    history = load(tmp_path / "history.jsonl")
+    failure = locate_failure(tmp_path, history, {"counterexample": {"operations": [0]}})
+    assert [(row.source, row.text) for row in story_of(tmp_path, history, failure, origin=0)] == [
+        ("a log", "tick 1 (and 1 more like it)"),
+        ("b → a", "beat n=1 (and 38 more like it)"),
+        ("c → a, b", "(lost to a) vote term=2"),
+        ("b → a", "news"),
+        ("a log", "I lead"),
+        ("process 0 → a", "#0 read x: returned 7"),
+    ]
+
+
+@pytest.mark.parametrize("words", [("explain",), ("inspect", "--at", "1")])
+def test_a_run_in_real_time_is_refused(tmp_path, capsys, words):
+    done = caller(capsys)(*words, RunDirectory.create(RunOptions(out=tmp_path)).path)
+    assert done.code == 254
+    assert "expects a run that was made with --virtual-time" in done.err
