@@ -5,6 +5,7 @@ import re
 import shutil
 import signal
 import socket
+import struct
 import subprocess
 import sys
 import tempfile
@@ -26,6 +27,17 @@ COMPARED = re.findall(
 PTRACE, UNSHARE, PIDFD_GETFD = 101, 272, 438
 NOBODY = 65534
 REFUSED = 125
+START = 1_798_761_600
+STATIC_PROGRAMS = {
+    "C": (
+        ("gcc", "-static", "-o", "now", "now.c"),
+        '#include <stdio.h>\n#include <time.h>\nint main() { printf("%ld", time(0)); }',
+    ),
+    "Go": (
+        ("go", "build", "-o", "now", "now.go"),
+        'package main; import ("fmt"; "time"); func main() { fmt.Print(time.Now().Unix()) }',
+    ),
+}
 
 
 @pytest.fixture(scope="module")
@@ -126,6 +138,19 @@ def test_setting_a_nodes_clock_ends_a_wait_for_a_time_of_day(tools, tmp_path):
     assert clock.read_bytes()[8] == 1, "the file says that the clock was read"
 
 
+@pytest.mark.parametrize("language", STATIC_PROGRAMS)
+def test_a_nodes_clock_reaches_a_static_program(tools, tmp_path, language):
+    build, source = STATIC_PROGRAMS[language]
+    shutil.which(build[0]) or is_missing(f"apt install {build[0]}")
+    (tmp_path / build[-1]).write_text(source)
+    subprocess.run(build, cwd=tmp_path, check=True)
+    assert b"ld-linux" not in (tmp_path / "now").read_bytes()[:4096]
+    (clock := tmp_path / "clock").write_bytes(struct.pack("qq", -3600 * 10**9, 0))
+    words = [*command(tools)[:-1], tmp_path / "now"]
+    true, moved = output(words), output(words, env={**os.environ, "GONG_CLOCK": str(clock)})
+    assert (int(true), int(moved)) == (START, START - 3600)
+
+
 def test_a_comparison_finds_the_first_step_that_differs(tools, tmp_path):
     def difference(text, **files):
         script = ["/bin/sh", "-c", f"sleep 5; echo {text} | cat"]
@@ -146,6 +171,7 @@ def test_a_comparison_finds_the_first_step_that_differs(tools, tmp_path):
         ("unknown_wait", "waits in system call 257"),
         ("deadlock", "waits in pause"),
         ("inheriting_mutex", "waits for a priority-inheriting futex"),
+        ("message_queue", "calls mq_timedreceive, which virtual time lacks"),
     ],
 )
 def test_a_run_that_cannot_go_on_names_the_process_and_the_cause(tools, case, cause):
@@ -168,6 +194,41 @@ def test_a_connection_to_a_program_outside_the_run_is_refused(tools):
         done = run(command(tools, "outside_socket", path))
     assert done.returncode == REFUSED
     assert f"connects to {path}, which is outside the run" in done.stderr
+
+
+def test_a_connection_to_another_machine_is_refused(tools):
+    """The machine is a further address in a network namespace of this test."""
+    shutil.which("ip") or is_missing("apt install iproute2")
+    connect = "import socket; socket.create_connection(('192.0.2.1', 7000))"
+    words = [*map(str, command(tools)[:-1]), sys.executable, "-S", "-c", connect]
+    script = f"""
+import socket, subprocess
+subprocess.run("ip link set lo up && ip address add 192.0.2.1/32 dev lo", shell=True, check=True)
+with socket.create_server(("192.0.2.1", 7000)):
+    raise SystemExit(subprocess.call({words}))
+"""
+    done = run(["unshare", "--map-root-user", "--net", sys.executable, "-S", "-c", script])
+    assert done.returncode == REFUSED, done.stderr
+    assert "connects to 192.0.2.1 port 7000, which is outside the run" in done.stderr
+
+
+def test_a_32_bit_program_is_refused(tools, tmp_path):
+    (tmp_path / "old.s").write_text(".globl _start\n_start: mov $1, %eax\nint $0x80\n")
+    subprocess.run(
+        ["cc", "-m32", "-static", "-nostdlib", "-o", "old", "old.s"], cwd=tmp_path, check=True
+    )
+    try:
+        run([tmp_path / "old"])
+    except OSError:
+        pytest.skip("this kernel does not run 32-bit programs")
+    done = run([*command(tools)[:-1], tmp_path / "old"])
+    assert done.returncode == REFUSED
+    assert "process 2 (old) is not a 64-bit program" in done.stderr
+
+
+def test_another_processor_is_refused(monkeypatch):
+    monkeypatch.setattr("platform.machine", lambda: "aarch64")
+    assert supervisor.why_not.__wrapped__().endswith("x86-64, and this is Linux on aarch64")
 
 
 @pytest.mark.parametrize(

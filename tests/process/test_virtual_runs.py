@@ -1,11 +1,13 @@
 """Whole runs in virtual time: they repeat, they compare themselves, and they say what they cannot do."""
 
 import json
+import os
 import shutil
 import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 from dataclasses import replace
 from pathlib import Path
@@ -28,6 +30,7 @@ from tests.support.needed import is_missing
 pytestmark = pytest.mark.process
 
 ROOT = Path(__file__).parents[2]
+NOBODY = 65534
 
 NODE = """
 import json, os, random, sys, time
@@ -121,7 +124,15 @@ def test_a_node_that_needs_a_program_outside_the_run_is_not_blamed(maelstrom, tm
     assert "outside the run" in result["reason"]
 
 
-def test_ctrl_c_ends_the_run_and_leaves_no_process(tmp_path):
+@pytest.mark.parametrize(
+    ("victim", "number", "reason"),
+    [
+        ("gong", signal.SIGINT, "interrupted by SIGINT"),
+        ("supervisor", signal.SIGKILL, "the supervisor ended unexpectedly in virtual time"),
+        ("gong", signal.SIGKILL, None),
+    ],
+)
+def test_a_signal_ends_the_run_and_leaves_no_process(tmp_path, victim, number, reason):
     (tmp_path / "node.py").write_text(NODE)
     options = ["-w", "unique-ids", "--node-count=1", "--time-limit=1000000", "--virtual-time"]
     words = [sys.executable, "-m", "gong", "maelstrom", "test", *options, "--json"]
@@ -132,14 +143,43 @@ def test_ctrl_c_ends_the_run_and_leaves_no_process(tmp_path):
             while not (log.exists() and log.stat().st_size):
                 assert process.poll() is None
                 time.sleep(0.05)
-            descendants = children_of({process.pid}).keys()
-            process.send_signal(signal.SIGINT)
+            descendants = list(children_of({process.pid}))
+            os.kill(process.pid if victim == "gong" else descendants[1], number)
             printed = process.communicate(timeout=120)[0]
         finally:
             process.kill()
-    assert json.loads(printed)["reason"] == "interrupted by SIGINT"
     assert len(descendants) >= 4
-    assert not descendants & children_of({0}).keys()
+    deadline = time.monotonic() + (0 if reason else 60)  # a killed gong cannot wait for them
+    while children_of({0}).keys() & descendants:
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+    if reason:
+        assert (json.loads(printed)["outcome"], json.loads(printed)["reason"]) == (
+            "undecided",
+            reason,
+        )
+
+
+def test_an_ordinary_user_can_perform_a_run_and_learns_what_disks_need():
+    with tempfile.TemporaryDirectory() as scratch:
+        (home := Path(scratch)).chmod(0o777)
+        (home / "node.py").write_text(NODE)
+        user = {"user": NOBODY, "group": NOBODY, "extra_groups": ()} if os.geteuid() == 0 else {}
+
+        def as_user(*words):
+            return subprocess.run(
+                words, cwd=home, capture_output=True, text=True, check=False, **user
+            )
+
+        if as_user("/bin/sh", "-c", '"$0" -c "import gong"', sys.executable).returncode:
+            pytest.skip("gong is installed where only root can read it")
+        words = (sys.executable, "-m", "gong", "run", "--virtual-time", "--time-limit=2", "--json")
+        node = (f"--system=maelstrom:{sys.executable} {home}/node.py", "--workload=unique-ids")
+        done = as_user(*words, *node, "--replicas=1", "--rate=20")
+        assert json.loads(done.stdout)["outcome"] == "passed", done.stderr
+        if as_user("test", "-c", "/dev/fuse", "-a", "!", "-w", "/dev/fuse").returncode == 0:
+            refused = as_user(*words, "--nemesis=power-cut")
+            assert "disk faults need access to /dev/fuse" in refused.stderr
 
 
 class Redis(gong.System):
@@ -186,6 +226,22 @@ def test_a_power_cut_loses_the_same_writes_in_a_replay(command, tmp_path):
     again = command("run", f"--replay={first['run']}")
     assert first["verdict"] == "not-linearizable"
     assert (again["replay"], again["counterexample"]) == ("identical", first["counterexample"])
+
+
+@pytest.mark.parametrize(
+    ("fault", "sync", "outcome"), [("crash-points", "on", "passed"), ("power-cut", "off", "failed")]
+)
+def test_disk_faults_reach_an_embedded_store(command, tmp_path, fault, sync, outcome):
+    if problem := why_no_disks():
+        is_missing(problem)
+    options = f"--seed=1 --time-limit=4 --rate=40 --nemesis={fault} --setting=sync={sync}"
+    test = ROOT / "examples" / "lmdb_power_cuts.py"
+    first = command(
+        "run", "--virtual-time", test, *options.split(), "--nemesis-interval=1", f"--out={tmp_path}"
+    )
+    assert first["outcome"] == outcome, first["reason"]
+    assert first["faults"][fault] > 0
+    assert command("run", f"--replay={first['run']}")["replay"] == "identical"
 
 
 def read_x(context):

@@ -580,6 +580,8 @@ static void deadlock(void) { pause(); }
 
 static void inheriting_mutex(void) { futex(&(int){1}, FUTEX_LOCK_PI_PRIVATE, 0, NULL, NULL, 0); }
 
+static void message_queue(void) { syscall(SYS_mq_timedreceive, -1, NULL, 0, NULL, NULL); }
+
 static void outside_socket(void) {
   struct sockaddr_un target = {.sun_family = AF_UNIX};
   strncpy(target.sun_path, arguments[0], sizeof target.sun_path - 1);
@@ -609,7 +611,7 @@ static const struct Case kCompared[] = {
     CASE(signal_timers), CASE(timer_descriptors), CASE(futexes), CASE(shared_futexes), CASE(locks), {0}};
 static const struct Case kVirtual[] = {
     CASE(entropy), CASE(one_year), CASE(clock_jump), CASE(busy_loop), CASE(unknown_wait), CASE(deadlock),
-    CASE(inheriting_mutex), CASE(outside_socket), CASE(forbid), {0}};
+    CASE(inheriting_mutex), CASE(message_queue), CASE(outside_socket), CASE(forbid), {0}};
 // clang-format on
 
 int main(int count, char** words) {
