@@ -14,7 +14,6 @@ from collections.abc import Collection, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from itertools import permutations
-from math import inf
 from random import Random
 from typing import Final, Self
 
@@ -97,16 +96,12 @@ class PartitionNewLeaders(Fault):
         self._struck: set[int] = set()
         """The nodes that were struck as leaders, and have not served in the last steps."""
         self._late: LateMessages | None = None
-        limit_s = (
-            inf
-            if not cluster.planned or cluster.planned.wait_s is UNSET
-            else cluster.planned.wait_s
-        )
+        end = cluster.deadline
+        if cluster.planned and cluster.planned.wait_s is not UNSET:
+            end = min(end, trio.current_time() + cluster.planned.wait_s)
         async with trio.open_nursery() as self._restarts:
             with ExitStack() as stack:
-                stack.enter_context(
-                    trio.move_on_at(min(cluster.deadline, trio.current_time() + limit_s))
-                )
+                stack.enter_context(trio.move_on_at(end))
                 stack.enter_context(cluster.steering.taken_over(is_quiet=style.is_quiet))
                 if traffic := traffic_of(cluster.network):
                     self._late = LateMessages(traffic, style.late_share, Random(random.random()))
@@ -130,9 +125,8 @@ class PartitionNewLeaders(Fault):
                 await self._let_receive(node)
             is_last = step == style.steps - 1
             is_long = random.random() < (0.7 if is_last else 0.05)
-            await self._strike(
-                node, event, _LONG_BURST if is_long else random.randint(1, style.burst_max)
-            )
+            writes = _LONG_BURST if is_long else random.randint(1, style.burst_max)
+            await self._strike(node, event, writes)
             self._struck.add(node)
             node, event = await self._next_node(only_leaders=style.only_leaders or is_last)
         for _ in self._cluster.nodes[1:] if has_leaders else ():

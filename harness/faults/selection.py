@@ -97,6 +97,7 @@ def requested(names: Sequence[str], registry: Mapping[str, Kind]) -> list[str]:
         for name, kind in registry.items()
         if kind.in_all or (SWARM in names and Placement.EVERY_SWARM in kind.placement)
         if name not in excluded and kind.variant_of not in excluded
+        if not (Placement.AT_ROLE_CHANGES in kind.placement and "partition" in excluded)
     ]
     return list(dict.fromkeys([*named, *rest]))
 

@@ -73,8 +73,8 @@ class Placement(Enum):
     ALONE = auto()
     """No background fault overlaps it."""
     AT_ROLE_CHANGES = auto()
-    """It goes on for several elections. `all` limits its time, and a varied run adds it to the kind
-    of which it is a variant."""
+    """It goes on for several elections. `all` limits its time, and `-partition` leaves it out.
+    Unless it kills nodes, a varied run adds it to the kind of which it is a variant."""
     BEFORE_FAILOVER = auto()
     """It is a background fault that is in place when most failovers begin."""
     LONG_BEFORE = auto()

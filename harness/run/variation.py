@@ -7,7 +7,7 @@ proxies or for gong's file system only if its own faults need them.
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from random import Random
 from typing import Any, Final
 
@@ -59,9 +59,17 @@ _OTHERS: Final = _Focus(
     weight=1,
     has=lambda kind: not (_ELECTIONS.has(kind) or _STORAGE.has(kind)),
     kinds_max=4,
-    rate=(15, 50),
+    rate=(10, 40),
     length_s=(15, 30),
 )
+_PROGRESS: Final = _Focus(
+    weight=1,
+    has=lambda kind: kind.role is Role.NODE and kind.is_confined and _OTHERS.has(kind),
+    kinds_max=2,
+    rate=(40, 80),
+    length_s=(25, 30),
+)
+"""It lets a node fall far behind, and leaves the time to confirm a stall."""
 _RECOMMENDED_SHARE: Final = 0.25
 """The share of runs that inject the faults which the adapter recommends, if it does."""
 _FRUITFUL: Final = frozenset({Placement.EVERY_ROUND, Placement.AT_ROLE_CHANGES})
@@ -119,7 +127,8 @@ def _draw_faults(
             kind
             for kind in registry.values()
             if Placement.AT_ROLE_CHANGES in kind.placement and kind not in named
-            if kind.variant_of in options.named_faults
+            # A system that survives `kill` need not survive the kill of a majority.
+            if kind.variant_of in options.named_faults and Need.KILL not in kind.needs
         ]
         kinds = available_kinds(aimed, options, system, network)
         if kinds or (named and all(map(_ELECTIONS.has, named))):
@@ -128,8 +137,11 @@ def _draw_faults(
     exclusions = [name for name in options.nemesis if name.startswith("-")]
     pool = [registry[name] for name in requested([SWARM, *exclusions], registry)]
     pool = [kind for kind in pool if kind not in named]
-    foci = (_ELECTIONS, replace(_STORAGE, weight=3) if options.replicas == 1 else _STORAGE, _OTHERS)
-    for focus in sorted(foci, key=lambda each: random.expovariate(each.weight)):
+    foci = [_ELECTIONS, _STORAGE, _OTHERS]
+    if options.progress_within_s and options.replicas > 2:
+        foci.append(_PROGRESS)
+    (first,) = random.choices(foci, [each.weight for each in foci])
+    for focus in dict.fromkeys([first, *foci]):
         # Finding out whether this machine has a file system or clocks for gong takes time.
         if kinds := available_kinds([*filter(focus.has, pool)], options, system, network):
             return focus, _some(kinds, focus.kinds_max, random)

@@ -18,13 +18,14 @@ from gong.harness.cluster.network.partitions import apart
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.links import partition_step
 from gong.harness.run.maelstrom.clients import Client
+from gong.harness.run.observations import Progress
 from gong.harness.workloads import Request
 from gong.history import Ok
 
 _BOUND_S: Final = 60.0
 """More than ten elections of a node with a timeout of several seconds."""
 _REPAIR_S: Final = 0.5
-"""The additional time for each request of the load. Some leaders repair one entry per heartbeat."""
+"""The additional time for each entry of the log. Some leaders repair one entry per heartbeat."""
 _BOUND_MAX_S: Final = 600.0
 _PAUSES_S: Final = (0.1, 2.0)
 """The shortest and the longest pause between two writes."""
@@ -34,9 +35,10 @@ _SPARE_KEY: Final = "k1000000000"
 _FAILOVERS: Final = 2
 
 
-def bound_for(requests: int) -> float:
-    """Return the seconds within which a majority must serve, after a load of this many requests."""
-    return min(_BOUND_MAX_S, round(_BOUND_S + _REPAIR_S * requests))
+def bound_for(load: Progress) -> float:
+    """Return the seconds within which a majority must serve after this load."""
+    entries = load.ok + load.unknown if load.ok else 0  # faults start only after a success
+    return min(_BOUND_MAX_S, round(_BOUND_S + _REPAIR_S * entries))
 
 
 class FinalProgress:

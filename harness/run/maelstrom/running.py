@@ -153,7 +153,7 @@ class Running(AdapterRun):
             self._final_control(),
             lambda node: Client(self._shared, node=node, process=next(processes)),
             self._keys[-_FINAL_KEYS_MAX:],
-            context.options.progress_within_s or bound_for(self.played.sent.total()),
+            context.options.progress_within_s or bound_for(context.progress),
         )
         return await progress.require(may_partition=Ability.CUT in context.needs)
 

@@ -92,7 +92,19 @@ def test_only_some_runs_pay_for_the_file_system_or_the_network():
 def test_a_kind_that_is_left_out_is_never_drawn():
     kinds = {kind for run in runs(nemesis="all,-partition") for kind in run.kinds}
     assert kinds
-    assert not [kind for kind in kinds if "partition" in kind]
+    assert not [kind for kind in kinds if "partition" in kind or "new-leaders" in kind]
+
+
+def test_a_named_partition_is_also_aimed_but_a_named_kill_spares_the_majority():
+    assert values(runs(nemesis="partition,kill"), "drawn_faults") == {("partition-new-leaders",)}
+
+
+def test_a_promise_of_progress_gets_runs_in_which_a_node_falls_far_behind():
+    def has_long_absences(prepared):
+        return any(o.rate >= 40 and o.time_limit_s > 25 for o in (r.options for r in prepared))
+
+    assert has_long_absences(runs(progress_within_s=10.0))
+    assert not has_long_absences(runs())
 
 
 def test_the_recommended_faults_get_some_runs_and_the_recommended_keys_all():
