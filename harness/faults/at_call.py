@@ -13,10 +13,18 @@ import trio
 from gong.harness.cluster.network.calls import Call, Request, Side, Stop
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.network.proxies import Proxies
+from gong.harness.cluster.roles import layout_of, stated_settle_s
 from gong.harness.faults.call_coverage import is_minor, point_of
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Kind, Need, Needs, Placement
-from gong.harness.faults.plan import ACTIONS, REPLAY_WAIT_S, WAIT_S, Action, CallFault
+from gong.harness.faults.plan import (
+    ACTIONS,
+    CALL_FAULT_MAX_S,
+    REPLAY_WAIT_S,
+    WAIT_S,
+    Action,
+    CallFault,
+)
 from gong.harness.faults.point_coverage import DELAY_MAX_S
 from gong.harness.virtual.supervisor import is_supervised
 
@@ -30,9 +38,12 @@ _OVERTAKE_S: Final = 4.0
 """How much longer a request is held, if no other has passed it yet."""
 _PAUSE_S: Final = (1.5, 3.0, 6.0, 12.0, 35.0, 70.0, 130.0, 310.0)
 """Each of these outlasts a common length of a lease."""
-_LAST_PAUSE_S: Final = (35.0, 35.0, 35.0, 70.0, 70.0, 130.0, 310.0)
-"""A pause in the last part of a run in virtual time may outlast the time limit."""
-_LAST_PART_S: Final = 30.0
+_LAST_PART_S: Final = 10.0
+"""In this part of a run in virtual time, a long pause takes no time away from other faults."""
+_LAST_PAUSE_S: Final = _PAUSE_S[4:]
+_LEASE_MARGIN: Final = 1.2
+_AFTERMATH_S: Final = 3.0
+"""The clients should still send requests for this long after a fault."""
 _DELIVERY_S: Final = 0.02
 _OF_CALLERS: Final = ("kill-caller", "pause-caller")
 _LEFT_OUT_WITH: Final = {"kill": "kill-caller", "pause": "pause-caller"}
@@ -58,9 +69,10 @@ class AtCall(Fault):
     @classmethod
     def without(cls, kind: str) -> Kind | None:
         """Return a fault that lacks one of the actions, if that or its like is left out."""
-        actions = tuple(each for each in cls.actions if each != _LEFT_OUT_WITH.get(kind, kind))
-        if not actions or actions == cls.actions:
+        left_out = _LEFT_OUT_WITH.get(kind, kind)
+        if left_out not in ACTIONS or cls.name.partition(":")[0] in ACTIONS:
             return None
+        actions = tuple(each for each in cls.actions if each != left_out)
         changed = {"__module__": __name__, "name": cls.name, "actions": actions}
         return type(cls.__name__, (cls,), changed)
 
@@ -122,6 +134,7 @@ class AtCall(Fault):
         """Wait for the first call at which an action is untried, or for the least tried."""
         self._learn()
         coverage, began = self._coverage, trio.current_time()
+        last_pause_s = self._last_pause_s()
         order = self._random.sample(ACTIONS, len(ACTIONS))
         minor = {point_of(a, call) for call in coverage.calls if is_minor(call) for a in ACTIONS}
         delays_s = coverage.delays_s(coverage.seen, minor)
@@ -129,13 +142,17 @@ class AtCall(Fault):
 
         def wants(request: Request, side: Side) -> bool:
             call, possible = request.call, self._actions_on(request.source, request.target)
+            if last_pause_s:
+                possible = [each for each in possible if each == "pause-caller"]
             if not possible:
                 return False
             action = min(
                 possible, key=lambda a: (coverage.tries(point_of(a, call)), order.index(a))
             )
             point, waited_s = point_of(action, call), trio.current_time() - began
-            delay_s = delays_s.get(point, DELAY_MAX_S * bool(coverage.tries(point)))
+            delay_s = delays_s.get(point)
+            if delay_s is None:  # the call is new in this run
+                delay_s = DELAY_MAX_S if coverage.tries(point) or is_minor(call) else 0.0
             if self._calls.seen[call] <= 1:
                 waited_s -= _NEW_S
             chosen[:] = [action]
@@ -144,9 +161,8 @@ class AtCall(Fault):
         wait_s = (self._cluster.planned and self._cluster.planned.wait_s) or WAIT_S
         if stop := await self._wait(wait_s, wants):
             action, call = chosen[0], stop.request.call
-            self._fault = CallFault(
-                action=action, call=str(call), at=stop.side, seconds=self._seconds(action, call)
-            )
+            seconds = last_pause_s or self._seconds(action, call)
+            self._fault = CallFault(action=action, call=str(call), at=stop.side, seconds=seconds)
             self._cluster.store_call(self._fault)
         else:
             applies = any(self._actions_on(*link) for s in self._calls.links.values() for link in s)
@@ -161,21 +177,30 @@ class AtCall(Fault):
         is_before = action == "kill-caller" and self._is_second_try(action, call)
         return "request" if is_before or action == "hold-request" else "response"
 
+    def _last_pause_s(self) -> float | None:
+        """Return the length of the long pause that ends a run in virtual time, if it is due."""
+        if not (is_supervised() and "pause-caller" in self.actions and self._coverage.tried):
+            return None
+        system, left_s = self._cluster.system, self._cluster.deadline - trio.current_time()
+        if layout_of(system) and (lease_s := stated_settle_s(system)):
+            pause_s = min(round(_LEASE_MARGIN * lease_s, 1), CALL_FAULT_MAX_S)
+        else:
+            pause_s = _draw(_LAST_PAUSE_S, self._random)
+        return pause_s if left_s < min(pause_s, _LAST_PART_S) else None
+
     def _seconds(self, action: Action, call: Call) -> float:
         """Choose how long the action lasts. A lost response is a reset and a hang in turn."""
-        left_s = self._cluster.deadline - trio.current_time()
         match action:
-            case "pause-caller" if is_supervised() and left_s < _LAST_PART_S:
-                lengths = self._random.choice([_LAST_PAUSE_S, _fitting(_PAUSE_S, left_s)])
             case "pause-caller":
-                lengths = _fitting(_PAUSE_S, left_s)
+                lengths: Sequence[float] = _PAUSE_S
             case "hold-request":
-                lengths = _fitting(_HOLD_S, left_s)
+                lengths = _HOLD_S
             case "lose-response" if self._is_second_try(action, call):
-                lengths = _fitting(_HANG_S, left_s)
+                lengths = _HANG_S
             case _:
                 return 0.0
-        return self._random.choice(lengths)
+        left_s = self._cluster.deadline - trio.current_time() - _AFTERMATH_S
+        return _draw([each for each in lengths if each <= left_s] or lengths[:1], self._random)
 
     async def _strike(self, stop: Stop) -> None:
         cluster, fault, request = self._cluster, self._fault, stop.request
@@ -226,9 +251,9 @@ class AtCall(Fault):
                 return f"when {sent}, the request was held back for {seconds:g} s"
 
 
-def _fitting(lengths: tuple[float, ...], left_s: float) -> tuple[float, ...]:
-    """Return the lengths that leave most of the remaining time to other faults."""
-    return tuple(each for each in lengths if each <= left_s / 3) or lengths[:1]
+def _draw(lengths: Sequence[float], random: Random) -> float:
+    """Draw a length, and prefer the short ones, which leave more time to other faults."""
+    return random.choices(lengths, [each**-0.5 for each in lengths])[0]
 
 
 class LoseResponse(AtCall):

@@ -14,7 +14,7 @@ from gong.harness.plurals import count_of
 
 _HARMLESS: Final = re.compile(
     r"# |(?:auth|begin|client|connect|deallocate|get|head|hello|hget\w*|exists|info|ping|pong|"
-    r"rollback|select|show|start transaction|user)\b",
+    r"rollback|select|set autocommit|set names|show|start transaction|sub|user)\b",
     re.IGNORECASE,
 )
 """Requests that begin like this usually change nothing. They are only tried later than others."""

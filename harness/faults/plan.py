@@ -13,6 +13,7 @@ WAIT_S: Final = 10.0
 """How long a fault waits for a moment of its own, unless its `wait_s` says otherwise."""
 REPLAY_WAIT_S: Final = 20.0
 """A stored point may take longer to come up, once the faults before it have been removed."""
+CALL_FAULT_MAX_S: Final = 7200.0
 Action: TypeAlias = Literal["lose-response", "kill-caller", "pause-caller", "hold-request"]
 ACTIONS: Final[tuple[Action, ...]] = get_args(Action)
 
@@ -48,7 +49,7 @@ class CallFault(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The two roles and the name of the request."""
     at: Literal["request", "response"]
     """What is held back until the fault is in place."""
-    seconds: Annotated[float, Meta(ge=0, le=3600)] = 0.0
+    seconds: Annotated[float, Meta(ge=0, le=CALL_FAULT_MAX_S)] = 0.0
     """How long the caller is paused, the request is held, or the connection hangs."""
 
     @property

@@ -85,6 +85,13 @@ def test_a_correct_shop_passes_and_its_replay_has_the_calls_that_were_tried(tmp_
     assert "UPSERT #" in (finished.path / "report.html").read_text()
 
 
+def test_a_run_avoids_the_calls_that_its_search_has_tried(tmp_path):
+    others = [f'call: lose-response at worker → store: "{word} #"' for word in ("LOCK", "DONE")]
+    options = {"nemesis": "lose-response:worker", "already_tried": tuple(others), "time_limit_s": 6}
+    tried = run("idempotent", tmp_path, **options).result["tried"]
+    assert tried[0] == 'call: lose-response at worker → store: "UPSERT #"'
+
+
 def test_a_replay_warns_of_a_call_that_did_not_come(tmp_path):
     result = run("idempotent", tmp_path, planned("lose-response", CHARGE), time_limit_s=2).result
     assert result["outcome"] == "undecided"

@@ -37,7 +37,7 @@ _IDENTIFIER: Final = re.compile(
     """,
     re.VERBOSE,
 )
-_REPEATED: Final = re.compile(r"#(?:[-_.:+/]#)+")
+_REPEATED: Final = re.compile(r"#(?:[-_.:+/ ]#)+")
 _WORD: Final = re.compile(r"[A-Za-z][A-Za-z_]+")
 
 
@@ -96,9 +96,9 @@ def _first_words(texts: list[str]) -> str:
     """Join texts until they have two words, and keep the first few of those."""
     joined = ""
     for text in texts:
-        general = _REPEATED.sub("#", _IDENTIFIER.sub("#", _QUOTED.sub("?", text)))
-        if _WORD.search(general):
-            joined = " ".join(f"{joined} {general}".split())
+        general = _IDENTIFIER.sub("#", _QUOTED.sub("?", text))
+        if _WORD.search(general) or (joined and text[0].isalnum()):  # the rest is framing
+            joined = _REPEATED.sub("#", " ".join(f"{joined} {general}".split()))
             if len(_WORD.findall(joined)) > 1:
                 break
     ends = [word.end() for word in _WORD.finditer(joined)]

@@ -1,5 +1,6 @@
 """Requests of real protocols get readable names, and few of them."""
 
+import ssl
 import struct
 from random import Random
 from string import ascii_lowercase
@@ -8,6 +9,7 @@ import pytest
 
 from gong.harness.cluster.network.call_names import Name, Namer
 from gong.harness.cluster.network.calls import CALLS_MAX, Calls
+from gong.harness.faults.call_coverage import CallCoverage
 
 
 def postgres(kind, body):
@@ -52,16 +54,17 @@ UUID = "abcdefab-1234-4bcd-abcd-0123456789ab"
         (lambda x: mysql(b"\3", UPDATE.format(x).encode()), "UPDATE t SET owner = ? WHERE id = #"),
         (lambda x: parse(b"", "SELECT f($1) AS g") + execute(b"", x.encode()), "SELECT f($#) AS g"),
         (lambda x: resp("SET", f"lock:{UUID}", x), "SET lock:#"),
+        (lambda x: resp("DEL", *["k7"] * len(x)), "DEL #"),
         (
             lambda x: f"PUT /orders/{len(x)} HTTP/1.1\r\nX: {x}\r\n\r\n".encode(),
             "PUT /orders/# HTTP/#",
         ),
         (
             lambda x: f"PUB jobs _INBOX.aBcDeFgHiJkLmNoPqRsTuV.{len(x)} 9\r\n{x}\r\n".encode(),
-            "PUB jobs _INBOX.# #",
+            "PUB jobs _INBOX.#",
         ),
     ],
-    ids=["postgres", "mysql", "postgres-extended", "resp", "http", "nats"],
+    ids=["postgres", "mysql", "postgres-extended", "resp", "resp-ids", "http", "nats"],
 )
 def test_neither_data_nor_its_length_changes_a_name(encode, name):
     assert {names(encode("z" * size))[0] for size in range(1, 400)} == {f'"{name}"'}
@@ -92,11 +95,18 @@ def test_requests_without_words_are_named_by_their_position():
     ]
 
 
-def test_nothing_is_read_into_a_connection_that_has_switched_to_tls():
-    found = names(
-        query("STARTTLS now"), b"\x16\x03\x01\x02\x00\x01", b"\x17\x03\x03\0\x09by chance"
-    )
-    assert found[1:] == ["encrypted data"] * 2
+def test_nothing_is_read_into_a_connection_that_has_switched_to_tls_and_a_run_says_so():
+    hello = ssl.MemoryBIO()
+    with pytest.raises(ssl.SSLWantReadError):
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_bio(
+            ssl.MemoryBIO(), hello, server_hostname="db"
+        ).do_handshake()
+    calls, namer, coverage = Calls({1: "api", 2: "db"}.get), Namer(), CallCoverage()
+    for request in query("STARTTLS now"), hello.read(), b"\x17\x03\x03\0\x09by chance":
+        calls.count(1, 2, namer.name(request))
+    assert [*map(str, calls.seen)] == ['api → db: "STARTTLS now"', "api → db: encrypted data"]
+    coverage.learn(calls.seen, {})
+    assert "from api to db are encrypted" in coverage.warnings()[0]
 
 
 def test_random_words_make_few_calls_and_leave_room_for_others():
