@@ -180,7 +180,7 @@ class Effects:
                 f" This happened to {len(names):,} requests: {', '.join(names[:_IDS_SHOWN])}{more}."
             )
         shown = sorted(attempts, key=lambda each: each.outcome is not Outcome.OK)[:_ATTEMPTS_SHOWN]
-        listed = f"listed {name} {times(count)}" if count else f"did not list {name}"
+        listed = f"listed {count_of(count, 'effect') if count else 'no effect'} of {subject}"
         return Violation(
             anomaly=anomaly,
             summary=summary,
