@@ -3,14 +3,14 @@
 An aimed fault is a copy of an ordinary one whose `among` and `links` confine it.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from copy import copy
 from typing import Final
 
 from gong.harness.cluster.network.interface import CLIENTS
 from gong.harness.cluster.roles import CLIENTS_ROLE, Layout, Link
 from gong.harness.errors import InputError
-from gong.harness.faults.fault import Kind, Placement
+from gong.harness.faults.fault import Kind, Need, Placement
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.when import When
 
@@ -64,6 +64,17 @@ def kinds_of_stack(
             registry[when.name.partition("@")[0]] if when.target else _for_stack(when.fault, layout)
         )
     return registry
+
+
+def confined_needs(kinds: Sequence[Kind]) -> dict[object, Collection[int]]:
+    """Return the nodes for each need that only faults have which are aimed at roles."""
+    faults = [kind.fault if isinstance(kind, When) else kind for kind in kinds]
+    confined: dict[object, Collection[int]] = {}
+    for need in Need:
+        targets = [fault.among for fault in faults if need in fault.needs]
+        if targets and all(targets):
+            confined[need] = sorted({node for nodes in targets for node in nodes})
+    return confined
 
 
 def _aimed_in_all(layout: Layout) -> Iterator[str]:

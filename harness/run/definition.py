@@ -103,7 +103,9 @@ def system_name(system: type[System] | System | str) -> str:
         return system
     kind = system if isinstance(system, type) else type(system)
     module = kind.__module__.rpartition(".")[2]
-    if module == "__main__":
+    if kind.__module__.startswith("gong.harness.stack."):
+        module = "gong"
+    elif module == "__main__":
         module = Path(getattr(sys.modules[module], "__file__", module)).stem
     return f"{module}.{kind.__name__}"
 

@@ -22,6 +22,7 @@ from gong.harness.cluster.disk.mount import DiskError
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.errors import StartError, UserCodeError
 from gong.harness.faults import Target
+from gong.harness.faults.aimed import confined_needs
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.progress import ProgressWait
 from gong.harness.faults.schedule import Schedule
@@ -92,6 +93,7 @@ async def run_cluster(
                 test=run.test,
                 options=options,
                 needs={need for fault in run.plan for need in run.kinds[fault.kind].needs},
+                confined=confined_needs([run.kinds[fault.kind] for fault in run.plan]),
                 directory=directory,
                 recorder=recorder,
                 random=Random(options.seed),

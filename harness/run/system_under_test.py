@@ -7,7 +7,7 @@ whose methods are the phases of the run.
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from random import Random
 from typing import Any, ClassVar, Protocol
 
@@ -34,6 +34,8 @@ class RunContext:
     options: RunOptions
     needs: Collection[object]
     """What the faults of the run require of the system and the machine."""
+    confined: Mapping[object, Collection[int]] = field(default_factory=dict)
+    """The nodes that have to meet a need, if all faults with that need are aimed at roles."""
     directory: RunDirectory
     recorder: Recorder
     random: Random

@@ -50,7 +50,8 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
     with_clock = range(1, options.replicas + 1) if Need.CLOCK in context.needs else ()
     with_disk = system.node_names(options) if Need.DISK in context.needs else ()
     places = {node: run / "data" / name for node, name in enumerate(with_disk, start=1)}
-    with open_clocks(run / "clocks", with_clock) as clocks:
+    places = {node: places[node] for node in context.confined.get(Need.DISK, places)}
+    with open_clocks(run / "clocks", [*context.confined.get(Need.CLOCK, with_clock)]) as clocks:
         model, observed = options.disk_model, context.observed
         async with (
             collecting_assertions(run),

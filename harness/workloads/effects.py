@@ -32,7 +32,7 @@ class Violation:
     anomaly: str
     summary: str
     lines: Sequence[Line]
-    """The operations, of which the last reveals the violation."""
+    """The operations. A report opens at the last, so that is the request and not the final read."""
     reason: str
     count: int
     is_permanent: bool
@@ -185,8 +185,8 @@ class Effects:
             anomaly=anomaly,
             summary=summary,
             lines=[
-                *((each, f"{subject} {_ending(each)}") for each in shown),
                 (read, f"{self.effects} {listed}"),
+                *((each, f"{subject} {_ending(each)}") for each in reversed(shown)),
             ],
             reason=reason,
             count=len(names),

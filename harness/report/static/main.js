@@ -290,6 +290,14 @@ document.addEventListener("keydown", (event) => {
   COMMANDS[command]();
 });
 
+/** Show only the load at first, if the final reads came after a wait that would dwarf it. */
+function skipLongWait() {
+  const WAIT_MIN = 30e9; // nanoseconds
+  let load = 0;
+  for (const call of operations.call) if (call < EXTENT.to - WAIT_MIN) load = Math.max(load, call);
+  if (hasClock && load > 0 && load < EXTENT.to / 3) view.set(0, load * 1.1);
+}
+
 /** Handle links into the report: `#op=17` selects an operation, and `#counterexample` shows it. */
 function followAddress() {
   const operation = /^#op=(\d+)$/.exec(location.hash);
@@ -326,6 +334,7 @@ function start() {
   element("charts").hidden = !hasClock || !operations.count;
   const violation = document.querySelector("#logs tr.culprit");
   if (violation) element("logs").scrollTop = violation.offsetTop - element("logs").clientHeight * 0.7;
+  skipLongWait();
   followAddress();
   draw();
   page.dataset.renderMs = (performance.now() - started).toFixed(1);

@@ -21,6 +21,7 @@ from gong.harness.run.options import RunOptions
 from gong.harness.user_code import compared_strings, with_place
 from gong.harness.workloads import Workload
 from gong.harness.workloads.custom import model_of
+from gong.harness.workloads.effects import Effects
 from gong.harness.workloads.workload import Invariant
 from gong.history import History, Outcome
 
@@ -77,7 +78,8 @@ def check_run(
     if isinstance(verdict, NotLinearizable | Invalid) and verdict.counterexample.operations:
         name = history.operations[verdict.counterexample.operation].f
         is_silent = all(o.output is None for o in history.operations if o.f == name)
-        if is_silent and name not in UPDATES and observed.client is not None:
+        counted = [each.request for each in invariants if isinstance(each, Effects)]
+        if is_silent and name not in (*UPDATES, *counted) and observed.client is not None:
             observed.notes.append(
                 f"Every {name} returned None. If it should have a result, check that the client's "
                 "method returns it."
