@@ -24,7 +24,7 @@ _SHORT_S: Final = (0.5, 6.0)
 _GAP_S: Final = (0.5, 2.0)
 _MOMENT_S: Final = 0.1
 _LONG_SHARE: Final = 0.25
-_LONG_MAX: Final = 0.45
+_LONG_MAX: Final = 0.6
 """The largest share of a run that one fault takes."""
 _FREQUENT_TURNS: Final = 3
 """The faults at calls get this many turns for each other fault, because there are many calls."""
@@ -73,7 +73,7 @@ def _episodes(
     at, paid_off = _FIRST_S if interval_s is None else interval_s / 2, 0.0
     for number, kind in enumerate(turns):
         length_s = _length(kind, random, interval_s)
-        # Long faults take at most half of the time, and never that of a kind that was named.
+        # Short faults follow a long one for as long again, and each named kind comes up first.
         may_be_long = interval_s is None and at >= paid_off and _stalls(kind)
         is_early = number < len(settings.named) - 1
         if (

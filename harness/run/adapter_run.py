@@ -70,6 +70,8 @@ class AdapterRun(Loading):
         self._processes = processes or range(concurrency_of(context.options))
         self._clients: list[Client] = []
         self._regulars: list[Client] = []
+        self._early_error = ""
+        """How the final reads of a stack failed before the load, if they did."""
         self._served = set() if served is None else served
         """The nodes whose clients had a request served before the first fault."""
         context.observed.log_patterns = self._system.log_patterns
@@ -91,7 +93,27 @@ class AdapterRun(Loading):
         problem = await self.fit(custom or options.workload, keys=options.keys)
         if problem is None and len(keys := self._write_once_keys(self.workload)) > 1:
             await self._limit_values(keys[-1])
+        if problem is None and layout_of(self._system) and custom and custom.invariants:
+            return await self._try_final_reads()
         return problem
+
+    async def _try_final_reads(self) -> str | None:
+        """Perform the final reads once before the load, unrecorded. Describe a bug in them.
+
+        Another error may only mean that there is no data yet, so it is kept for later.
+        """
+        client = self._client(0).with_recorder(Recorder(None, keep_events=True))
+
+        async def perform(request: Request) -> Response:
+            if not isinstance(response := await client.perform(request), Ok):
+                self._early_error = f"the final read {request.f} failed with {response.error}"
+                trying.cancel()
+            return response
+
+        async with closing_all([client]):
+            with trio.move_on_after(HEAL_TIMEOUT_S) as trying:
+                await play(self.workload.final(()), [perform], random=Random(0))
+        return f"the client has a bug: {client.defects[0]}" if client.defects else None
 
     async def _limit_values(self, spare_key: str) -> None:
         """Restrict the write-once keys to what the adapter can store. A declared limit is trusted."""
@@ -251,6 +273,8 @@ class AdapterRun(Loading):
             has_changed = results and results_of(self._context.recorder.events[recorded:]) - results
             if has_changed and observed.quiet and observed.quiet.ending == "quiet":
                 observed.quiet = replace(observed.quiet, ending="changing")
+            if problem and self._early_error:
+                observed.add_problems([f"even before any fault, {self._early_error}"])
             return problem and f"{problem} after the cluster was healed"
         return self._node_down()
 

@@ -104,6 +104,29 @@ def test_a_stack_that_cannot_start_is_undecided(run, changes, message):
     assert message in finished.result["reason"]
 
 
+class Misspelt(Shop):
+    def charges(self):
+        return self.queue.command("LRANG", "charges", 0, -1)
+
+
+class Buggy(Shop):
+    def charges(self):
+        return self.qeue.command("LRANGE", "charges", 0, -1)
+
+
+@pytest.mark.parametrize(
+    ("client", "message"),
+    [
+        (Misspelt, "even before any fault, the final read charges failed with Declined: ERR"),
+        (Buggy, "no attribute 'qeue'; the roles that have a port are queue, api"),
+    ],
+)
+def test_a_mistake_in_the_final_read_is_not_blamed_on_the_application(run, client, message):
+    finished = run(shop(client=client), [], time_limit_s=1)
+    assert finished.outcome == "undecided"
+    assert message in finished.result["reason"]
+
+
 class Tables(gong.StackClient):
     def order(self, number):
         self.db.query(f"INSERT INTO charges VALUES ({number:d})")

@@ -5,6 +5,9 @@ import re
 import pytest
 
 import gong
+from gong.harness.faults.aimed import aimed, confined_needs
+from gong.harness.faults.fault import Need
+from gong.harness.run.fault_selection import registry_for
 from gong.harness.run.preparation import prepare
 
 STACK = gong.Stack(
@@ -96,3 +99,10 @@ def test_only_a_stack_has_roles_and_its_size_is_fixed():
         prepare({"nemesis": ("kill:db",)})
     with pytest.raises(gong.InputError, match="`count` of each service"):
         prepared(replicas=3)
+
+
+def test_only_the_targets_of_a_disk_fault_get_gongs_disk():
+    kinds = registry_for(prepared("kill:api").options, (), STACK.layout)
+    power_cut = aimed("power-cut:db", STACK.layout, kinds)
+    assert confined_needs([power_cut, kinds["kill:api"]])[Need.DISK] == [1]
+    assert Need.DISK not in confined_needs([power_cut, kinds["disk-slow"]])
