@@ -20,6 +20,12 @@ GOES_ON_SHARE: Final = 0.3
 """The share of bursts after which the client continues without waiting for the results."""
 
 
+def _operation(request: Request) -> Operation:
+    if request.f == "cas":
+        return Cas(request.key, *request.value)
+    return Get(request.key) if request.f == "get" else Put(request.key, request.value)
+
+
 class SessionClient:
     """A client that uses one session at a time. Each session is a new process in the history."""
 
@@ -49,12 +55,12 @@ class SessionClient:
         """The number of operations that were resent, over all sessions."""
 
     async def perform(self, request: Request) -> Response:
-        """Have `run` issue a burst, a get or a put. Return when the client is ready for more."""
+        """Have `run` issue a burst or one operation. Return when the client is ready for more."""
         process, f, key = self._process, request.f, request.key
         if f == BURST:
             await self._to_session.send(request.value)
             return Ok(process=process, f=f, value=await self._seen.receive())
-        await self._to_session.send([Get(key) if f == "get" else Put(key, request.value)])
+        await self._to_session.send([_operation(request)])
         seen = await self._seen.receive()
         return (
             Ok(process=process, f=f, value=seen[key]) if key in seen else Info(process=process, f=f)
