@@ -233,6 +233,8 @@ def test(
     plan = None if replay is None else _stored_plan(replay)
     shared = {name: value for name, value in given_in(context).items() if name in _OF_ANY_RUN}
     if searches:
+        if any(each.startswith("nodes=") for each in chosen["settings"]):
+            del chosen["replicas"]  # the names give it, and it may exceed the range of `gong run`
         return perform_search(context, {**chosen, **shared, "seed": seed})
     if replay is not None and not (replay / "run.json").exists():
         replay = None  # there is only a plan, and no run to compare with

@@ -98,7 +98,7 @@ def _try_out(arguments: Sequence[str]) -> _Trial:
     """Refuse what `gong run` would refuse, and choose virtual time unless it cannot work."""
     given = given_by(arguments)
     run, why = prepare(given), None
-    if "virtual_time" not in given and run.test.virtual_time is None:
+    if "virtual_time" not in {*given, *run.test.options}:
         try:
             run = prepare(given | {"virtual_time": True, "seed": run.options.seed})
         except InputError as refusal:

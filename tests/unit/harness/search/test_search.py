@@ -3,12 +3,14 @@
 import json
 import os
 import signal
+import sys
 from pathlib import Path
 
 import pytest
 import trio
 
 from gong.harness.cli.run_options import as_arguments, given_by
+from gong.harness.run.preparation import prepare
 from gong.harness.run.result import RunResult
 from tests.support import small_store
 from tests.support.command_line import caller
@@ -141,3 +143,9 @@ def test_wrong_arguments_are_refused_before_any_run(runs, gong, arguments, messa
 def test_options_survive_the_command_line():
     given = {"nemesis": "kill,pause", "settings": ("a=1", "b=2"), "overlap": False, "rate": 0.5}
     assert given_by(as_arguments(given)) == given
+
+
+def test_a_maelstrom_test_may_have_more_nodes_than_other_runs(runs, gong):
+    test = ("maelstrom", "test", "-w", "broadcast", "--bin", sys.executable, "--node-count=25")
+    assert gong(*test, "--search=0.05", "--seed=1", "--no-virtual-time").code == 0
+    assert prepare(given_by(runs.calls[0])).options.replicas == 25
