@@ -22,6 +22,8 @@ NOT_RUN = {
         (f"findings/{page.name}", ""): "It needs a particular release of a third-party system."
         for page in (ROOT / "docs/findings").glob("*.md")
     },
+    ("applications.md", "shop_test.py"): "The application is the reader's own.",
+    ("call-faults.md", "shop_test.py"): "The application is the reader's own.",
     ("ci.md", "docker run"): "It needs Docker and an image.",
     ("remote-hosts.md", "--hosts"): "It needs other machines. See tests/support/remote_hosts.py.",
     ("scoreboard.md", "benchmarks.scoreboard"): "It is a benchmark with many long runs.",

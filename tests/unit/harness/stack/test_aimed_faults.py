@@ -1,6 +1,7 @@
 """Faults are aimed at the roles and links of a stack, and planned without a leader."""
 
 import re
+from dataclasses import replace
 
 import pytest
 
@@ -9,6 +10,7 @@ from gong.harness.faults.aimed import aimed, confined_needs
 from gong.harness.faults.fault import Need
 from gong.harness.run.fault_selection import registry_for
 from gong.harness.run.preparation import prepare
+from tests.support.pages import blocks, read
 
 STACK = gong.Stack(
     db=gong.Service("db {port}"),
@@ -106,3 +108,14 @@ def test_only_the_targets_of_a_disk_fault_get_gongs_disk():
     power_cut = aimed("power-cut:db", STACK.layout, kinds)
     assert confined_needs([power_cut, kinds["kill:api"]])[Need.DISK] == [1]
     assert Need.DISK not in confined_needs([power_cut, kinds["disk-slow"]])
+
+
+def test_the_manuals_shop_has_each_fault_that_the_manual_aims():
+    page, names = read("applications.md"), {"__name__": "shop_test"}
+    exec(blocks(page, "python")[0], names)
+    examples = re.findall(r"`([a-z-]+:(?:worker|api|db|clients)[^`]*)`", page)
+    kinds = registry_for(
+        replace(prepared().options, nemesis=tuple(examples)), (), names["shop"].layout
+    )
+    assert len(examples) > 10
+    assert set(examples) <= kinds.keys()
