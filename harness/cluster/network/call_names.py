@@ -39,6 +39,8 @@ _IDENTIFIER: Final = re.compile(
 )
 _REPEATED: Final = re.compile(r"#(?:[-_.:+/ ]#)+")
 _WORD: Final = re.compile(r"[A-Za-z][A-Za-z_]+")
+_PLAIN_WORD: Final = re.compile(r"[A-Z]{3}|[A-Za-z][a-z]{2}")
+"""Two letters in a row are common in binary numbers, so they do not begin a name."""
 
 
 class Name(NamedTuple):
@@ -97,7 +99,8 @@ def _first_words(texts: list[str]) -> str:
     joined = ""
     for text in texts:
         general = _IDENTIFIER.sub("#", _QUOTED.sub("?", text))
-        if _WORD.search(general) or (joined and text[0].isalnum()):  # the rest is framing
+        is_argument = joined and (text[0].isalnum() or _WORD.search(general))
+        if is_argument or _PLAIN_WORD.search(general):  # the rest is framing
             joined = _REPEATED.sub("#", " ".join(f"{joined} {general}".split()))
             if len(_WORD.findall(joined)) > 1:
                 break

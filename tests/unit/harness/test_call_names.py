@@ -88,7 +88,7 @@ def test_a_prepared_statement_keeps_its_words():
 
 
 def test_requests_without_words_are_named_by_their_position():
-    run = mysql(b"\x17", struct.pack("<IBI", 1, 0, 1))
+    run = mysql(b"\x17", struct.pack("<IBIH", 1, 0, 1, 0x594A))  # the number reads "JY"
     assert names(mysql(b"\x16", b"DELETE FROM jobs"), run, run)[1:] == [
         'binary data (following "DELETE FROM jobs")',
         'binary data (request 2 after "DELETE FROM jobs")',
