@@ -150,7 +150,8 @@ def _injected(fault: Mapping[str, Any]) -> str:
     """Describe a fault with the times that the report shows."""
     where = f" on {', '.join(fault['nodes'])}" if fault["nodes"] else ""
     length = "" if fault["seconds"] is None else f", for {fault['seconds']:.3f} s"
-    return visible(f"{fault['fault']}{where} at {fault['start_s']:.3f} s{length}")
+    moment = f": {fault['moment']}" if fault.get("moment") else ""
+    return visible(f"{fault['fault']}{where} at {fault['start_s']:.3f} s{length}{moment}")
 
 
 def _fault(fault: Mapping[str, Any]) -> str:
@@ -162,6 +163,9 @@ def _fault(fault: Mapping[str, Any]) -> str:
         "others": " on the other nodes",
     }
     where = names.get(target, f" on node {target}")
+    if call := fault.get("call"):
+        action = visible(f"{call['action']} at {call['call']}")
+        return f"{fault['kind']} from {fault['start_s']:g} s: {action}"
     if crashes := fault.get("crashes"):
         points = "; then ".join(visible(f"{each['how']} {each['point']}") for each in crashes)
         return f"{fault['kind']}{where} from {fault['start_s']:g} s: {points}"

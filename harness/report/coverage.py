@@ -77,11 +77,15 @@ class Fault:
         """What the fault says about itself."""
         return declared_by(self.name, self.value)
 
+    @property
+    def moment(self) -> str:
+        """The crash points, the event or the call at which the fault struck, if it chose any."""
+        return "; then ".join(self.crash_points) or self.event
+
     def __str__(self) -> str:
         is_named = not self.nodes or self.nodes == (self.name.partition(":")[2],)
         text = self.name if is_named else f"{self.name} on {', '.join(self.nodes)}"
-        moment = "; then ".join(self.crash_points) or self.event
-        return f"{text} ({moment})" if moment else text
+        return f"{text} ({self.moment})" if self.moment else text
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -99,6 +103,7 @@ class Coverage:
     reads: int
     writes: int
     """The numbers of operations that started and succeeded while the fault lasted."""
+    moment: str = ""
 
 
 def faults_of(history: History) -> list[Fault]:
@@ -184,6 +189,7 @@ def coverage(history: History, timings: Timings | None = None) -> list[Coverage]
                 leader_changed=_has_changed(before, after),
                 reads=reads.between(fault.in_place, fault.end),
                 writes=writes.between(fault.in_place, fault.end),
+                moment=fault.moment,
             )
         )
     return found

@@ -66,6 +66,7 @@ def test_each_fault_hits_a_stored_call_and_the_finding_names_it(plan, words, tmp
     assert result["outcome"] == "failed"
     assert words in result["counterexample"]["explanation"]
     assert f"sent {CHARGE} to store" in result["counterexample"]["explanation"]
+    assert words in result["coverage"][0]["moment"]
 
 
 def test_a_request_before_which_the_caller_is_killed_never_arrives(tmp_path):

@@ -31,7 +31,7 @@ def run(tmp_path):
 
 
 def covered(run):
-    return [(c[0], c[1], *c[4:]) for c in map(astuple, coverage(load(run.history)))]
+    return [(c[0], c[1], *c[4:8]) for c in map(astuple, coverage(load(run.history)))]
 
 
 def result_of(run, observed=None, requires_stress=True, **options):
