@@ -28,7 +28,8 @@ from gong.history import History, Operation, Outcome
 from gong.history.analysis import NS_PER_S
 
 ROWS_MAX: Final = 50
-_LINES_MAX: Final = 15
+_OPTIONAL_MAX: Final = 15
+"""The limit on the operations, and on the log lines, that are not a part of the evidence."""
 _MS: Final = NS_PER_S // 1000
 _BROADCAST: Final = 5 * _MS
 """Equal messages that a node sends within this time are shown as one."""
@@ -264,8 +265,10 @@ def _select(
         return bias + log2(frequency[event.noun, event.kind]) + log2(1 + distance / _NEAR)
 
     ranked = sorted(enumerate(events), key=lambda each: (cost(each[1]), -each[1].time))
-    lines = [each for each in ranked if each[1].noun == "log line" and each[1].kind is not None]
-    surplus = {index for index, _ in lines[_LINES_MAX:]}
+    surplus: set[int] = set()
+    for noun in ("operation", "log line"):
+        optional = [index for index, e in ranked if e.noun == noun and e.kind is not None]
+        surplus.update(optional[_OPTIONAL_MAX:])
     ranked = [each for each in ranked if each[0] not in surplus]
     return [event for _, event in sorted(ranked[:rows], key=lambda e: (e[1].time, e[0]))]
 
@@ -279,6 +282,7 @@ def _rows(events: Sequence[_Event], origin: int, end: float) -> Story:
             request, response = _exchange(operation)
             source += "" if operation.node is None else f" → {name_text(operation.node)}"
             is_apart = min(end, following.time if following else inf) < end_of(operation)
+            is_apart &= operation.outcome is not Outcome.UNKNOWN  # a timeout is not an event
             text = request if is_apart else f"{request}: {response}"
             if is_apart and end_of(operation) <= end:
                 timed.append((end_of(operation), event.source, f"{request}: {response}", style))

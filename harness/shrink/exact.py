@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from gong.harness.faults.plan import Plan
 from gong.harness.interrupts import until_signal
-from gong.harness.plurals import count_of
+from gong.harness.plurals import times
 from gong.harness.report import write_run_report
 from gong.harness.report.failure import locate_failure
 from gong.harness.run.changes import CHANGES, Changes, read_changes, read_requests
@@ -86,7 +86,7 @@ class ExactShrinking:
                 reserve_s = (replays / self.jobs + 1) * (now - began)
                 await search.run(budget.deadline - min(reserve_s, (budget.deadline - now) / 2))
                 self._mark_as_shrunk()
-                self.say(f"replaying the result {count_of(replays, 'time')}")
+                self.say(f"replaying the result {times(replays)}")
                 for done in range(0, replays, self.jobs):
                     await all_at_once(self._verify, range(min(self.jobs, replays - done)))
             self._is_late = budget.cancelled_caught
@@ -175,8 +175,8 @@ def read_parts(run: Path, result: RunResult, standing: Collection[str] = ()) -> 
     keys = [key for each in failure.operations for key in _keys(each)]
 
     def names_of(operations: Collection[Operation]) -> frozenset[Hashable]:
-        times = {each.return_time for each in operations}
-        return frozenset(each.name for each in requests if each.response_time in times)
+        returns = {each.return_time for each in operations} - {None}
+        return frozenset(each.name for each in requests if each.response_time in returns)
 
     evidence = names_of(failure.operations)
     # Without its successful requests, a healthy system would seem to be unavailable.
@@ -198,9 +198,9 @@ def read_parts(run: Path, result: RunResult, standing: Collection[str] = ()) -> 
 
 def first_response(operations: Collection[Operation], changes: Changes) -> int:
     """Return the time from which the faults and the end of the load count."""
-    times = [each.return_time for each in operations if each.outcome is Outcome.OK]
-    times += [each.response_time for each in changes.removed if each.outcome in {"read", "wrote"}]
-    return int(min(filter(None, times), default=0))
+    ends = [each.return_time for each in operations if each.outcome is Outcome.OK]
+    ends += [each.response_time for each in changes.removed if each.outcome in {"read", "wrote"}]
+    return int(min(filter(None, ends), default=0))
 
 
 def _keys(operation: Operation) -> list[Any]:
@@ -211,13 +211,15 @@ def _keys(operation: Operation) -> list[Any]:
 
 def _injected(plan: Plan, result: RunResult, standing: Collection[str]) -> Plan:
     """Return the faults that took place, so that each keeps its time without the others."""
-    times = {(each.kind, each.planned_s): each for each in result.fault_times}
+    actuals = {(each.kind, each.planned_s): each for each in result.fault_times}
     kinds = {each.planned_s: each.kind for each in result.fault_times}
     faults = [fault for fault in plan if fault.kind in standing]
     for fault in plan:
         # The schedule may have replaced the kind.
-        kind = fault.kind if (fault.kind, fault.start_s) in times else kinds.get(fault.start_s, "")
-        if fault.kind not in standing and (actual := times.pop((kind, fault.start_s), None)):
+        kind = (
+            fault.kind if (fault.kind, fault.start_s) in actuals else kinds.get(fault.start_s, "")
+        )
+        if fault.kind not in standing and (actual := actuals.pop((kind, fault.start_s), None)):
             start_s = actual.start_s if actual.start_s > fault.start_s + _LATE_S else fault.start_s
             faults.append(replace(fault, start_s=start_s, awaits_failover=False))
     return tuple(faults)
