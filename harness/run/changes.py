@@ -25,6 +25,7 @@ from gong.harness.run.observations import Progress
 from gong.harness.stored_json import read_json
 from gong.harness.workloads import Played, Request, Worker
 from gong.harness.workloads.per_client import READS
+from gong.harness.workloads.steering import SERVED_BEFORE
 from gong.history import MISMATCH, Fail, Ok, Response
 from gong.history.analysis import NS_PER_S
 
@@ -144,9 +145,10 @@ def filtering_requests(
             return response
         original = removed.get(name)
         await wait_until(inf if original is None else original.end_s)
-        if original is not None and original.outcome in {"read", "wrote"}:
-            progress.count(is_ok=True, is_unknown=False, is_read=original.outcome == "read")
-        return Fail(process=client, f=request.f, error="removed by gong shrink")
+        if original is None or original.outcome not in {"read", "wrote"}:
+            return Fail(process=client, f=request.f, error="removed by gong shrink")
+        progress.count(is_ok=True, is_unknown=False, is_read=original.outcome == "read")
+        return Fail(process=client, f=request.f, error=SERVED_BEFORE)
 
     try:
         yield [partial(perform, client) for client in range(len(workers))]

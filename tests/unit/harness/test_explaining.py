@@ -22,6 +22,7 @@ from gong.harness.shrink.exact_search import ExactSearch
 from gong.harness.shrink.removals import Parts
 from gong.harness.shrink.search import Attempt
 from gong.harness.workloads import Played, Request, play, time_limit
+from gong.harness.workloads.steering import Steering, steered
 from gong.history import Ok, Recorder, load
 from tests.support.command_line import caller
 
@@ -110,6 +111,20 @@ async def test_the_kept_requests_keep_their_times(autojump_clock, tmp_path):
     changes = Changes(kept=requests[1::2], removed=requests[::2])
     (tmp_path / CHANGES).write_bytes(msgspec.json.encode(changes))
     assert await sent(0.1) == ([(1, 1), (3, 3)], [1, 3], 3)
+
+
+async def test_a_removed_request_serves_a_burst_as_it_did_before(autojump_clock, tmp_path):
+    (tmp_path / CHANGES).parent.mkdir()
+    changes = Changes(kept=(), removed=(Sent(0, 0, 1.0, "wrote"),))
+    (tmp_path / CHANGES).write_bytes(msgspec.json.encode(changes))
+    steering, stop = Steering(), trio.Event()
+    burst = steering.send([0], 1, is_read=False, retries=3)
+    writes = steered(Request("write", "x", 1), steering, rate=None, is_pure=False)
+    with filtering_requests(
+        tmp_path, [None], played=Played(), progress=Progress(), stop=stop
+    ) as workers:
+        await play(writes, workers, random=Random(0))
+    assert burst.is_served.is_set()
 
 
 @pytest.mark.parametrize(("kind", "count"), [("stuck", 0), ("no progress", 2), ("unavailable", 3)])
