@@ -5,7 +5,7 @@ import shutil
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable
 from dataclasses import dataclass, field
-from math import inf
+from math import ceil, inf
 from pathlib import Path
 from typing import Any, Final
 
@@ -83,7 +83,7 @@ class ExactShrinking:
                     on_accepted=self._remove_others,
                 )
                 now = trio.current_time()
-                reserve_s = (replays / self.jobs + 1) * (now - began)
+                reserve_s = 3 * ceil(replays / self.jobs) * (now - began)
                 await search.run(budget.deadline - min(reserve_s, (budget.deadline - now) / 2))
                 self._mark_as_shrunk()
                 self.say(f"replaying the result {times(replays)}")
