@@ -87,7 +87,8 @@ def summary(found: Branching, stories: Sequence[tuple[str, Story]]) -> Iterator[
         bar = ("█" * round(_BAR * moment.share)).ljust(_BAR, "·")
         other = f", {moment.failed_otherwise} failed otherwise" * bool(moment.failed_otherwise)
         diverged = f"; {moment.diverged} more diverged" * bool(moment.diverged)
-        yield f"  {moment.at_s:8.3f} s  {bar}  {moment.failed} of {moment.branches}{other}{diverged}"
+        count = f"{moment.failed} of {moment.branches}"
+        yield f"  {moment.at_s:8.3f} s  {bar}  {count}{other}{diverged}"
     for title, story in stories:
         yield f"\n  {title}:"
         sources = max((len(row.source) for row in story), default=0)

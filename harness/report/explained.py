@@ -77,8 +77,9 @@ class Branching(Struct, kw_only=True):
     def sentences(self) -> list[str]:
         """Say what the branches have shown."""
         said = [
-            f"The failure became {word} between {low.at_s:.3f} s and {high.at_s:.3f} s: it occurred in "
-            f"{low} from the first moment, and in {high.failed} of {high.branches} from the second."
+            f"The failure became {word} between {low.at_s:.3f} s and {high.at_s:.3f} s: it "
+            f"occurred in {low} from the first moment, and in {high.failed} of {high.branches} "
+            "from the second."
             for word, low, high in self.windows()
         ]
         last, first = self.rise(INEVITABLE)

@@ -80,7 +80,8 @@ def story_of(run: Path, history: History, failure: Failure, *, origin: int) -> S
     spans = [(int(o.call_time), end_of(o)) for o in failure.operations[-_ANCHORS_MAX:]]
     moments = [end, *(failure.outage or ())]
     moments += [int(t) for f in faults_of(history) for t in (f.start, f.end) if t <= end]
-    nodes = [*((o.node, end_of(o)) for o in failure.operations), *((q.log, end) for q in failure.quoted)]  # fmt: skip
+    nodes = [(each.node, end_of(each)) for each in failure.operations]
+    nodes += [(line.log, end) for line in failure.quoted]
     journal = _read_messages(run)
     messages = _between_servers(journal, end)
     influences = _influences(messages, nodes) if nodes else messages
