@@ -10,6 +10,7 @@ import trio
 from gong.harness.cluster.interface import System
 from gong.harness.faults.interface import ClientBarrier
 from gong.harness.run.changes import filtering_requests
+from gong.harness.run.references import PYTEST
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.workloads import Gate, Load, Played, Request, Worker, Workload, play, stagger
 from gong.harness.workloads.per_client import READS
@@ -83,7 +84,8 @@ class Loading:
     def _filtered(self, workers: Sequence[Worker]) -> AbstractContextManager[Sequence[Worker]]:
         """In virtual time, leave out the requests that `gong shrink` has removed."""
         run, progress = self._context.directory.path, self._context.progress
-        if not self._context.options.virtual_time:
+        options = self._context.options
+        if not options.virtual_time or options.test == PYTEST:  # such a run cannot be shrunk
             return nullcontext(workers)
         return filtering_requests(
             run, workers, played=self.played, progress=progress, stop=self._stop

@@ -8,6 +8,7 @@ import pytest
 
 from gong.harness.virtual.supervisor import MOUNT_POINT, why_not
 from tests.support.needed import is_missing
+from tests.support.pages import files, read
 
 pytestmark = [pytest.mark.process, pytest.mark.slow]
 pytest_plugins = ["pytester"]
@@ -78,6 +79,11 @@ def test_each_outcome_reaches_the_pytest_that_was_started(pytester):
         assert part in printed
     assert "every thread waits without a timeout" in printed
     assert "pytest did not finish the test in virtual time" in printed
+
+
+def test_the_example_of_the_manual_passes(pytester):
+    pytester.makepyfile(test_pause=files(read("pytest.md"))["test_pause.py"])
+    pytester.runpytest_subprocess("--gong-seed=1").assert_outcomes(passed=1)
 
 
 def test_a_seed_repeats_the_violation_of_a_system(pytester):
