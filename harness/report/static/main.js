@@ -292,10 +292,10 @@ document.addEventListener("keydown", (event) => {
 
 /** Show only the load at first, if the final reads came after a wait that would dwarf it. */
 function skipLongWait() {
-  const WAIT_MIN = 30e9; // nanoseconds
+  if (!hasClock || EXTENT.to < 30e9) return; // less than 30 s
   let load = 0;
-  for (const call of operations.call) if (call < EXTENT.to - WAIT_MIN) load = Math.max(load, call);
-  if (hasClock && load > 0 && load < EXTENT.to / 3) view.set(0, load * 1.1);
+  for (const call of operations.call) if (call < EXTENT.to * 0.9) load = Math.max(load, call);
+  if (load > 0 && load < EXTENT.to / 3) view.set(0, load * 1.1);
 }
 
 /** Handle links into the report: `#op=17` selects an operation, and `#counterexample` shows it. */
