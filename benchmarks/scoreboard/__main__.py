@@ -8,6 +8,7 @@ version does not pass every search. docs/scoreboard.md has the method and the re
 
 import argparse
 import json
+import os
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -18,13 +19,31 @@ from typing import Final, NamedTuple
 from benchmarks.scoreboard import adapter
 
 _SERVERS: Final = (adapter.Raft, adapter.Paxos)
-CORRECT: Final = {each.module: f"--system={adapter.__file__}:{each.module}" for each in _SERVERS}
-BUGS: Final = {
-    each.bug: f"--system={adapter.__file__}:{each.bug}"
-    for server in _SERVERS
-    for each in server.__subclasses__()
+_HERE: Final = Path(__file__).parent
+_APPLICATIONS: Final = {
+    "shop": ("variants_test.py", ["expired-lock"]),
+    "billing": ("billing_test.py", ["no-outbox", "early-ack"]),
+    "wallet": ("wallet_test.py", ["check-then-act", "stalled-job"]),
 }
-"""The argument of `gong run` that selects each bug."""
+"""The test of each application, and the bugs that the variable BUG switches on."""
+CORRECT: Final = {
+    **{each.module: [f"--system={adapter.__file__}:{each.module}"] for each in _SERVERS},
+    **{name: [f"{_HERE}/applications/{name}/{test}"] for name, (test, _) in _APPLICATIONS.items()},
+}
+BUGS: Final = {
+    **{
+        each.bug: [f"--system={adapter.__file__}:{each.bug}"]
+        for server in _SERVERS
+        for each in server.__subclasses__()
+    },
+    "shop-unsafe-retry": [f"{_HERE.parents[1]}/examples/shop/shop_test.py"],
+    **{
+        f"{name}-{bug}": [*CORRECT[name], f"--setting=BUG={bug}"]
+        for name, (_, bugs) in _APPLICATIONS.items()
+        for bug in bugs
+    },
+}
+"""The arguments of `gong run` that select each bug."""
 FOUND_SHARE_MIN: Final = 0.9
 _SEEDS_APART: Final = 10_000
 """Search n starts with n times this seed, so that no two searches share a run."""
@@ -41,9 +60,13 @@ class Score(NamedTuple):
 def search(python: str, name: str, number: int, options: argparse.Namespace) -> Score:
     """Search once, with the gong that this interpreter has installed."""
     out = options.out / ("this" if python == sys.executable else "other") / name
-    command = [python, "-m", "gong.harness", "run", (CORRECT | BUGS)[name], *options.passed_on]
+    command = [python, "-m", "gong.harness", "run", *(CORRECT | BUGS)[name], *options.passed_on]
     command += [f"--search={options.search}", f"--seed={number * _SEEDS_APART}", f"--out={out}"]
-    done = subprocess.run([*command, "--json"], capture_output=True, text=True, check=False)  # noqa: S603
+    # The applications' packages are installed next to this interpreter.
+    env = {**os.environ, "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
+    done = subprocess.run(  # noqa: S603
+        [*command, "--json"], env=env, capture_output=True, text=True, check=False
+    )
     if done.returncode not in {0, 1, 2} or not done.stdout:
         raise RuntimeError(f"gong exited with status {done.returncode}:\n{done.stderr}")
     result = json.loads(done.stdout)
@@ -86,7 +109,9 @@ def _options() -> argparse.Namespace:
     options, passed_on = parser.parse_known_args()
     options.passed_on = passed_on
     if unknown := [name for name in options.names if name not in names]:
-        parser.error(f"there is no server or bug {unknown[0]!r}; expected {', '.join(names)}")
+        parser.error(
+            f"there is no server, application or bug {unknown[0]!r}; expected {', '.join(names)}"
+        )
     if options.searches < 1:
         parser.error("--searches must be at least 1")
     return options

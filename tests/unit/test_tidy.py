@@ -12,7 +12,13 @@ import pytest
 
 ROOT: Final = Path(__file__).parents[2]
 FOLDERS: Final = ("benchmarks", "checker", "clients", "harness", "history", "node", "src", "tests")
-MODULES: Final = sorted(path for folder in FOLDERS for path in (ROOT / folder).rglob("*.py"))
+GENERATED: Final = frozenset({"__pycache__", "node_modules"})
+MODULES: Final = sorted(
+    path
+    for folder in FOLDERS
+    for path in (ROOT / folder).rglob("*.py")
+    if GENERATED.isdisjoint(path.parts)
+)
 GOLDEN: Final = sorted((ROOT / "tests" / "golden" / "testdata").rglob("*.txt"))
 
 FUNCTION_LINES_MAX: Final = 70
@@ -40,7 +46,7 @@ def sources() -> Iterator[Path]:
     folders = (*FOLDERS, "docs", ".ci")
     nested = (path for folder in folders for path in (ROOT / folder).rglob("*"))
     for path in (*ROOT.glob("*.md"), *ROOT.glob("*.toml"), ROOT / "Makefile", *nested):
-        if path.is_file() and path.suffix in _TEXT and "__pycache__" not in path.parts:
+        if path.is_file() and path.suffix in _TEXT and GENERATED.isdisjoint(path.parts):
             yield path
 
 

@@ -1,0 +1,1 @@
+"""A Django application that writes an invoice for each order in a Celery task."""
