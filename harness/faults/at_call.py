@@ -40,12 +40,15 @@ _PAUSE_S: Final = (1.5, 3.0, 6.0, 12.0, 35.0, 70.0, 130.0, 310.0)
 """Each of these outlasts a common length of a lease."""
 _LAST_PART_S: Final = 10.0
 """In this part of a run in virtual time, a long pause takes no time away from other faults."""
-_LAST_PAUSE_S: Final = _PAUSE_S[4:]
+_LAST_PAUSE_S: Final = (70.0, 70.0, 70.0, 130.0, 310.0)
+"""A queue may need another 30 s to notice that a lease of 30 s has expired."""
 _LEASE_MARGIN: Final = 1.2
 _AFTERMATH_S: Final = 3.0
 """The clients should still send requests for this long after a fault."""
 _DELIVERY_S: Final = 0.02
 _OF_CALLERS: Final = ("kill-caller", "pause-caller")
+_BRIEF: Final = ("lose-response", "kill-caller")
+"""These come first at each call, because they leave the most time to other faults."""
 _LEFT_OUT_WITH: Final = {"kill": "kill-caller", "pause": "pause-caller"}
 _LINKS: Final = (Need.CALLS, Ability.BREAK)
 _NO_TIME: Final = "no call came up in time; raise --time-limit"
@@ -135,9 +138,10 @@ class AtCall(Fault):
         self._learn()
         coverage, began = self._coverage, trio.current_time()
         last_pause_s = self._last_pause_s()
-        order = self._random.sample(ACTIONS, len(ACTIONS))
-        minor = {point_of(a, call) for call in coverage.calls if is_minor(call) for a in ACTIONS}
-        delays_s = coverage.delays_s(coverage.seen, minor)
+        order = [*self._random.sample(_BRIEF, len(_BRIEF)), "hold-request", "pause-caller"]
+        delays_s = (
+            coverage.delays_of_long_pause_s() if last_pause_s else coverage.delays_across_calls_s()
+        )
         chosen: list[Action] = []
 
         def wants(request: Request, side: Side) -> bool:

@@ -4,6 +4,7 @@ import re
 from collections import Counter
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
+from math import inf
 from typing import Any, Final
 
 from gong.harness.cluster.network.call_names import BINARY, ENCRYPTED, Name
@@ -18,6 +19,12 @@ _HARMLESS: Final = re.compile(
     re.IGNORECASE,
 )
 """Requests that begin like this usually change nothing. They are only tried later than others."""
+_SAVEPOINT: Final = re.compile(r"(?:release )?savepoint\b", re.IGNORECASE)
+_READ: Final = re.compile(r"(?:exists|get|head|hget\w*|select)\b", re.IGNORECASE)
+_REPEAT_S: Final = 3.5
+"""How long a call is spared while others have had fewer faults. Minor calls wait longer still."""
+_RARE_SHARE: Final = 0.05
+"""gong does not wait for a call that is this much rarer than the most common one."""
 
 
 def point_of(action: Action, call: Call | str) -> str:
@@ -29,7 +36,8 @@ def is_minor(call: Call) -> bool:
     """Return whether a call probably changes nothing, or ends a transaction that did not."""
     name = call.name
     is_greeting = name == Name(BINARY)
-    return is_greeting or any(_HARMLESS.match(words) for words in (name.words, name.after))
+    is_harmless = any(_HARMLESS.match(words) for words in (name.words, name.after))
+    return is_greeting or is_harmless or bool(_SAVEPOINT.match(name.words))
 
 
 @dataclass(slots=True)
@@ -45,6 +53,27 @@ class CallCoverage(PointCoverage):
         for call, possible in actions.items():
             for action in possible:
                 self.seen[point_of(action, call)] = seen[call]
+
+    def delays_across_calls_s(self) -> dict[str, float]:
+        """Return `delays_s` for all points, such that each call gets a fault before any gets two.
+
+        Otherwise the calls of an API, which come first and most often, would take the whole run.
+        """
+        calls = {point_of(action, call): call for call in self.calls for action in ACTIONS}
+        delays_s = self.delays_s(self.seen, {each for each in calls if is_minor(calls[each])})
+        tries = Counter[Call]()
+        for point, call in calls.items():
+            tries[call] += self.tries(point)
+        best = [point for point, delay_s in delays_s.items() if not delay_s]
+        common = _RARE_SHARE * max(self.calls.values(), default=0)
+        fewest = min((tries[calls[p]] for p in best if self.seen[p] >= common), default=inf)
+        return delays_s | {point: _REPEAT_S for point in best if tries[calls[point]] > fewest}
+
+    def delays_of_long_pause_s(self) -> dict[str, float]:
+        """Return `delays_s` for a pause that outlasts a lease. It prefers reads, which go stale."""
+        calls = {point_of("pause-caller", call): call for call in self.calls}
+        seen = {point: self.seen[point] for point in calls if point in self.seen}
+        return self.delays_s(seen, {p for p in seen if not _READ.match(calls[p].name.words)})
 
     def _tries_at(self, call: Call) -> dict[Action, int]:
         return {each: count for each in ACTIONS if (count := self.tried[point_of(each, call)])}

@@ -8,8 +8,9 @@ from string import ascii_lowercase
 import pytest
 
 from gong.harness.cluster.network.call_names import Name, Namer
-from gong.harness.cluster.network.calls import CALLS_MAX, Calls
-from gong.harness.faults.call_coverage import CallCoverage
+from gong.harness.cluster.network.calls import CALLS_MAX, Call, Calls
+from gong.harness.faults.call_coverage import CallCoverage, point_of
+from gong.harness.faults.plan import ACTIONS
 
 
 def postgres(kind, body):
@@ -122,3 +123,25 @@ def test_random_bytes_make_a_bounded_number_of_calls():
     for _ in range(1000):
         calls.count(random.randrange(20), 2, namer.name(random.randbytes(100)))
     assert CALLS_MAX <= len(calls.seen) <= CALLS_MAX + 20
+
+
+def coverage_of(*requests):
+    calls = [Call("worker", "db", Name(words)) for words in requests]
+    coverage = CallCoverage()
+    coverage.learn(dict.fromkeys(calls, 100), dict.fromkeys(calls, ACTIONS))
+    return coverage, calls
+
+
+def test_each_call_gets_a_fault_before_any_gets_a_second():
+    coverage, calls = coverage_of("UPDATE orders", "INSERT INTO orders", "SAVEPOINT #")
+    coverage.remember([f"call: {point_of('lose-response', calls[1])}"])
+    delays_s = coverage.delays_across_calls_s()
+    untried, tried, minor = (delays_s[point_of("kill-caller", call)] for call in calls)
+    assert untried < tried < minor
+
+
+def test_a_long_pause_prefers_a_read():
+    coverage, calls = coverage_of("SELECT paid FROM orders", "UPDATE orders", "BEGIN")
+    delays_s = coverage.delays_of_long_pause_s()
+    read, *others = (delays_s[point_of("pause-caller", call)] for call in calls)
+    assert read < min(others)
