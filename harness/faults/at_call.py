@@ -10,6 +10,7 @@ from typing import Final
 
 import trio
 
+from gong.harness.cluster.network.call_names import ids_in
 from gong.harness.cluster.network.calls import Call, Request, Side, Stop
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.network.proxies import Proxies
@@ -210,7 +211,8 @@ class AtCall(Fault):
         cluster, fault, request = self._cluster, self._fault, stop.request
         self._coverage.tried[point_of(fault.action, request.call)] += 1
         node = request.target if request.source == CLIENTS else request.source
-        cluster.begin(node, step=fault.action, details={"event": self._describe(stop)})
+        details = {"event": self._describe(stop), "ids": ids_in(bytes(request.sent))}
+        cluster.begin(node, step=fault.action, details=details)
         if fault.action != "hold-request":
             cluster.count_effect()
         match fault.action:

@@ -42,11 +42,7 @@ def faults_in_words(found: Counterexample, history: History) -> list[str]:
     if not active:
         return [f"No fault was active at that time. {_nearest(faults, begin, history)}"]
     if "roles" in history.header:
-        # An application does the work soon after the request, and long before the final reads.
-        lines = [f"  - {fault}{_when(fault, steps)}" for fault in active[:LISTED_MAX]]
-        later = count_of(len(active) - len(lines), "later fault")
-        lines += [f"  - {later}, which the report lists"] * (len(active) > LISTED_MAX)
-        return ["Faults active at that time:", *lines]
+        return _of_application(active, steps)
     # If the list is cut short, it keeps the faults during a step, and then the latest.
     ranked = sorted(active, key=lambda fault: any(active_during(o, [fault]) for o in involved))
     times = Counter(f"{fault}{_when(fault, steps)}" for fault in ranked)
@@ -56,6 +52,29 @@ def faults_in_words(found: Counterexample, history: History) -> list[str]:
             f"  - {count_of(len(lines) - LISTED_MAX, 'other fault')}, which the report lists"
         ]
     return ["Faults active at that time:", *lines]
+
+
+def _of_application(active: Sequence[Fault], steps: dict[int, Operation]) -> list[str]:
+    """List the faults at calls that carried a step's ID, and then the earliest of the others."""
+    ids = {str(each) for step in steps.values() for each in (step.key, step.value)}
+    carried: dict[str, list[Fault]] = {}
+    others = []
+    for fault in active:
+        mentioned = fault.value.get("ids")
+        shared = ids.intersection(map(str, mentioned)) if isinstance(mentioned, list) else set()
+        (carried.setdefault(min(shared), []) if shared else others).append(fault)
+    lines = []
+    for known, faults in carried.items():
+        lines.append(f"Faults at calls that mentioned {known}:")
+        lines += [f"  - {fault}" for fault in faults[:LISTED_MAX]]
+    if others:
+        # An application does the work soon after the request, and long before the final reads.
+        listed = others[: LISTED_MAX // 2 if carried else LISTED_MAX]
+        lines.append(f"{'Other faults' if carried else 'Faults'} active at that time:")
+        lines += [f"  - {fault}{_when(fault, steps)}" for fault in listed]
+        if later := len(others) - len(listed):
+            lines.append(f"  - {count_of(later, 'later fault')}, which the report lists")
+    return lines
 
 
 def active_during(operation: Operation, faults: Sequence[Fault]) -> list[Fault]:

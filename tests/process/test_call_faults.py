@@ -1,5 +1,6 @@
 """Faults at calls, against real processes."""
 
+import re
 import sys
 
 import pytest
@@ -65,8 +66,9 @@ def test_each_fault_hits_a_stored_call_and_the_finding_names_it(plan, words, tmp
     result = run("careless", tmp_path, plan, time_limit_s=4).result
     assert result["outcome"] == "failed"
     assert words in result["counterexample"]["explanation"]
-    assert f"sent {CHARGE} to store" in result["counterexample"]["explanation"]
     assert words in result["coverage"][0]["moment"]
+    explanation = result["counterexample"]["explanation"]
+    assert re.search(f"calls that mentioned \\d+:\n.*sent {CHARGE} to store", explanation)
 
 
 def test_a_request_before_which_the_caller_is_killed_never_arrives(tmp_path):

@@ -41,6 +41,11 @@ _REPEATED: Final = re.compile(r"#(?:[-_.:+/ ]#)+")
 _WORD: Final = re.compile(r"[A-Za-z][A-Za-z_]+")
 _PLAIN_WORD: Final = re.compile(r"[A-Z]{3}|[A-Za-z][a-z]{2}")
 """Two letters in a row are common in binary numbers, so they do not begin a name."""
+_FRAMING: Final = re.compile(rb"(?m) HTTP/\d\.\d\r$|^[A-Za-z][\w-]*: .*\r$|[$*]\d+")
+"""The version and the headers of HTTP, the lengths of Redis, and the placeholders of SQL."""
+_ID: Final = re.compile(rb"\w[\w-]*")
+_IDS_MAX: Final = 16
+_ID_LENGTH_MAX: Final = 40
 
 
 class Name(NamedTuple):
@@ -92,6 +97,14 @@ class Namer:
             del self._statements[next(iter(self._statements))]
         self._statements[handle] = words
         return words and f"# {words}"  # to prepare a statement is not to execute it
+
+
+def ids_in(request: bytes) -> list[str]:
+    """Return the first words of a request that contain a digit, such as the ID of an order."""
+    texts = _TEXT.findall(_FRAMING.sub(b"", _HEADER.sub(b"", request)).replace(b"\r\n", b" "))
+    words = dict.fromkeys(word.decode() for text in texts for word in _ID.findall(text))
+    ids = [each for each in words if len(each) <= _ID_LENGTH_MAX and re.search(r"\d", each)]
+    return ids[:_IDS_MAX]
 
 
 def _first_words(texts: list[str]) -> str:

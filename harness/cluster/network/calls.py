@@ -21,6 +21,7 @@ from gong.harness.cluster.network.call_names import CUT, Name, Namer, Vocabulary
 CALLS_MAX: Final = 300
 _PAUSE_S: Final = 0.02
 """Bytes that follow others sooner than this continue the same request."""
+_SENT_BYTES_MAX: Final = 2048
 _OTHER: Final = Name(CUT)
 """The name of all further calls, once there are `CALLS_MAX`."""
 
@@ -46,6 +47,8 @@ class Request(NamedTuple):
     target: int
     full_name: Name
     """The name before it was bounded. Unlike that of `call`, it does not depend on earlier calls."""
+    sent: bytearray
+    """Its first bytes. They grow while the caller continues the request."""
 
 
 @dataclass(slots=True)
@@ -108,7 +111,7 @@ class Calls:
             call = Call(*roles, _OTHER)
         self.seen[call] += 1
         self.links[call].add((source, target))
-        return Request(call, source, target, name)
+        return Request(call, source, target, name, bytearray())
 
     async def let_pass(self, request: Request, side: Side, reset: Callable[[], None]) -> None:
         """Return at once, unless a fault wants to hold the connection here."""
@@ -135,8 +138,11 @@ class Conversation:
             self._unanswered = None
         elif self._unanswered is None or trio.current_time() - self._sent_at > _PAUSE_S:
             request = self._calls.count(*self._link, self._namer.name(data))
+            request.sent.extend(data[:_SENT_BYTES_MAX])
             await self._calls.let_pass(request, "request", self._reset)
             self._unanswered = request
+        else:
+            self._unanswered.sent.extend(data[: _SENT_BYTES_MAX - len(self._unanswered.sent)])
         self._sent_at = trio.current_time()
 
     async def from_callee(self, data: bytes) -> None:

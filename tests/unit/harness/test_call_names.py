@@ -7,7 +7,7 @@ from string import ascii_lowercase
 
 import pytest
 
-from gong.harness.cluster.network.call_names import Name, Namer
+from gong.harness.cluster.network.call_names import Name, Namer, ids_in
 from gong.harness.cluster.network.calls import CALLS_MAX, Call, Calls
 from gong.harness.faults.call_coverage import CallCoverage, point_of
 from gong.harness.faults.plan import ACTIONS
@@ -123,6 +123,18 @@ def test_random_bytes_make_a_bounded_number_of_calls():
     for _ in range(1000):
         calls.count(random.randrange(20), 2, namer.name(random.randbytes(100)))
     assert CALLS_MAX <= len(calls.seen) <= CALLS_MAX + 20
+
+
+@pytest.mark.parametrize(
+    ("sent", "ids"),
+    [
+        (b'POST /a/b-7 HTTP/1.1\r\nContent-Length: 9\r\n\r\n{"id":77}', ["b-7", "77"]),
+        (b"*3\r\n$3\r\nSET\r\n$7\r\nlock:12\r\n$1\r\n5\r\n", ["12", "5"]),
+        (query("DELETE FROM outbox WHERE id = 36 OR id = $1"), ["36"]),
+    ],
+)
+def test_the_ids_of_a_request_exclude_its_framing(sent, ids):
+    assert ids_in(sent) == ids
 
 
 def coverage_of(*requests):
