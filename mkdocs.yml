@@ -39,6 +39,7 @@ plugins:
 nav:
   - Home: index.md
   - tutorial.md
+  - application-tutorial.md
   - How-to guides:
       - Testing a system:
           - writing-tests.md

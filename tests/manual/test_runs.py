@@ -27,6 +27,7 @@ NOT_RUN = {
     ("ci.md", "docker run"): "It needs Docker and an image.",
     ("remote-hosts.md", "--hosts"): "It needs other machines. See tests/support/remote_hosts.py.",
     ("scoreboard.md", "benchmarks.scoreboard"): "It is a benchmark with many long runs.",
+    ("scoreboard.md", "npm install"): "It prepares that benchmark.",
     ("writing-tests.md", "FILE.py"): "It has placeholders.",
     ("writing-tests.md", " RUN"): "It has a placeholder.",
 }

@@ -1,0 +1,45 @@
+"""The tutorial for applications."""
+
+import shutil
+
+import pytest
+
+from tests.support.pages import ROOT, Step, blocks, follows, read
+
+PAGE = "application-tutorial.md"
+SHOP = ROOT / "examples" / "shop"
+FIX = 'headers = {"Idempotency-Key": f"order-{order_id}"}'
+
+NOT_RUN = {(PAGE, part): "It prepares the installation." for part in ("venv", "cp -r", "cd shop")}
+
+# A search that is not narrowed to one link takes a minute, and the scoreboard measures that.
+NARROWED = "--seed 1 --jobs 1 --faults lose-response:worker-payments"
+
+
+@follows(
+    PAGE,
+    Step("--faults none", seconds=2),
+    Step("--search", replace={"--search 120": "--search 1"}, add=NARROWED, seconds=6),
+    Step("--replay", seconds=None, prints="the replay is identical"),
+    "sed ",
+)
+def test_the_tutorial_finds_and_fixes_a_double_charge(page):
+    for package in ("fastapi", "httpx", "psycopg_pool", "redis", "uvicorn"):
+        pytest.importorskip(package)
+    shutil.copytree(SHOP, page.folder, dirs_exist_ok=True)
+    page.follow(until="--replay")
+    explanation = (page.folder / "runs/latest/result.json").read_text()
+    assert "Duplicate effect" in explanation
+    assert "Faults at calls that mentioned" in explanation
+    page.follow()
+
+
+def test_the_code_on_the_page_is_that_of_the_example():
+    worker, test = blocks(read(PAGE), "python")
+    assert worker in (SHOP / "worker.py").read_text()
+    assert (SHOP / "shop_test.py").read_text().endswith(test)
+
+
+def test_the_correct_shop_of_the_scoreboard_has_the_fix_of_the_page():
+    assert FIX in read(PAGE)
+    assert FIX in (ROOT / "benchmarks/scoreboard/applications/shop/workers.py").read_text()
