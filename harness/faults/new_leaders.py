@@ -31,8 +31,9 @@ from gong.harness.faults.late_messages import LateMessages
 from gong.harness.faults.links import describe_cuts
 from gong.harness.faults.role_changes import RoleChanges
 
-_LATENCY_S: Final = (0.004, 0.02)
-"""The least delay of the links. It gives gong the time to act while a message is on its way."""
+_LATENCIES_S: Final = (0.005, 0.01, 0.02, 0.02, 0.06)
+"""The least delay of the links, which gives gong the time to act while a message is on its way. With
+the longest, a leader sends its next heartbeat before the last one has been acknowledged."""
 _SERVING_S: Final = 3.0
 """How long a new leader gets to serve a request."""
 _PATIENCE_S: Final = 1.5
@@ -61,12 +62,14 @@ class _Style:
     one_way_share: float
     late_share: float
     burst_max: int
+    has_flood: bool
+    """Whether one leader gets a long burst while it repairs its followers."""
 
     @classmethod
     def draw(cls, random: Random) -> Self:
         return cls(
             steps=random.randint(3, 6),
-            latency_s=random.uniform(*_LATENCY_S),
+            latency_s=random.choice(_LATENCIES_S),
             is_quiet=random.random() < 0.8,
             only_leaders=random.random() < 0.85,
             serving_share=random.choice((0, 0, 0.3, 0.6)),
@@ -74,6 +77,7 @@ class _Style:
             one_way_share=random.choice((0, 0, 0, 0.4)),
             late_share=random.choice((0, 0.1, 0.2, 0.2)),
             burst_max=random.choice((1, 2, 4)),
+            has_flood=random.random() < 0.4,
         )
 
 
@@ -161,6 +165,11 @@ class PartitionNewLeaders(Fault):
         """Read and write through the node, and then read from those that have missed the write."""
         cluster = self._cluster
         with trio.move_on_after(_SERVING_S):
+            if self._style.has_flood and self._struck and self._random.random() < 0.6:
+                self._style = replace(self._style, has_flood=False)
+                for _ in range(_LONG_BURST):  # a leader would batch simultaneous writes
+                    cluster.send_writes(node, 1)
+                    await trio.sleep(_SENDING_S)
             await cluster.send_reads(node, _READS, retries=_RETRIES).is_served.wait()
             await cluster.send_writes(node, 1, retries=_RETRIES).is_served.wait()
         for other in cluster.running(*self._out)[:1]:

@@ -35,15 +35,11 @@ class _Focus:
     keys: tuple[int, ...] = (2, 4, 10)
 
 
-def _disturbs_elections(kind: Kind) -> bool:
-    return kind.role is Role.ELECTION or Placement.AT_ROLE_CHANGES in kind.placement
-
-
 _ELECTIONS: Final = _Focus(
     weight=2,
-    has=_disturbs_elections,
+    has=lambda kind: Placement.AT_ROLE_CHANGES in kind.placement,
     kinds_max=1,
-    rate=(2, 10),
+    rate=(1, 6),
     length_s=(25, 45),
     clients_per_node=(12, 24),
     keys=(1, 2, 3),
@@ -72,7 +68,6 @@ _PROGRESS: Final = _Focus(
 """It lets a node fall far behind, and leaves the time to confirm a stall."""
 _RECOMMENDED_SHARE: Final = 0.25
 """The share of runs that inject the faults which the adapter recommends, if it does."""
-_FRUITFUL: Final = frozenset({Placement.EVERY_ROUND, Placement.AT_ROLE_CHANGES})
 
 
 def varied(given: Mapping[str, Any], system: SystemFactory) -> dict[str, Any]:
@@ -149,10 +144,10 @@ def _draw_faults(
 
 
 def _some(kinds: Sequence[Kind], most: int, random: Random) -> list[str]:
-    """Draw a few kinds. Those that choose many moments by themselves are drawn more often."""
+    """Draw a few kinds. Those that get several turns in a round of `all` are drawn more often."""
 
     def rank(kind: Kind) -> float:
-        return random.expovariate(5 if _FRUITFUL & {*kind.placement} else 1)
+        return random.expovariate(5 if Placement.EVERY_ROUND in kind.placement else 1)
 
     return [kind.name for kind in sorted(kinds, key=rank)[: random.randint((most + 1) // 2, most)]]
 

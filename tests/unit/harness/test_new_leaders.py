@@ -37,6 +37,7 @@ class Electing(Cluster):
             await trio.sleep(0.5)
             out = self.down | {n for n in self.nodes if len(self._cut_from(n)) == 2}
             if self.leader in out and len(out) == 1:
+                await trio.sleep(0.3)
                 self.leader = self.leader % 3 + 1
                 self.elected.append((trio.current_time(), self.leader))
                 with self.log_of(self.leader).open("a") as log:
