@@ -38,9 +38,7 @@ for line in sys.stdin:
 @pytest.fixture
 def run(tmp_path, capsys, monkeypatch):
     """Runs a test of a fixed number of operations, however long they take."""
-    monkeypatch.setattr(
-        "gong.harness.run.loading.stagger", lambda load, rate: limit(load, OPERATIONS)
-    )
+    monkeypatch.setattr(running.Running, "_paced", lambda _, load: limit(load, OPERATIONS))
     monkeypatch.setattr(running.Running, "stop_loading", lambda _: None)
 
     def call(options: str, *node: str) -> dict[str, Any]:
