@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from gong.harness.cluster.network.interface import Ability
+from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.faults.plan import WAIT_S, Plan, PlannedFault
 from gong.harness.faults.planning import Settings
@@ -75,6 +75,8 @@ def _episodes(
         length_s = _length(kind, random, interval_s)
         # Short faults follow a long one for as long again, and each named kind comes up first.
         may_be_long = interval_s is None and at >= paid_off and _stalls(kind)
+        if settings.shuffles and kind.links and all(CLIENTS in link for link in kind.links):
+            may_be_long = False  # it would only leave the application without requests
         is_early = number < len(settings.named) - 1
         if (
             may_be_long

@@ -74,6 +74,12 @@ def test_some_pauses_outlast_a_lease():
     assert max(lengths) > 30
 
 
+def test_a_mix_of_faults_does_not_cut_the_clients_off_for_long():
+    plan = prepared(time_limit_s=10_000).plan
+    assert max(fault.length_s for fault in plan if fault.kind == "partition:api-db") > 30
+    assert max(fault.length_s for fault in plan if fault.kind == "partition:clients-api") <= 6
+
+
 def test_an_event_counts_only_in_the_role():
     when = prepared(gong.When("kill:worker", log="x")).kinds["kill:worker@log:x"]
     assert when.fault.among == WORKER
