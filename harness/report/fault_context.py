@@ -58,7 +58,7 @@ def _of_application(active: Sequence[Fault], steps: dict[int, Operation]) -> lis
     """List the faults at calls that carried a step's ID, and then the earliest of the others."""
     ids = {str(each) for step in steps.values() for each in (step.key, step.value)}
     carried: dict[str, list[Fault]] = {}
-    others = []
+    others: list[Fault] = []
     for fault in active:
         mentioned = fault.value.get("ids")
         shared = ids.intersection(map(str, mentioned)) if isinstance(mentioned, list) else set()
