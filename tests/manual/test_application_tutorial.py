@@ -27,6 +27,7 @@ def test_the_tutorial_finds_and_fixes_a_double_charge(page):
     for package in ("fastapi", "httpx", "psycopg_pool", "redis", "uvicorn"):
         pytest.importorskip(package)
     shutil.copytree(SHOP, page.folder, dirs_exist_ok=True)
+    page.shell("unset PYTHONDONTWRITEBYTECODE")  # the first run must leave the bytecode cached
     page.follow(until="--replay")
     explanation = (page.folder / "runs/latest/result.json").read_text()
     assert "Duplicate effect" in explanation
