@@ -87,9 +87,11 @@ async def run_virtually(
     report, ending = supervisor.read_report(folder / _REPORT), child.read_ending(directory.path)
     if ending is None:
         observed = Observed(problem=_why_unfinished(report, folder))
-        _repair(directory, run)
     else:
         observed = ending.observed
+    if ending is None or not directory.history.exists():
+        _repair(directory, run)
+    else:
         run.system.restore_state(ending.system_state)
     if signals:
         observed.problem = f"interrupted by {signal.Signals(signals[0]).name}"
@@ -179,11 +181,12 @@ def _why_unfinished(report: supervisor.Report | None, folder: Path) -> str:
 
 
 def _repair(directory: RunDirectory, run: PreparedRun) -> None:
-    """Give the directory of a run that was killed the files that the checks and the report read."""
+    """Give the directory of an unfinished run the files that the checks and the report read."""
     for name in ("logs", "data"):
         (directory.path / name).mkdir(exist_ok=True)
     written = directory.history.read_bytes() if directory.history.exists() else b""
-    directory.history.write_bytes(written[: written.rfind(b"\n") + 1])
+    header = msgspec.json.encode({"history": 1, **run.system.header(run.options)}) + b"\n"
+    directory.history.write_bytes(written[: written.rfind(b"\n") + 1] or header)
     if directory.read_plan() is None:
         directory.write_plan(run.plan)
 

@@ -88,6 +88,10 @@ class OwnReplicas(SystemFactory):
         has_links = any(isinstance(need, Ability) for need in needs)
         if options.protocol != "multipaxos" or options.shards > 1 or options.tls:
             lacks[Need.MEMBERSHIP] = "it needs --protocol multipaxos, one shard and no --tls"
+        elif options.virtual_time and (has_links or wanted == "proxies"):
+            lacks[Need.MEMBERSHIP] = (
+                "in virtual time, a new replica would bypass the proxies that network faults need"
+            )
         elif (
             Need.MEMBERSHIP in needs
             and (wanted or (has_links and self.network(needs))) == "proxies"

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 
 import pytest
@@ -22,6 +22,7 @@ from gong.harness.cluster.keeper import children_of
 from gong.harness.errors import InputError
 from gong.harness.run.preparation import prepare
 from gong.harness.run.references import UNNAMED
+from gong.harness.run.replay import restated
 from gong.harness.run.virtual_run import pickled_test
 from gong.harness.virtual.supervisor import why_not
 from tests.support.command_line import caller
@@ -283,3 +284,18 @@ def test_a_search_ends_with_a_run_that_fails_again_in_the_same_way(command, tmp_
     assert (found["outcome"], found["runs"] > 0) == ("failed", True)
     again = command("run", f"--replay={tmp_path}/runs/latest")
     assert (again["outcome"], again["replay"]) == ("failed", "identical")
+
+
+def test_a_test_that_the_supervised_process_refuses_is_undecided(command, tmp_path):
+    (test := tmp_path / "moody.py").write_text(
+        'import os, gong\nif "GONG_VIRTUAL_TIME" not in os.environ:\n    test = gong.Test()\n'
+    )
+    result = command("run", test, "--virtual-time", "--out", tmp_path / "runs")
+    assert result["outcome"] == "undecided"
+    assert "cannot start in virtual time" in result["reason"]
+
+
+def test_all_faults_of_the_store_are_those_that_the_supervised_process_accepts():
+    run = prepare({"virtual_time": True, "nemesis": "all", "time_limit_s": 600.0})
+    assert "membership" in run.faults_skipped
+    assert prepare(restated(asdict(run.options), {}), plan=run.plan).plan == run.plan
