@@ -28,6 +28,7 @@ from gong.harness.cluster.interface import DEFECTS, Node, System, search_path
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.errors import StartError
 from gong.harness.user_code import with_place
+from gong.harness.virtual.supervisor import is_supervised
 
 STOP_TIMEOUT_S: Final = 5.0
 _LOOK_AGAIN_S: Final = 0.01
@@ -260,4 +261,6 @@ def inherited_environment() -> dict[str, str]:
     inherited["PATH"] = search_path()
     if path := os.environ.get("PYTHONPATH"):  # a server starts in its data directory
         inherited["PYTHONPATH"] = os.pathsep.join(map(os.path.abspath, path.split(os.pathsep)))
+    if is_supervised():  # a run that fills the cache would have other addresses than its replay
+        inherited["PYTHONDONTWRITEBYTECODE"] = "1"
     return inherited

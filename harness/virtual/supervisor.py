@@ -95,7 +95,7 @@ def why_not() -> str:
 def environment() -> dict[str, str]:
     """Return the environment of a supervised command."""
     kept = {name: text for name, text in os.environ.items() if not _OF_THE_SESSION.fullmatch(name)}
-    # Without cached bytecode, compiling gong and each restarted Python server takes most of a run.
+    # Without cached bytecode, compiling gong's own modules would take most of a short run.
     kept.pop("PYTHONDONTWRITEBYTECODE", None)
     return dict(sorted((kept | {_MARK: "1"}).items()))
 

@@ -18,6 +18,7 @@ INSTALLATION = re.compile(r"(sudo )?(apt|apt-get|pip) install ")
 
 RUN_ELSEWHERE = {
     ("README.md", "--system adapter.py"): "manual/test_tutorial.py",
+    ("README.md", "shop_test.py"): "manual/test_application_tutorial.py",
     ("README.md", "gong shrink"): "manual/test_tutorial.py",
     ("README.md", "--system mariadb"): "manual/test_databases.py",
     ("README.md", "tickets.py"): "manual/test_runs.py",

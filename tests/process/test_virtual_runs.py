@@ -112,6 +112,14 @@ def test_a_run_that_compiles_its_modules_is_repeated_from_their_cache(
     assert maelstrom("--seed=1")["digest"] == first["digest"]
 
 
+def test_the_first_run_of_a_new_module_is_like_the_second(maelstrom, tmp_path):
+    (tmp_path / "part.py").write_text("things = [object() for _ in range(3)]")
+    addresses = "import part, sys; print([id(each) for each in part.things], file=sys.stderr)"
+    (tmp_path / "node.py").write_text(addresses + NODE)
+    assert maelstrom("--seed=1")["digest"] == maelstrom("--seed=1")["digest"]
+    assert not (tmp_path / "__pycache__").exists()
+
+
 @pytest.mark.parametrize("family", [socket.AF_UNIX, socket.AF_INET])
 def test_a_node_that_needs_a_program_outside_the_run_is_not_blamed(maelstrom, tmp_path, family):
     with socket.socket(family) as server:
