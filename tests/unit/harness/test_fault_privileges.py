@@ -4,6 +4,7 @@ import ast
 import inspect
 import re
 from pathlib import Path
+from random import Random
 from typing import get_args
 from unittest.mock import MagicMock
 
@@ -12,6 +13,7 @@ from msgspec.structs import replace
 
 import gong
 from gong.harness.faults import KINDS, Ability, ClusterControl, Need, Placement, Role
+from gong.harness.faults.interface import FaultStats, Target
 from gong.harness.faults.planning import Settings, make_plan
 from gong.harness.faults.selection import requested
 from gong.harness.faults.traits import Family, Traits
@@ -43,10 +45,25 @@ MAY_NAME_ACTIONS = (
     "run/adapted.py",
     "run/maelstrom/diagram.py",
 )
+OLD_KINDS = (
+    *("kill", "kill-leader", "kill-all", "kill-main", "kill-voters", "kill-recovering"),
+    *("pause", "pause-leader", "reelect-leader", "membership", "upgrade"),
+    *("partition", "partition-leader", "partition-one", "partition-half", "partition-ring"),
+    *("partition-bridge", "partition-one-way", "partition-clients"),
+    *("slow", "lag", "break", "lose", "duplicate", "reorder"),
+    *("power-cut", "power-cut-all", "disk-full", "disk-error", "disk-slow", "corrupt"),
+    *("crash-points", "kill-at-event", "partition-at-event", "hold"),
+    *("clock-jump", "clock-strobe", "clock-drift"),
+)
+"""The kinds that existed before faults recorded their traits. Later kinds always record them."""
 
 
 def test_the_manual_names_all_that_a_fault_can_use():
-    cluster = ClusterControl("any", MagicMock(), MagicMock(), aims_at_leader=False)
+    target = Target(
+        cluster=MagicMock(), recorder=MagicMock(), barrier=MagicMock(), clients=1, interval_s=1,
+        random=Random(0), fault_stats=FaultStats(),
+    )  # fmt: skip
+    cluster = ClusterControl("any", target, MagicMock(), aims_at_leader=False)
     members = {*dir(cluster), *dir(cluster.events), *dir(gong.Fault), *TRAITS}
     members |= {each.name for each in (*Role, *Placement, *Need, *Ability)}
     assert {name for name in members if not name.startswith("_")} - DOCUMENTED == set()
@@ -128,7 +145,7 @@ async def test_the_history_has_what_a_fault_declares(autojump_clock, tmp_path):
     assert {(b.family, b.detail) for b in read_faults(history.annotations).bands} == {("disk", "")}
 
 
-@pytest.mark.parametrize("name", KINDS)
+@pytest.mark.parametrize("name", OLD_KINDS)
 def test_a_name_in_an_old_history_implies_what_the_fault_now_declares(name):
     kind = KINDS[name]
     implied = declared_by(name, {"cut": []} if Ability.CUT in kind.needs else {})
