@@ -132,7 +132,9 @@ def test_every_level_that_is_named_must_hold(run):
 
 
 def test_a_partition_of_nodes_that_never_talk_is_harmless(run):
-    result = run("-w unique-ids --node-count 2 --nemesis partition", *example("unique_ids"))
+    # On a busy machine, the usual time limit can pass before the fault has begun.
+    options = "-w unique-ids --node-count 2 --nemesis partition --time-limit 2"
+    result = run(options, *example("unique_ids"))
     assert (result["outcome"], sum(result["faults"].values())) == ("passed", 1)
 
 
