@@ -20,7 +20,7 @@ SEEDS ?= 300
 RUNTIME_SEEDS ?= 20
 PROTOCOLS ?= multipaxos mdl epaxos spaxos
 
-PROCESS_GROUPS := harness store manual browser
+PROCESS_GROUPS := harness store virtual manual browser
 SLOW_GROUPS := slow-checker slow-other wheel
 
 # Tests start a thousand processes, and without cached bytecode each would compile gong again.

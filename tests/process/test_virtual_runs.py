@@ -30,7 +30,6 @@ from tests.support.needed import is_missing
 
 pytestmark = pytest.mark.process
 
-ROOT = Path(__file__).parents[2]
 NOBODY = 65534
 
 NODE = """
@@ -235,22 +234,6 @@ def test_a_power_cut_loses_the_same_writes_in_a_replay(command, tmp_path):
     again = command("run", f"--replay={first['run']}")
     assert first["verdict"] == "not-linearizable"
     assert (again["replay"], again["counterexample"]) == ("identical", first["counterexample"])
-
-
-@pytest.mark.parametrize(
-    ("fault", "sync", "outcome"), [("crash-points", "on", "passed"), ("power-cut", "off", "failed")]
-)
-def test_disk_faults_reach_an_embedded_store(command, tmp_path, fault, sync, outcome):
-    if problem := why_no_disks():
-        is_missing(problem)
-    options = f"--seed=1 --time-limit=4 --rate=40 --nemesis={fault} --setting=sync={sync}"
-    test = ROOT / "examples" / "lmdb_power_cuts.py"
-    first = command(
-        "run", "--virtual-time", test, *options.split(), "--nemesis-interval=1", f"--out={tmp_path}"
-    )
-    assert first["outcome"] == outcome, first["reason"]
-    assert first["faults"][fault] > 0
-    assert command("run", f"--replay={first['run']}")["replay"] == "identical"
 
 
 def read_x(context):

@@ -6,7 +6,10 @@
 from pathlib import Path
 
 TESTS = Path(__file__).parents[1]
-GROUPS = ("fast", "harness", "store", "manual", "browser", "wheel", "slow-checker", "slow-other")
+GROUPS = (
+    *("fast", "harness", "store", "virtual", "manual", "browser"),
+    *("wheel", "slow-checker", "slow-other"),
+)
 
 STORE = frozenset(
     f"process/test_{name}.py"
@@ -18,7 +21,15 @@ STORE = frozenset(
         *("replicated_log", "shards", "snapshots", "tls", "turns", "values"),
     )
 )
-"""The process tests of gong's own store. A file that is not listed runs for every commit."""
+"""The process tests of gong's own store."""
+VIRTUAL = frozenset(
+    f"process/test_{name}.py"
+    for name in (
+        *("maelstrom_progress", "stacks"),
+        *("virtual_changes", "virtual_embedded", "virtual_pytest"),
+    )
+)
+"""The costly tests that build on virtual time. A file in neither list runs for every commit."""
 
 
 def group_of(file, markers):
@@ -28,7 +39,7 @@ def group_of(file, markers):
     if "process" in markers:
         if file.startswith("manual/"):
             return "harness" if file == "manual/test_tutorial.py" else "manual"
-        return "store" if file in STORE else "harness"
+        return "store" if file in STORE else "virtual" if file in VIRTUAL else "harness"
     if "slow" not in markers:
         return "fast"
     if file == "packaging/test_wheel.py":

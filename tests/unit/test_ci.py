@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from tests.support.groups import GROUPS, STORE, TESTS
+from tests.support.groups import GROUPS, STORE, TESTS, VIRTUAL
 from tests.support.needed import is_missing
 
 pytest_plugins = ["pytester"]
@@ -64,8 +64,8 @@ def test_unknown_arguments_are_refused(ci, arguments):
     assert (done.returncode, done.stdout) == (2, "")
 
 
-def test_the_files_of_the_group_store_exist():
-    assert [file for file in STORE if not (TESTS / file).exists()] == []
+def test_the_files_that_the_groups_list_exist():
+    assert [file for file in STORE | VIRTUAL if not (TESTS / file).exists()] == []
 
 
 @pytest.mark.slow
