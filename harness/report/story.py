@@ -2,7 +2,8 @@
 
 The selection knows no protocol. It leaves out the messages that cannot have influenced the failure,
 by Lamport's happened-before relation, and the messages and lines that repeat their predecessors. Of
-the rest, it prefers the rare kinds, and what is close to a fault or to the evidence.
+the rest, it prefers the rare kinds, what is close to a fault or to the evidence, and what follows the
+first fault. Each event makes further ones of its kind less attractive, so that no kind fills the list.
 """
 
 import re
@@ -37,6 +38,8 @@ _CHATTER: Final = 500 * _MS
 """A log line is routine if one of its form was written less than this long before."""
 _NEAR: Final = 20 * _MS
 """An event at this distance from the evidence counts like one that is twice as frequent."""
+_BEFORE_FAULTS: Final = 4
+"""An event before the first fault counts like one whose frequency has doubled this many times."""
 _LOG_DELAY: Final = int(1.2 * POLL_S * NS_PER_S)
 _PAIRS_MIN, _CHANGING_SHARE = 20, 0.8
 """A field is a counter or a timestamp if it changes between this share of that many messages."""
@@ -50,7 +53,7 @@ _Noun = Literal["operation", "fault", "message", "log line"]
 Story: TypeAlias = Sequence[LogRow]
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(slots=True, kw_only=True, eq=False)
 class _Event:
     noun: _Noun
     time: int
@@ -60,6 +63,8 @@ class _Event:
     kind: Hashable = None
     """Events of a frequent kind matter less. An event without a kind is always shown."""
     operation: Operation | None = None
+    is_related: bool = False
+    """For an operation, whether it has a key of the evidence."""
     receivers: dict[str, bool] = field(default_factory=dict)
     """For a message, whether it has arrived at each node."""
     count: int = 1
@@ -88,7 +93,7 @@ def story_of(run: Path, history: History, failure: Failure, *, origin: int) -> S
     anchors = [*spans, *((moment, moment) for moment in moments[-_ANCHORS_MAX:]), (end, end)]
     others = [*_message_events(influences, spans), *_log_events(run, failure, -inf, end, journal)]
     events = [*_history_events(history, failure, -inf, end), *others]
-    return _rows(_select(events, anchors, ROWS_MAX), origin, inf)
+    return _best_rows(events, anchors, ROWS_MAX, origin, inf)
 
 
 def story_between(
@@ -100,11 +105,12 @@ def story_between(
     sent = [each for each in _message_events(messages, ()) if each.time >= begin]
     events = [*_history_events(history, failure, begin, end), *sent]
     events += _log_events(run, failure, begin, end, journal)
-    return _rows(_select(events, [(begin, end)], rows), origin, end)
+    return _best_rows(events, [(begin, end)], rows, origin, end)
 
 
 def _history_events(history: History, failure: Failure, begin: float, end: int) -> Iterator[_Event]:
     evidence = {each.index for each in failure.operations[-_ANCHORS_MAX:]}
+    keys = [each.key for each in failure.operations[-_ANCHORS_MAX:]]
     for each in history.operations:
         if each.call_time <= end and end_of(each) >= begin:
             is_evidence = each.index in evidence
@@ -115,6 +121,7 @@ def _history_events(history: History, failure: Failure, begin: float, end: int) 
                 style="step" if is_evidence else "request",
                 kind=None if is_evidence else (each.f, each.outcome),
                 operation=each,
+                is_related=each.key in keys,
             )
     for fault in faults_of(history):
         cut = fault.value.get("cut")
@@ -210,8 +217,10 @@ def _message_events(messages: Sequence[Entry], spans: Sequence[tuple[int, int]])
             if event and message.sent - event.time < _BROADCAST:
                 event.count += 1
             else:
+                # A refusal often differs from the usual response only in a flag.
+                kind = (message.type, *(each for each in body.items() if isinstance(each[1], bool)))
                 event = by_sender[message.by, text] = _Event(
-                    noun="message", time=message.sent, source=message.by, text=text, kind=link[2]
+                    noun="message", time=message.sent, source=message.by, text=text, kind=kind
                 )
                 events.append(event)
             event.receivers[message.dest] = has_arrived
@@ -249,29 +258,50 @@ def _changing_fields(
     }
 
 
-def _select(
-    events: Sequence[_Event],
-    anchors: Sequence[tuple[int, int]],
-    rows: int,
-) -> list[_Event]:
+def _ranked(events: Sequence[_Event], anchors: Sequence[tuple[int, int]]) -> list[_Event]:
+    """Return the events that may be shown, starting with the most informative."""
     frequency = Counter((each.noun, each.kind) for each in events)
     has_messages = any(each.noun == "message" for each in events)
+    first_fault = min((each.time for each in events if each.noun == "fault"), default=0)
 
     def cost(event: _Event) -> float:
         if event.kind is None:
             return -inf
         distance = min(max(begin - event.time, event.time - end, 0) for begin, end in anchors)
         # Where messages are known, they say more than log lines, and have exact times.
-        bias = {"operation": -6, "log line": 3 * has_messages}.get(event.noun, 0)
+        bias = {"operation": -4 * event.is_related, "log line": has_messages}.get(event.noun, 0)
+        bias += _BEFORE_FAULTS * (event.time < first_fault)
         return bias + log2(frequency[event.noun, event.kind]) + log2(1 + distance / _NEAR)
 
-    ranked = sorted(enumerate(events), key=lambda each: (cost(each[1]), -each[1].time))
-    surplus: set[int] = set()
-    for noun in ("operation", "log line"):
-        optional = [index for index, e in ranked if e.noun == noun and e.kind is not None]
-        surplus.update(optional[_OPTIONAL_MAX:])
-    ranked = [each for each in ranked if each[0] not in surplus]
-    return [event for _, event in sorted(ranked[:rows], key=lambda e: (e[1].time, e[0]))]
+    seen = Counter[Hashable]()
+    costs = []
+    for own, event in sorted(((cost(e), e) for e in events), key=lambda e: (e[0], -e[1].time)):
+        seen[event.noun, event.kind] += 1
+        costs.append((own + 2 * log2(seen[event.noun, event.kind]), event))
+    ranked = []
+    for _, event in sorted(costs, key=lambda each: each[0]):
+        is_limited = event.noun in {"operation", "log line"} and event.kind is not None
+        seen[event.noun] += is_limited
+        if not is_limited or seen[event.noun] <= _OPTIONAL_MAX:
+            ranked.append(event)
+    return ranked
+
+
+def _best_rows(
+    events: Sequence[_Event],
+    anchors: Sequence[tuple[int, int]],
+    limit: int,
+    origin: int,
+    end: float,
+) -> Story:
+    """Format as many of the most informative events as fit. An operation may take two rows."""
+    ranked = _ranked(events, anchors)
+    places = {event: (event.time, index) for index, event in enumerate(events)}
+    for count in range(limit, 0, -1):
+        rows = _rows(sorted(ranked[:count], key=places.__getitem__), origin, end)
+        if len(rows) <= limit:
+            return rows
+    return []
 
 
 def _rows(events: Sequence[_Event], origin: int, end: float) -> Story:
