@@ -24,6 +24,8 @@ async def recording_leaders(cluster: SystemCluster, context: RunContext) -> Asyn
             watching.start_soon(_watch, cluster, context)
         yield
         watching.cancel_scope.cancel()
+    if not cluster.has_leaders:  # later messages may have refuted what earlier ones suggested
+        context.observed.leader_changes = 0
 
 
 async def _watch(cluster: SystemCluster, context: RunContext) -> None:

@@ -23,7 +23,7 @@ import trio
 
 from gong.harness.adapters.maelstrom.errors import ErrorReply
 from gong.harness.adapters.maelstrom.inbox import Inbox
-from gong.harness.adapters.maelstrom.journal import Journal, Message, heading_of
+from gong.harness.adapters.maelstrom.journal import Journal, Message, heading_of, is_client
 from gong.harness.adapters.maelstrom.services import Body, make_services
 from gong.harness.cluster.network.direct import OnLoopback
 from gong.harness.cluster.network.interface import CLIENTS, Ability
@@ -398,8 +398,10 @@ class Messages(OnLoopback):
     def _observed(
         self, by: str, message: Message, arrive: Callable[[], None]
     ) -> Callable[[], None]:
-        """Show a message between two nodes to the faults, and return what delivers it."""
+        """Show a message for a node to the `Traffic`, and return what delivers it."""
         source, target = self._nodes.get(by), self._nodes.get(message.dest)
+        if target is not None and is_client(by):
+            return partial(self.traffic.deliver_request, target, arrive)
         if source is None or target is None or source == target or message.involves_client:
             return arrive
         heading = heading_of(message.body)

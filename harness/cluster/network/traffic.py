@@ -5,6 +5,10 @@ Only a network that relays whole messages, as Maelstrom's does, has a `Traffic`.
 A node completes a *round* when it has sent requests of one type to enough peers to form a majority,
 and to at least two. Followers talk only to their leader, and gossiping nodes all complete rounds. A
 type belongs to leaders once a single node has completed many of its rounds in a row.
+
+A proposer of a leaderless protocol may do so too while the other nodes are idle. But an idle proposer
+starts a round whenever a client asks it, and a follower does not. If the most frequent rounds
+usually start in that way, the protocol has no leader.
 """
 
 from collections import Counter
@@ -32,6 +36,9 @@ HELD_MAX: Final = 10_000
 """The limit on the messages of one hold. Further messages overtake them."""
 _ROUNDS_MIN: Final = 10
 _STREAK_MIN_S: Final = 1.0
+_PROMPT_S: Final = 0.1
+"""A round within this time after a client's request counts as the reaction to it."""
+_PROMPTED_MIN: Final = 2
 _SILENCE_S: Final = (0.5, 3.0)
 """The bounds on the time without a round after which a node no longer counts as a leader."""
 
@@ -56,7 +63,23 @@ class _Rounds:
     streak: tuple[int, int, float] = (0, 0, 0.0)
     """The node that completed the latest rounds, their number, and the time of the first."""
     silence_s: float = 0.0
-    """How long a leader may go without a round. It is 0 unless the type belongs to leaders."""
+    """How long a leader may go without a round. It is 0 until a node has had a long streak."""
+    asked_at: dict[int, float] = field(default_factory=dict)
+    """When a client asked each node that had not completed a round recently."""
+    asked: int = 0
+    prompted: int = 0
+    """The number of such requests, and of those to which the node reacted with a round."""
+
+    @property
+    def are_prompted(self) -> bool:
+        return self.prompted >= _PROMPTED_MIN and 2 * self.prompted > self.asked
+
+    def add_request(self, node: int) -> None:
+        now = trio.current_time()
+        is_idle = now - self.completed_at.get(node, -inf) > _SILENCE_S[0]
+        if is_idle and now - self.asked_at.get(node, -inf) > _PROMPT_S:
+            self.asked_at[node] = now
+            self.asked += 1
 
     def add(self, source: int, target: int, peers: int) -> None:
         now, earlier = trio.current_time(), self.addressed.pop(source, {})
@@ -66,6 +89,7 @@ class _Rounds:
             return
         self.count += 1
         self.completed_at[source] = now
+        self.prompted += now - self.asked_at.pop(source, -inf) <= _PROMPT_S
         _, length, began = self.streak if self.streak[0] == source else (source, 0, now)
         self.streak = (source, length + 1, began)
         if length >= _ROUNDS_MIN and now - began >= _STREAK_MIN_S:
@@ -108,13 +132,22 @@ class Traffic:
                 self.responses[kind] += 1
             else:
                 self._rounds.setdefault(kind, _Rounds()).add(source, target, self._peers)
-                # An isolated candidate also completes rounds alone, but fewer than leaders do.
-                of_leaders = [each for each, rounds in self._rounds.items() if rounds.silence_s]
-                self.leader_type = max(
-                    of_leaders, key=lambda k: self._rounds[k].count, default=None
-                )
+                self.leader_type = self._infer_leader_type()
         for listener in self.listeners:
             listener("sent", source, kind)
+
+    def deliver_request(self, node: int, deliver: Callable[[], None]) -> None:
+        """Note and deliver a client's request to a node."""
+        for rounds in self._rounds.values():
+            rounds.add_request(node)
+        deliver()
+
+    def _infer_leader_type(self) -> str | None:
+        if max(self._rounds.values(), key=lambda rounds: rounds.count).are_prompted:
+            return None
+        # An isolated candidate also completes rounds alone, but fewer than leaders do.
+        of_leaders = [each for each, rounds in self._rounds.items() if rounds.silence_s]
+        return max(of_leaders, key=lambda each: self._rounds[each].count, default=None)
 
     def is_new(self, node: int, kind: str) -> bool:
         """Return whether the node has sent no message of this type for several heartbeats.
@@ -157,7 +190,7 @@ class Traffic:
 
     @property
     def has_leaders(self) -> bool:
-        """Whether some node has behaved like a leader so far."""
+        """Whether the messages so far show that the protocol has a leader."""
         return self.leader_type is not None
 
     def leads(self, node: int) -> bool:

@@ -174,5 +174,19 @@ async def test_the_leader_is_the_node_that_keeps_addressing_the_others(autojump_
     assert await leaders_after(traffic, [(3, 1), (3, 2)], rounds=1) == [3]
 
 
+@pytest.mark.parametrize(("proposers", "leaders"), [((1, 2, 3), []), ((1, 1, 1), [1])])
+async def test_nodes_that_propose_when_a_client_asks_have_no_leader(
+    autojump_clock, proposers, leaders
+):
+    traffic = Traffic(3)
+    for asked, proposer in zip((1, 2, 3), proposers, strict=True):
+        traffic.deliver_request(asked, lambda: None)
+        links = [(proposer, other) for other in (1, 2, 3) if other != proposer]
+        for link in links:
+            traffic.note_sent(*link, "any", is_reply=False)
+        found = await leaders_after(traffic, links)
+    assert (found, traffic.has_leaders) == (leaders, bool(leaders))
+
+
 async def test_gossiping_nodes_have_no_leader(autojump_clock):
     assert await leaders_after(Traffic(3), [*permutations((1, 2, 3), 2)]) == []
