@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from math import inf
 from typing import Final
 
+from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST
 from gong.harness.cluster.clocks import UNHANDLED_CALLS
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.faults.control import CROWD_MIN
@@ -128,6 +129,11 @@ def _separates_nodes(name: str, stats: FaultStats) -> bool:
 
 
 def _cause(options: RunOptions) -> str:
+    if options.system.startswith((f"{MAELSTROM}:", f"{MAELSTROM_TEST}:")):
+        return (
+            ": no node sent a message to another across a cut link, and messages to clients and "
+            "services are not cut; if the nodes do talk to each other, raise --rate or --time-limit"
+        )
     if options.hosts:
         return ": no host received a packet from another's IPv4 addresses, as happens behind NAT"
     if options.virtual_time:

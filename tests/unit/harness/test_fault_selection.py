@@ -80,6 +80,10 @@ def test_a_malformed_fault_is_refused(members, said):
     [
         ({"network": "proxies"}, "bypasses gong's proxies"),
         ({"hosts": ("a", "b")}, "behind NAT"),
+        (
+            {"network": "proxies", "virtual_time": True, "system": "maelstrom-test:node"},
+            "too quiet: no partition affected any traffic: no node sent a message",
+        ),
         ({"network": "namespaces"}, None),
     ],
 )
