@@ -124,7 +124,7 @@ async def _supervise(run: PreparedRun, folder: Path, progress: Progress) -> list
     with (folder / _OUTPUT).open("ab") as output, (folder / _OUTPUT).open("rb") as printed:
         # This does not use Trio, whose thread would end, and take the supervisor with it.
         process = supervisor.start(
-            [sys.executable, "-P", "-c", _PROGRAM],
+            supervisor.python_command(_PROGRAM, name="runner, with the clients and the adapter"),
             seed=run.options.seed,
             output=output.fileno(),
             branches=[(each.at, each.seed) for each in read_changes(folder.parent).branches],

@@ -112,7 +112,7 @@ def stand_in_for(test: pytest.Item) -> pytest.Item:
 def _supervise(directory: Path, seed: int, start: Path) -> None:
     with (directory / _OUTPUT).open("wb") as output:
         process = supervisor.start(
-            [sys.executable, "-P", "-c", _PROGRAM],
+            supervisor.python_command(_PROGRAM, name="pytest process, with the test"),
             seed=seed,
             output=output.fileno(),
             cwd=start,

@@ -27,6 +27,8 @@ _OF_THE_SESSION: Final = re.compile(
 )
 """Variables that differ between terminals, tests or CI jobs. Even the length of the environment
 moves a program's objects in memory, and can change the order in which it visits them."""
+_PYTHON_PROCESS: Final = re.compile(r"process (\d+) \([^()]* -P -c  # (gong's [^#]+) #.*?\.\.\.\)")
+"""How the supervisor describes a process of `python_command`. It cuts the command short."""
 
 
 class Difference(msgspec.Struct, frozen=True):
@@ -100,6 +102,11 @@ def environment() -> dict[str, str]:
     return dict(sorted((kept | {_MARK: "1"}).items()))
 
 
+def python_command(program: str, *, name: str) -> list[str]:
+    """Return the command for a Python program of gong, which reports call "gong's `name`"."""
+    return [sys.executable, "-P", "-c", f"\n# gong's {name} #\n{program}"]
+
+
 def start(
     command: Sequence[str],
     *,
@@ -141,6 +148,7 @@ def start(
 def read_report(path: Path) -> Report | None:
     """Return a report, or None if the supervisor ended before it had written it."""
     try:  # a command line need not be UTF-8
-        return msgspec.json.decode(path.read_bytes().decode(errors="replace"), type=Report)
+        text = path.read_bytes().decode(errors="replace")
+        return msgspec.json.decode(_PYTHON_PROCESS.sub(r"process \1 (\2)", text), type=Report)
     except (FileNotFoundError, msgspec.DecodeError):
         return None
