@@ -120,6 +120,7 @@ def summary(result: Mapping[str, Any]) -> str:
             *([f"  removed      {_removed(result)}"] if is_exact else []),
             f"  fails        {rate if result['measured'] else 'at a rate that was not measured'}",
             f"  search       {attempts}; {_ENDINGS[result['stopped_by']]}",
+            *(_whole_run(result) if is_exact else []),
             *(f"  fault        {fault}" for fault in faults),
             *([f"  warning      {_divergence(result)}"] if result.get("difference") else []),
             *([f"  report       {result['report']}"] if is_exact else []),
@@ -131,6 +132,19 @@ def summary(result: Mapping[str, Any]) -> str:
 def _divergence(result: Mapping[str, Any]) -> str:
     difference = result.get("difference")
     return f"A replay diverged: {visible(difference)}" if difference else ""
+
+
+def _whole_run(result: Mapping[str, Any]) -> list[str]:
+    """Explain the figures of the report, if they differ from those that shrinking minimizes."""
+    smallest = result["smallest"]
+    faults, operations = len(result["injected"]), result["recorded_operations"]
+    if (faults, operations) == (len(smallest["faults"]), smallest["operations"]):
+        return []
+    counts = f"{count_of(faults, 'fault')}, {count_of(operations, 'operation')}"
+    return [
+        f"  whole run    {counts}, as in the report. That includes the final checks and each",
+        "               step of a fault; the figures above count the planned faults and the load.",
+    ]
 
 
 def _removed(result: Mapping[str, Any]) -> str:

@@ -127,6 +127,7 @@ class ExactShrinking:
         differences = (*(each.difference for each in virtual), self._difference)
         unstarted = None if self._attempts else "budget" if self._is_late else "interrupt"
         path = search and search.failure.run
+        best = RunDirectory(Path(path)).read_result() if path else None
         return {
             "reproduced": search is not None,
             "anomaly": (search.failure if search else self.failure).anomaly,
@@ -141,9 +142,8 @@ class ExactShrinking:
             "replay": path and shlex.join(["gong", "run", "--replay", path]),
             "identical": sum(each.replay == "identical" for each in virtual),
             "difference": next(filter(None, differences), None),
-            "injected": msgspec.to_builtins(
-                RunDirectory(Path(path)).read_result().coverage if path else []
-            ),
+            "injected": msgspec.to_builtins(best.coverage if best else []),
+            "recorded_operations": best and best.operations,
             "report": path and f"{path}/report.html",
         }
 

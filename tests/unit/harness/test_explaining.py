@@ -7,10 +7,11 @@ import msgspec
 import pytest
 import trio
 
+from gong.harness.cli.shrink import summary
 from gong.harness.faults.plan import PlannedFault
 from gong.harness.report.explained import Branching
 from gong.harness.report.failure import locate_failure
-from gong.harness.report.story import story_of
+from gong.harness.report.story import ROWS_MAX, story_of
 from gong.harness.run.changes import CHANGES, Changes, Sent, filtering_requests, read_requests
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Progress
@@ -21,6 +22,7 @@ from gong.harness.shrink.exact import read_parts
 from gong.harness.shrink.exact_search import ExactSearch
 from gong.harness.shrink.removals import Parts
 from gong.harness.shrink.search import Attempt
+from gong.harness.virtual.supervisor import python_command, read_report
 from gong.harness.workloads import Played, Request, play, time_limit
 from gong.harness.workloads.steering import Steering, steered
 from gong.history import Ok, Recorder, load
@@ -207,6 +209,46 @@ def test_the_story_has_what_could_influence_the_violation_and_merges_routine(tmp
         ("a log", "I lead"),
         ("process 0 → a", "#0 read x: returned 7"),
     ]
+
+
+def test_routine_traffic_does_not_crowd_a_rare_message_out_of_the_story(tmp_path):
+    spans = [(100 * n, 100 * n + 50) for n in range(1, 8)] + [(5000, 5050)]
+    times = iter(ms * MS for span in spans for ms in span)
+    with Recorder(tmp_path / "history.jsonl", lambda: next(times)) as recorder:
+        for _ in spans:
+            recorder.ok(recorder.invoke(0, "read", key="x", node="a"), 7)
+    messages = [(begin + n, {"ok": True, "n": n}) for begin, _ in spans for n in range(1, 11)]
+    messages.append((3000, {"ok": False}))
+    with (tmp_path / "messages.jsonl").open("w") as file:
+        for ms, body in messages:
+            entry = {"id": 0, "sent": ms * MS, "arrived": (ms + 1) * MS, "body": body}
+            print(json.dumps(entry | {"by": "b", "src": "b", "dest": "a", "type": "t"}), file=file)
+    history = load(tmp_path / "history.jsonl")
+    failure = locate_failure(tmp_path, history, {"counterexample": {"operations": [*range(8)]}})
+    rows = story_of(tmp_path, history, failure, origin=0)
+    assert len(rows) <= ROWS_MAX
+    assert "t ok=false" in [row.text for row in rows]
+    assert sum("returned 7" in row.text for row in rows) == len(spans)
+
+
+@pytest.mark.parametrize("recorded", [5, 8])
+def test_the_summary_explains_counts_that_differ_from_those_of_the_report(recorded):
+    size = {"faults": [], "clients": 1, "operations": 5, "time_limit_s": 1}
+    result = {"reproduced": True, "anomaly": "stale read", "original": size, "smallest": size}
+    result |= dict.fromkeys(("attempts", "failures", "measured", "identical"), 1)
+    result |= {"stopped_by": None, "injected": [], "report": "", "replay": ""}
+    text = summary(result | {"recorded_operations": recorded})
+    assert (f"whole run    0 faults, {recorded} operations" in text) == (recorded == 8)
+
+
+def test_the_report_of_the_supervisor_names_gongs_own_process(tmp_path):
+    _, *words = python_command("import this\n" * 20, name="runner")
+    command = " ".join(["python3", *words]).replace("\n", " ")[:100]
+    report = {"digest": "", "status": 0, "steps": 0, "elapsed_ns": 0}
+    report["problem"] = f"process 2 ({command}...) and process 3 (node ...) wait"
+    (tmp_path / "report").write_text(json.dumps(report))
+    problem = read_report(tmp_path / "report").problem
+    assert problem == "process 2 (gong's runner) and process 3 (node ...) wait"
 
 
 @pytest.mark.parametrize("words", [("explain",), ("inspect", "--at", "1")])
