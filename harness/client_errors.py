@@ -5,7 +5,7 @@ contain a digit, such as ports, addresses, IDs and durations.
 """
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from traceback import format_exception
@@ -18,8 +18,11 @@ GROUPS_MAX: Final = 100
 """The number of groups that are listed, and of tracebacks that are kept."""
 _MESSAGE_MAX: Final = 1000
 """The number of characters of a message that are compared and stored."""
+_VARIANTS_MAX: Final = 30
+"""The number of characters up to which a label lists the variants of a word."""
 _CLASS_NAME: Final = re.compile(r"[A-Z]\w*: ")
 _WORD: Final = re.compile(r"\w+(?:[-.:/]\w+)*")
+_TOKEN: Final = re.compile(f"({_WORD.pattern})")
 _DIGIT: Final = re.compile(r"\d")
 
 
@@ -32,6 +35,21 @@ def pattern(message: str, key: object) -> str:
     if isinstance(key, str) and key and key in rest:
         rest = re.sub(rf"(?<!\w){re.escape(key)}(?!\w)", "#", rest)
     return name + rest
+
+
+def _label(messages: Collection[str], shared: str) -> str:
+    """Return a text that is true of all messages, which have the pattern `shared`."""
+    split = [_TOKEN.split(message) for message in messages]
+    if len({*map(len, split)}) > 1:  # a key has several words, or a message was cut
+        return shared
+    words = []
+    for column in zip(*split, strict=True):
+        variants = sorted(set(column))
+        listed = ",".join(variants)
+        if len(variants) > 1:
+            listed = f"{{{listed}}}" if len(listed) <= _VARIANTS_MAX else "*"
+        words.append(listed)
+    return "".join(words)
 
 
 class Tracebacks(dict[str, str]):
@@ -51,6 +69,8 @@ class ErrorGroup:
     message: str
     """The first of the messages."""
     pattern: str
+    label: str = ""
+    """The message with `{n0,n1}` or `*` wherever the messages differ. Earlier versions lack it."""
     count: int = 0
     fail: int = 0
     info: int = 0
@@ -62,6 +82,7 @@ class ErrorGroup:
 def error_groups(operations: Iterable[Operation]) -> list[ErrorGroup]:
     """Return the most frequent groups of errors, starting with the largest."""
     groups: dict[str, ErrorGroup] = {}
+    messages: dict[str, set[str]] = {}
     for operation in operations:
         if operation.outcome is Outcome.OK or operation.error is None:
             continue
@@ -70,10 +91,14 @@ def error_groups(operations: Iterable[Operation]) -> list[ErrorGroup]:
         if shared not in groups:
             groups[shared] = ErrorGroup(message=message, pattern=shared, line=operation.line)
         group = groups[shared]
+        messages.setdefault(shared, set()).add(message)
         group.count += 1
         group.fail += operation.outcome is Outcome.FAILED
         group.info += operation.outcome is Outcome.UNKNOWN
-    return sorted(groups.values(), key=lambda group: -group.count)[:GROUPS_MAX]
+    largest = sorted(groups.values(), key=lambda group: -group.count)[:GROUPS_MAX]
+    for group in largest:
+        group.label = _label(messages[group.pattern], group.pattern)
+    return largest
 
 
 def write_tracebacks(
@@ -81,7 +106,7 @@ def write_tracebacks(
 ) -> Path | None:
     """Write the traceback of each group that has one. Return the file, or None if none has."""
     sections = [
-        f"=== {group.count:,} × {group.message}\n{tracebacks[group.pattern]}"  # noqa: RUF001
+        f"=== {group.count:,} × {group.label}\n{tracebacks[group.pattern]}"  # noqa: RUF001
         for group in groups
         if group.pattern in tracebacks
     ]

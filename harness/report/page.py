@@ -155,7 +155,10 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         embedded=selection.count,
         **_fault_tables(shown),
         latencies=[(each.name, len(each.calls), latency_text(each)) for each in shown.series],
-        errors=[(each, name_text(each["message"])) for each in judged.get("errors", ())],
+        errors=[
+            (each, name_text(each.get("label") or each["message"]))
+            for each in judged.get("errors", ())
+        ],
         calls=(judged.get("calls") or {}).get("calls", ()),
         logs=_logs(shown, judged, subject.logs),
         log_lines_max=LINES_MAX,

@@ -1,12 +1,13 @@
 """Collect what is shown next to a verdict, so that the terminal, reports and suites agree."""
 
-from collections.abc import Iterator, Mapping
-from typing import Any, Literal, NamedTuple, TypeAlias
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
 from gong.harness.report.text import visible_lines
 
 Label: TypeAlias = Literal["also failed", "not tested", "warning", "note"]
 """From the most serious to the least."""
+_LISTED_MAX: Final = 5
 
 
 class Remark(NamedTuple):
@@ -19,18 +20,34 @@ class Remark(NamedTuple):
         return f"{self.label}: {self.text}"
 
 
-def remarks_of(result: Mapping[str, Any]) -> list[Remark]:
-    """Return the remarks of a run's result, starting with the most serious."""
+def remarks_of(result: Mapping[str, Any], *, is_brief: bool = False) -> list[Remark]:
+    """Return the remarks of a run's result, starting with the most serious.
+
+    With `is_brief`, a long list of a stack's untested faults only counts the targets of each kind.
+    """
+    listed = _by_kind if is_brief else ", ".join
     skipped: dict[str, list[str]] = {}
     for kind, why in result.get("faults_skipped", {}).items():
         skipped.setdefault(why, []).append(kind)
     found = [
         *(Remark("also failed", each) for each in _other_failures(result)),
-        *(Remark("not tested", f"{', '.join(kinds)}: {why}") for why, kinds in skipped.items()),
+        *(Remark("not tested", f"{listed(kinds)}: {why}") for why, kinds in skipped.items()),
         *(Remark("warning", each) for each in result.get("warnings", ())),
         *(Remark("note", each) for each in result.get("notes", ())),
     ]
     return list(dict.fromkeys(Remark(label, visible_lines(str(text))) for label, text in found))
+
+
+def _by_kind(faults: Sequence[str]) -> str:
+    groups: dict[str, list[str]] = {}
+    for name in faults:
+        kind, colon, _ = name.partition(":")
+        is_counted = colon and "@" not in name and len(faults) > _LISTED_MAX
+        groups.setdefault(kind + colon if is_counted else name, []).append(name)
+    return ", ".join(
+        names[0] if len(names) == 1 else f"{kind[:-1]} on {len(names)} targets"
+        for kind, names in groups.items()
+    )
 
 
 def _other_failures(result: Mapping[str, Any]) -> Iterator[str]:

@@ -44,6 +44,7 @@ class _ErrorGroup(msgspec.Struct):
     count: int
     fail: int
     info: int
+    label: str = ""
 
 
 class _Call(msgspec.Struct):

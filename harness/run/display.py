@@ -98,7 +98,7 @@ def progress_line(progress: Progress, now: float) -> str:
 
 def summary(result: RunResult) -> str:
     """Summarize a run: the verdict, the figures, the coverage of each fault and the errors."""
-    remarks = [f"  {remark}" for remark in remarks_of(result.as_json())]
+    remarks = [f"  {remark}" for remark in remarks_of(result.as_json(), is_brief=True)]
     lines = [headline(result), *remarks, *[""] * bool(remarks)]
     searched = [("search", _extent(result.search))] if result.search else []
     if result.search and result.run is None:
@@ -130,8 +130,10 @@ def _totals(result: RunResult, search: Searched) -> Iterator[tuple[str, str]]:
     yield "operations", _operations(result)
     if result.faults:
         yield "faults", ", ".join(f"{name} {count:,}" for name, count in result.faults.items())
-        changes = result.leader_changes
-        yield "leader", f"changed {times(changes)}" if changes else "no change was observed"
+    if changes := result.leader_changes:
+        yield "leader", f"changed {times(changes)}"
+    elif search.saw_leader:
+        yield "leader", "no change was observed"
     if search.points_tried:
         yield "aimed at", count_of(search.points_tried, "distinct point")
     if total := len(result.satisfied) + len(result.unsatisfied):
@@ -212,11 +214,13 @@ def _coverage(faults: Sequence[Coverage]) -> list[str]:
         tuple(COVERAGE_COLUMNS),
         *(coverage_row(asdict(each)) for each in faults[:FAULTS_LISTED_MAX]),
     ]
-    formats = [
-        f"{'>' if is_number else '<'}{max(len(row[column]) for row in rows)}"
-        for column, is_number in enumerate(COVERAGE_COLUMNS.values())
-    ]
-    lines = ["", *("  " + "  ".join(map(format, row, formats)) for row in rows)]
+    knows_leader = any(each.hit_leader is not None for each in faults)
+    formats = {
+        column: f"{'>' if is_number else '<'}{max(len(row[column]) for row in rows)}"
+        for column, (heading, is_number) in enumerate(COVERAGE_COLUMNS.items())
+        if knows_leader or "leader" not in heading
+    }
+    lines = ["", *("".join(f"  {row[n]:{form}}" for n, form in formats.items()) for row in rows)]
     if len(faults) > FAULTS_LISTED_MAX:
         lines.append(f"  The report lists {len(faults) - FAULTS_LISTED_MAX} more.")
     return lines
@@ -228,7 +232,7 @@ def _errors(groups: Sequence[ErrorGroup], tracebacks: str | None) -> list[str]:
         return []
     lines = ["", f"  client errors{f' (tracebacks are in {tracebacks})' if tracebacks else ''}"]
     for group in groups[:ERRORS_LISTED_MAX]:
-        message = visible(" ".join(group.message.split()))
+        message = visible(" ".join((group.label or group.message).split()))
         cut = "…" if len(message) > MESSAGE_MAX else ""
         lines.append(f"  {group.count:>9,}  {message[:MESSAGE_MAX]}{cut}")
     if len(groups) > ERRORS_LISTED_MAX:

@@ -79,6 +79,8 @@ class Searched(Struct, frozen=True, kw_only=True):
     virtual_seconds: float
     points_tried: int
     """The number of distinct names that the runs have listed under `tried`."""
+    saw_leader: bool = False
+    """Whether any run knew which node was the leader when it injected a fault."""
 
 
 class RunResult(Struct, frozen=True, kw_only=True):

@@ -53,6 +53,7 @@ class Tally:
     tried: deque[str] = field(default_factory=lambda: deque(maxlen=_REMEMBERED_MAX))
     _sums: Counter[str] = field(default_factory=Counter)
     _load_s: float = 0.0
+    _saw_leader: bool = False
     _latest: dict[str, RunResult] = field(default_factory=dict)
     """A run of each outcome: the first one that failed, and the last one otherwise."""
     _points: set[str] = field(default_factory=set)
@@ -81,6 +82,7 @@ class Tally:
         self.tried += result.tried
         self._points.update(result.tried)
         self._load_s += result.seconds
+        self._saw_leader |= any(each.leader_changed is not None for each in result.coverage)
         for name in ("operations", "ok", "fail", "info", "leader_changes"):
             self._sums[name] += getattr(result, name)
         self._skipped |= result.faults_skipped
@@ -116,6 +118,7 @@ class Tally:
             seconds=round(self.seconds, 1),
             virtual_seconds=round(self.virtual_s, 1),
             points_tried=len(self._points),
+            saw_leader=self._saw_leader,
         )
         if deciding is not None:
             return replace(deciding, search=searched)

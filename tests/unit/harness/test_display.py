@@ -138,3 +138,18 @@ def test_a_summary_names_the_server_that_was_tested() -> None:
         in summary_of(RESULT | {"program": "/usr/bin/etcd"}).splitlines()
     )
     assert "program" not in summary_of(RESULT | {"program": None})
+
+
+@pytest.mark.parametrize("hit", [None, False])
+def test_the_leader_columns_need_a_leader(hit: bool | None) -> None:
+    fault = {"fault": "kill", "nodes": [], "start_s": 1, "seconds": 1, "reads": 1, "writes": 1}
+    text = summary_of(RESULT | {"coverage": [fault | {"hit_leader": hit, "leader_changed": hit}]})
+    assert ("lasted  reads ok" if hit is None else "lasted  hit leader  new leader  reads") in text
+
+
+def test_many_untested_faults_of_a_stack_are_counted_by_kind() -> None:
+    names = ["kill-all", "kill:a", "kill:b", "pause:a", "slow:a-b", "slow:b-c", "slow:c-d"]
+    many, few = ({"faults_skipped": dict.fromkeys(each, "why")} for each in (names, names[:3]))
+    listed = "kill-all, kill on 2 targets, pause:a, slow on 3 targets"
+    assert f"not tested: {listed}: why" in summary_of(RESULT | many)
+    assert "not tested: kill-all, kill:a, kill:b: why" in summary_of(RESULT | few)

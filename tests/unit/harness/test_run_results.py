@@ -239,10 +239,19 @@ def test_errors_are_counted_and_one_traceback_of_each_is_kept(run):
         run.fail(message)
     result, _ = result_of(run, observed)
     assert [group["count"] for group in result["errors"]] == [2, 1]
-    assert "2  port 1 refused" in summary_of(result)
+    assert "2  port {1,22} refused" in summary_of(result)
+    assert "port {1,22} refused" in report_of(run, result)
+    assert result["errors"][0]["message"] == "port 1 refused"
     assert "\x1b" not in summary_of(result)
     assert (run.path / "errors.txt").read_text().count("Traceback (most recent call last)") == 2
     assert "<b>odd" not in report_of(run, result)
+
+
+def test_a_group_of_errors_is_not_attributed_to_its_first_node(run):
+    for number in range(30):
+        run.fail(f"n{number % 3}: error 11 in request {number}")
+    result, _ = result_of(run, Observed())
+    assert "30  {n0,n1,n2}: error 11 in request *\n" in summary_of(result)
 
 
 def test_an_explanation_names_the_nodes_and_the_faults(run):

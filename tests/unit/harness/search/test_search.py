@@ -86,6 +86,14 @@ def test_a_pass_says_what_was_covered_and_keeps_nothing(runs, gong):
     assert "not drawn" not in done.out
 
 
+@pytest.mark.parametrize("changed", [None, False])
+def test_a_pass_mentions_the_leader_only_if_there_was_one(runs, gong, changed):
+    fault = {"fault": "kill", "nodes": [], "start_s": 1, "seconds": 1, "reads": 1, "writes": 1}
+    fault |= {"hit_leader": changed, "leader_changed": changed}
+    runs.fields = lambda seed: {"leader_changes": 0, "coverage": [fault]}
+    assert ("no change was observed" in gong(*SEARCH, "--search=0.05").out) == (changed is False)
+
+
 def test_later_runs_learn_what_earlier_ones_tried(runs, gong):
     runs.fields = lambda seed: {"tried": [f"point {seed}"]}
     gong(*SEARCH, "--search=0.05")
