@@ -5,28 +5,13 @@ An aimed fault is a copy of an ordinary one whose `among` and `links` confine it
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from copy import copy
-from typing import Final
 
 from gong.harness.cluster.network.interface import CLIENTS
 from gong.harness.cluster.roles import CLIENTS_ROLE, Layout, Link
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Kind, Need, Placement
-from gong.harness.faults.kinds import KINDS
+from gong.harness.faults.kinds import AT_EVERY_LINK, AT_EVERY_ROLE, KINDS
 from gong.harness.faults.when import When
-
-_OF_ROLES: Final = ("kill", "pause")
-_OF_LINKS: Final = ("partition", "break", "slow")
-"""The kinds that `all` aims at every role and at every link."""
-_OF_EVERYTHING: Final = "kill-all"
-_OF_REPLICAS: Final = (
-    "partition-half",
-    "partition-ring",
-    "partition-bridge",
-    "partition-at-event",
-    "partition-new-leaders",
-    "kill-new-leaders",
-)
-"""The kinds that split a group of peers, which a stack does not have."""
 
 
 def is_aimed(name: str) -> bool:
@@ -47,12 +32,12 @@ def kinds_of_stack(
 ) -> dict[str, Kind]:
     """Return the kinds that a stack has, including those that `names` aim. Raises InputError."""
     registry = {
-        name: _for_stack(kind, layout) for name, kind in kinds.items() if name not in _OF_REPLICAS
+        name: _for_stack(kind, layout) for name, kind in kinds.items() if not kind.splits_replicas
     }
     for name in _aimed_in_all(layout):
         registry[name] = aimed(name, layout, registry, in_all=True)
     for name in (each.removeprefix("-").partition("@")[0] for each in names):
-        if name.partition(":")[0] in _OF_REPLICAS:
+        if (base := kinds.get(name.partition(":")[0])) and base.splits_replicas:
             raise InputError(
                 f"--faults: {name} splits the replicas of one server, which a stack does not have; "
                 "cut a link with partition:CALLER-ROLE"
@@ -78,15 +63,15 @@ def confined_needs(kinds: Sequence[Kind]) -> dict[object, Collection[int]]:
 
 
 def _aimed_in_all(layout: Layout) -> Iterator[str]:
-    yield from (f"{kind}:{role}" for kind in _OF_ROLES for role in layout.roles)
-    for kind in _OF_LINKS:
-        yield from (f"{kind}:{caller}-{role}" for caller, role in layout.calls)
+    yield from (f"{kind.name}:{role}" for kind in AT_EVERY_ROLE for role in layout.roles)
+    for kind in AT_EVERY_LINK:
+        yield from (f"{kind.name}:{caller}-{role}" for caller, role in layout.calls)
 
 
 def _for_stack(kind: Kind, layout: Layout) -> Kind:
     """Return a kind that may hit any node or link, and that `all` has only if it suits a stack."""
     is_built_in = kind.name in KINDS
-    in_all = kind.in_stacks or kind.name == _OF_EVERYTHING if is_built_in else kind.in_all
+    in_all = kind.in_stacks if is_built_in else kind.in_all
     placement = [each for each in kind.placement if in_all or each is not Placement.EVERY_SWARM]
     links = tuple(layout.links) if kind.acts_on_links else ()
     return _changed(kind, in_all=in_all, placement=tuple(placement), links=links)

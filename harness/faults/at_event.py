@@ -15,7 +15,7 @@ from gong.harness.errors import InputError
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.events import LEADER, LOG, SENT, Event
 from gong.harness.faults.fault import Fault, Need, Placement
-from gong.harness.faults.links import partition_step
+from gong.harness.faults.partition_steps import partition_step
 
 _WAIT_S: Final = 4.0
 """How long a fault waits for its event. The first node is out for half of this time."""
@@ -114,6 +114,7 @@ class PartitionAtEvent(AtEvent):
     needs = (Ability.CUT,)
     is_confined = True
     out_s = _FAILOVER_S
+    splits_replicas = True
 
     async def _take_out(self, cluster: ClusterControl, node: int, details: dict[str, str]) -> None:
         await _isolate(cluster, node, details)

@@ -53,6 +53,7 @@ class PowerCutAll(PowerCut, KillAll):
     """Cuts the power of all nodes at once, so that only synced data survives anywhere."""
 
     variant_of = "power-cut"
+    in_stacks = False
 
     async def heal(self, cluster: ClusterControl) -> None:
         """Discard the unsynced data, and restart the nodes."""

@@ -30,7 +30,7 @@ from gong.harness.cluster.network.partitions import alone, apart
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Need, Role
 from gong.harness.faults.injection import ELECTION_TIMEOUT_S
-from gong.harness.faults.links import partition_step
+from gong.harness.faults.partition_steps import partition_step
 
 _POLL_PAUSE_S: Final = 0.004
 _POLLS_REMEMBERED: Final = 8

@@ -66,3 +66,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
 )
 KINDS: Final = {fault.name: fault for fault in _FAULTS}
 """The kinds of fault, by the names that `gong run --faults` accepts."""
+AT_EVERY_ROLE: Final = (process.KillOne, process.PauseOne)
+"""The kinds that `all` aims at each role of a stack, in the order of their turns."""
+AT_EVERY_LINK: Final = (links.AnyPartition, links.Break, links.Slow)
+"""The kinds that `all` aims at each link of a stack, in the order of their turns."""

@@ -15,6 +15,7 @@ from gong.harness.cluster.network.partitions import SHAPES, Cut, cut_links
 from gong.harness.cluster.roles import layout_of
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Family, Fault, Need, Placement, Role
+from gong.harness.faults.partition_steps import describe_cuts
 
 SLOW_S: Final = 0.15
 """Half the election timeout of gong's replicas, and about a third of etcd's. Messages still arrive,
@@ -161,18 +162,21 @@ class PartitionHalf(Partition):
     """Splits the nodes into a majority and a minority."""
 
     shapes, nodes_min = ("half",), 4
+    splits_replicas = True
 
 
 class PartitionRing(Partition):
     """Lets each node reach a different majority."""
 
     shapes, role, nodes_min = ("ring",), Role.CLUSTER, 4
+    splits_replicas = True
 
 
 class PartitionBridge(Partition):
     """Splits the nodes into two groups, with one node that can reach both."""
 
     shapes, nodes_min = ("bridge",), 3
+    splits_replicas = True
 
 
 class PartitionOneWay(Partition):
@@ -187,28 +191,6 @@ class PartitionClients(Partition):
     shapes, role, nodes_min = ("clients",), Role.CLUSTER, 1
     needs = (Need.CLIENT_LINKS, Ability.CUT)
     tests_failover = False
-
-
-async def partition_step(
-    cluster: ClusterControl,
-    shape: str,
-    nodes: Sequence[int],
-    cuts: Sequence[Cut],
-    details: Mapping[str, object] | None = None,
-) -> None:
-    """Replace what a fault of several steps does to the links with a partition around `nodes`."""
-    await cluster.set_links(partial(cut_links, cuts))
-    described = {**describe_cuts(cluster, shape, cuts), **(details or {})}
-    cluster.begin(*nodes, details=described, step=f"partition-{shape}")
-
-
-def describe_cuts(cluster: ClusterControl, shape: str, cuts: Iterable[Cut]) -> dict[str, object]:
-    """Return the details for the annotation of a partition."""
-
-    def name(end: int) -> object:
-        return "clients" if end == CLIENTS else cluster.name_of(end)
-
-    return {"shape": shape, "cut": [f"{name(source)}→{name(end)}" for source, end in cuts]}
 
 
 def _cuts_around(shape: str, node: int, nodes: Sequence[int], random: Random) -> list[Cut]:

@@ -28,7 +28,7 @@ from gong.harness.faults.events import LEADER, Event
 from gong.harness.faults.fault import Family, Fault, Need, Needs, Placement
 from gong.harness.faults.injection import ELECTION_TIMEOUT_S
 from gong.harness.faults.late_messages import LateMessages
-from gong.harness.faults.links import describe_cuts
+from gong.harness.faults.partition_steps import describe_cuts
 from gong.harness.faults.role_changes import RoleChanges
 
 _LATENCIES_S: Final = (0.005, 0.01, 0.02, 0.02, 0.06)
@@ -89,6 +89,7 @@ class PartitionNewLeaders(Fault):
     needs: Needs = (Ability.CUT, Ability.SLOW)
     placement = (Placement.EVERY_OTHER_ROUND, Placement.ALONE, Placement.AT_ROLE_CHANGES)
     marks_start = is_momentary = chooses_moment = True
+    splits_replicas = True
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Perform the steps, until the time that the plan allows is over."""

@@ -82,6 +82,7 @@ class KillAll(KillOne):
     """Kills all nodes at once, so that only the state on disk survives."""
 
     role, nodes_min, placement = Role.CLUSTER, 2, ()
+    in_stacks = True
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Kill all nodes."""

@@ -92,12 +92,15 @@ def requested(names: Sequence[str], registry: Mapping[str, Kind]) -> list[str]:
             if not any(registry[each].without(name) for each in named):
                 raise InputError(f"--faults: to leave a kind out, write {ALL},-{name}")
         return named
+    has_no_splits = any(
+        k.role is Role.SPLIT and k.variant_of in excluded for k in registry.values()
+    )
     rest = [
         name
         for name, kind in registry.items()
         if kind.in_all or (SWARM in names and Placement.EVERY_SWARM in kind.placement)
         if name not in excluded and kind.variant_of not in excluded
-        if not (Placement.AT_ROLE_CHANGES in kind.placement and "partition" in excluded)
+        if not (Placement.AT_ROLE_CHANGES in kind.placement and has_no_splits)
     ]
     return list(dict.fromkeys([*named, *rest]))
 

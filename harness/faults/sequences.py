@@ -11,7 +11,7 @@ from gong.harness.cluster.network.partitions import Cut, alone, apart
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Need, Placement, Role
 from gong.harness.faults.injection import ELECTION_TIMEOUT_S
-from gong.harness.faults.links import partition_step
+from gong.harness.faults.partition_steps import partition_step
 from gong.harness.faults.process import NodeFault
 
 _RECOVERY_SHARES: Final = (0.5, 1.2)

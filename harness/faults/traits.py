@@ -97,6 +97,8 @@ class Traits:
     """Whether `--faults all` includes it. Correct systems must survive such a fault."""
     in_stacks: bool = False
     """Whether `--faults all` includes a built-in fault for a `gong.Stack`, as it is and not aimed."""
+    splits_replicas: bool = False
+    """Whether the fault splits a group of peers, which a stack does not have."""
     acts_on_links: bool = False
     """Whether the fault can be aimed at a link of a stack. Otherwise it is aimed at nodes."""
     among: tuple[int, ...] = ()

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 import gong
 from gong.harness.faults import KINDS, Ability, ClusterControl, Need, Placement, Role
 from gong.harness.faults.interface import FaultStats, Target
+from gong.harness.faults.plan import ACTIONS as CALL_ACTIONS
 from gong.harness.faults.planning import Settings, make_plan
 from gong.harness.faults.selection import requested
 from gong.harness.faults.traits import Family, Traits
@@ -45,6 +46,13 @@ MAY_NAME_ACTIONS = (
     "run/adapted.py",
     "run/maelstrom/diagram.py",
 )
+HOMONYMS = {
+    "faults/plan.py": {*CALL_ACTIONS},
+    "faults/call_coverage.py": {"pause-caller", "calls"},
+    "report/page.py": {"calls"},
+    "report/run.py": {"calls"},
+}
+"""Here these words are the actions that any fault can store at a call, and a field of the result."""
 OLD_KINDS = (
     *("kill", "kill-leader", "kill-all", "kill-main", "kill-voters", "kill-recovering"),
     *("pause", "pause-leader", "reelect-leader", "membership", "upgrade"),
@@ -87,6 +95,7 @@ def test_nothing_outside_a_fault_knows_its_name_or_its_class(folder):
         if place.startswith(MAY_NAME_FAULTS) or f"gong.harness.{folder}.{path.stem}" in modules:
             continue
         names = {*KINDS, "clock-"} - (ACTIONS if place in MAY_NAME_ACTIONS else set())
+        names -= HOMONYMS.get(place, set())
         for node in ast.walk(ast.parse(path.read_text())):
             if isinstance(node, ast.Constant) and node.value in names:
                 found.append((place, node.value))

@@ -1,0 +1,30 @@
+"""Cut links as one step of a fault or of a check, and describe the cuts for the history."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
+
+from gong.harness.cluster.network.interface import CLIENTS
+from gong.harness.cluster.network.partitions import Cut, cut_links
+from gong.harness.faults.control import ClusterControl
+
+
+async def partition_step(
+    cluster: ClusterControl,
+    shape: str,
+    nodes: Sequence[int],
+    cuts: Sequence[Cut],
+    details: Mapping[str, object] | None = None,
+) -> None:
+    """Replace what a fault of several steps does to the links with a partition around `nodes`."""
+    await cluster.set_links(partial(cut_links, cuts))
+    described = {**describe_cuts(cluster, shape, cuts), **(details or {})}
+    cluster.begin(*nodes, details=described, step=f"partition-{shape}")
+
+
+def describe_cuts(cluster: ClusterControl, shape: str, cuts: Iterable[Cut]) -> dict[str, object]:
+    """Return the details for the annotation of a partition."""
+
+    def name(end: int) -> object:
+        return "clients" if end == CLIENTS else cluster.name_of(end)
+
+    return {"shape": shape, "cut": [f"{name(source)}→{name(end)}" for source, end in cuts]}
