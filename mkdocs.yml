@@ -38,86 +38,89 @@ plugins:
 
 nav:
   - Home: index.md
-  - tutorial.md
-  - application-tutorial.md
-  - How-to guides:
-      - Testing a system:
-          - writing-tests.md
-          - applications.md
-          - faults.md
-          - disk-faults.md
-          - crash-points.md
-          - call-faults.md
-          - events.md
-          - clock-faults.md
-          - virtual-time.md
-          - search.md
-          - assertions.md
-          - custom-faults.md
-          - transactions.md
-          - embedded-stores.md
-          - client-protocol.md
-          - debugging.md
-          - maelstrom.md
-          - testing-your-own-objects.md
-          - simulating-your-own-program.md
-      - CI and other machines:
-          - ci.md
-          - suites.md
-          - dask.md
-          - remote-hosts.md
-      - Checking a history:
-          - recording.md
-          - jepsen.md
+  - Test an application:
+      - applications/tutorial.md
+      - applications/stacks.md
+      - applications/call-faults.md
+  - Test a database:
+      - databases/tutorial.md
+      - Guides:
+          - databases/transactions.md
+          - databases/embedded-stores.md
+          - databases/client-protocol.md
+          - databases/remote-hosts.md
+          - databases/maelstrom.md
+          - databases/simulating-your-own-program.md
+      - Reference:
+          - databases/adapters.md
+          - databases/systems.md
+          - databases/workloads.md
+  - Check a history:
+      - Guides:
+          - histories/recording.md
+          - histories/jepsen.md
+          - histories/testing-your-own-objects.md
+      - Reference:
+          - histories/checking.md
+          - histories/history-files.md
+          - histories/models.md
+          - histories/isolation-levels.md
+          - histories/causal-consistency.md
+          - histories/weaker-guarantees.md
+          - histories/kafka.md
+  - Running tests:
+      - running/writing-tests.md
+      - running/run-results.md
+      - running/virtual-time.md
+      - running/search.md
+      - running/debugging.md
+      - running/assertions.md
+      - running/pytest.md
+      - running/ci.md
+      - running/suites.md
+      - running/dask.md
+  - Faults:
+      - faults/injecting.md
+      - faults/disk-faults.md
+      - faults/crash-points.md
+      - faults/clock-faults.md
+      - faults/events.md
+      - faults/custom-faults.md
+  - Bugs found:
+      - findings.md
+      - findings/duckdb-torn-checkpoint.md
+      - findings/duckdb-commit-not-stored.md
+      - findings/duckdb-failed-checkpoint.md
+      - findings/duckdb-wrong-row.md
+      - findings/ladybug-unsynced-pages.md
+      - findings/ladybug-failed-write.md
+      - findings/stoolap-checkpoint.md
+      - findings/surrealkv-deleted-log.md
+      - findings/turso-short-read.md
+      - findings/turso-failed-sync.md
+      - findings/turso-checkpoint.md
+      - findings/turso-creation.md
+      - findings/sqlite-failed-sync.md
+      - findings/pysyncobj-uncommitted-write.md
+      - findings/pysyncobj-discarded-journal.md
+      - findings/valkey-slot-migration.md
+      - findings/valkey-waitaof.md
+      - scoreboard.md
+  - gong's own store:
+      - store/replicas.md
+      - store/protocols.md
+      - store/kv.md
+      - store/multi-dispatch.md
+      - store/replicated-log.md
+      - store/operating.md
+      - store/cluster-id.md
+      - store/tls.md
+      - store/backup.md
   - Reference:
-      - Runs:
-          - run-results.md
-          - adapters.md
-          - systems.md
-          - workloads.md
-          - pytest.md
-          - scoreboard.md
-      - Bugs in real systems:
-          - findings.md
-          - findings/duckdb-torn-checkpoint.md
-          - findings/duckdb-commit-not-stored.md
-          - findings/duckdb-failed-checkpoint.md
-          - findings/duckdb-wrong-row.md
-          - findings/ladybug-unsynced-pages.md
-          - findings/ladybug-failed-write.md
-          - findings/stoolap-checkpoint.md
-          - findings/surrealkv-deleted-log.md
-          - findings/turso-short-read.md
-          - findings/turso-failed-sync.md
-          - findings/turso-checkpoint.md
-          - findings/turso-creation.md
-          - findings/sqlite-failed-sync.md
-          - findings/pysyncobj-uncommitted-write.md
-          - findings/pysyncobj-discarded-journal.md
-          - findings/valkey-slot-migration.md
-          - findings/valkey-waitaof.md
-      - Checks:
-          - checking.md
-          - history-files.md
-          - models.md
-          - isolation-levels.md
-          - causal-consistency.md
-          - weaker-guarantees.md
-          - kafka.md
       - commands.md
       - api.md
       - glossary.md
       - upgrading.md
-  - gong's replicas:
-      - replicas.md
-      - protocols.md
-      - kv.md
-      - multi-dispatch.md
-      - replicated-log.md
-      - operating.md
-      - cluster-id.md
-      - tls.md
-      - backup.md
   - Internals:
       - architecture.md
       - The checker:

@@ -1,4 +1,4 @@
-"""Count how often runs against real databases give the results that docs/transactions.md lists.
+"""Count how often runs against real databases give the results that docs/databases/transactions.md lists.
 
 python benchmarks/databases.py [--runs 10] [--time-limit 5] [CASE…]
 python benchmarks/databases.py --hermitage [--runs 10] [--time-limit 5]

@@ -46,7 +46,7 @@ BOUND_MB = 280.0
 """The allowed memory growth of a replica. Output and input may hold 40 MiB here, commands in flight
 16 MiB (which these flooders hardly use), and session results 64 MiB: 120 MiB in all. The allocator
 keeps about 90 MB in holes between large blocks, and 8 MiB of journal full of small reads take 57 MB
-as a log in memory, for a total of 270 MB. docs/operating.md has the measurements.
+as a log in memory, for a total of 270 MB. docs/store/operating.md has the measurements.
 """
 
 

@@ -65,7 +65,7 @@ class KvClient:
 
         With `after`, only greater keys are listed. Each request reads up to `page_size` keys from one
         shard. The listing is not a snapshot: every key is read linearizably, at some moment during the
-        iteration. docs/kv.md gives the guarantees of each protocol. Iterating raises Rejected.
+        iteration. docs/store/kv.md gives the guarantees of each protocol. Iterating raises Rejected.
         """
         request = ListKeys(prefix, after, _checked_page_size(page_size), with_values=True)
         return Listing(self._client, request, lambda key, value: (key, value))

@@ -34,7 +34,7 @@ slots = 200000
 journal_bytes = 8388608
 slots_kept = 1024
 
-[tls]                         # optional: TLS 1.3 on all ports except metrics; see docs/tls.md
+[tls]                         # optional: TLS 1.3 on all ports except metrics; see docs/store/tls.md
 certificate = "tls/{server}.pem"  # {server} is replica-1, … or master
 key = "tls/{server}.key"          # optional (default: the certificate file)
 authority = "tls/authority.pem"   # the trusted certificate authority; same default

@@ -64,7 +64,7 @@ _Seconds = Annotated[int, msgspec.Meta(ge=1, le=86_400)]
 
 
 class Limits(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Limits on the resources that clients may use on one replica; see docs/operating.md."""
+    """Limits on the resources that clients may use on one replica; see docs/store/operating.md."""
 
     connections_max: _Count = 1024
     """Client connections. At the limit, the oldest connection without a hello is closed to make

@@ -4,7 +4,7 @@ A field such as `generation` can separate two objects that have the same key, an
 a false positive. But splitting also hides real violations: with one object for each request, process or
 version of a value, almost every history is valid. So a successful split never turns a violation into a
 pass. It refuses the history as ambiguous if the field behaves like part of a key, and otherwise it adds a
-caveat. `docs/checking.md` has the rules.
+caveat. `docs/histories/checking.md` has the rules.
 """
 
 import re

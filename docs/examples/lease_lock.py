@@ -1,4 +1,4 @@
-"""A lock server whose leases expire by the wall clock, and its adapter. See docs/clock-faults.md."""
+"""A lock server whose leases expire by the wall clock, and its adapter. See docs/faults/clock-faults.md."""
 # ruff: noqa: INP001
 
 import socket

@@ -1,4 +1,4 @@
-"""Call methods in another process, one JSON line at a time. See docs/client-protocol.md."""
+"""Call methods in another process, one JSON line at a time. See docs/databases/client-protocol.md."""
 
 import json
 from abc import ABC, abstractmethod

@@ -38,7 +38,7 @@ for another workload), 254 invalid arguments.
 _OTHER_COMMANDS: Final = {
     "serve": "gong needs no web server: open runs/latest/report.html in a browser",
     "demo": "gong does not include Maelstrom's demo nodes; pass a node to `gong maelstrom test`",
-    "doc": "the workloads are described in docs/maelstrom.md",
+    "doc": "the workloads are described in docs/databases/maelstrom.md",
     "analyze": "check a stored history again with `gong check runs/latest/history.jsonl`",
 }
 """Maelstrom's other commands, each with the advice that replaces it."""

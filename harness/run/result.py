@@ -84,7 +84,7 @@ class Searched(Struct, frozen=True, kw_only=True):
 
 
 class RunResult(Struct, frozen=True, kw_only=True):
-    """`docs/run-results.md` describes the fields. Results of earlier versions lack some of them."""
+    """`docs/running/run-results.md` describes the fields. Results of earlier versions lack some of them."""
 
     outcome: Outcome
     verdict: str = "undecided"

@@ -50,7 +50,8 @@ _STOP_TIMEOUT_S: Final = 60.0
 """The real time that an interrupted run has for stopping its servers."""
 _UNKNOWN_CAUSE: Final = (
     "the programs, the options and the environment are unchanged, so a program has read something "
-    "else that differs, such as a library, a file or a file's time; see docs/virtual-time.md"
+    "else that differs, such as a library, a file or a file's time; "
+    "see docs/running/virtual-time.md"
 )
 
 

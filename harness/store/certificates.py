@@ -1,4 +1,4 @@
-"""Create TLS certificates for a test cluster, with the commands that docs/tls.md recommends."""
+"""Create TLS certificates for a test cluster, with the commands that docs/store/tls.md recommends."""
 
 import shutil
 import subprocess

@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.pages import ROOT, Step, blocks, follows, read
 
-PAGE = "application-tutorial.md"
+PAGE = "applications/tutorial.md"
 SHOP = ROOT / "examples" / "shop"
 FIX = 'headers = {"Idempotency-Key": f"order-{order_id}"}'
 

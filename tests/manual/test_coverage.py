@@ -27,13 +27,13 @@ RUN_ELSEWHERE = {
     ("README.md", "gong simplesvr"): "process/test_replicated_log.py",
     ("README.md", "telnet"): "process/test_replicated_log.py",
     ("README.md", "PROP"): "process/test_replicated_log.py",
-    ("debugging.md", "gong explain"): "process/test_virtual_changes.py",
-    ("debugging.md", "gong inspect"): "process/test_virtual_changes.py",
-    ("systems.md", "--faults power-cut"): "manual/test_runs.py",
-    ("systems.md", "--system etcd"): "process/test_systems_etcd.py",
-    ("systems.md", "--system nats"): "process/test_systems_nats.py",
-    ("systems.md", "--system postgres"): "process/test_systems_postgres.py",
-    ("systems.md", "--system zookeeper"): "process/test_systems_zookeeper.py",
+    ("running/debugging.md", "gong explain"): "process/test_virtual_changes.py",
+    ("running/debugging.md", "gong inspect"): "process/test_virtual_changes.py",
+    ("databases/systems.md", "--faults power-cut"): "manual/test_runs.py",
+    ("databases/systems.md", "--system etcd"): "process/test_systems_etcd.py",
+    ("databases/systems.md", "--system nats"): "process/test_systems_nats.py",
+    ("databases/systems.md", "--system postgres"): "process/test_systems_postgres.py",
+    ("databases/systems.md", "--system zookeeper"): "process/test_systems_zookeeper.py",
 }
 """Commands in overviews, which the tests of another page or of an adapter already run."""
 

@@ -1,4 +1,4 @@
-"""The commands and programs of docs/transactions.md, against real databases."""
+"""The commands and programs of docs/databases/transactions.md, against real databases."""
 
 import re
 import subprocess
@@ -17,7 +17,7 @@ def require(system):
         is_missing(missing)
 
 
-@follows("transactions.md", Step("--system mariadb", tries=2))
+@follows("databases/transactions.md", Step("--system mariadb", tries=2))
 def test_mariadb_loses_updates(page):
     require(mariadb.System())
     server = subprocess.check_output(
@@ -30,7 +30,7 @@ def test_mariadb_loses_updates(page):
 
 
 @follows(
-    "transactions.md",
+    "databases/transactions.md",
     Step("--system postgres", tries=2),
     Step("gong check runs/latest", varies=True),
 )
@@ -39,7 +39,7 @@ def test_postgres_has_write_skew_unless_it_is_serializable(page):
     page.follow()
 
 
-@follows("transactions.md", "mydb.py")
+@follows("databases/transactions.md", "mydb.py")
 def test_an_adapter_tests_a_running_database(page, system):
     require(postgres.Transactions())
     assert len(files(page.text)["mydb.py"].splitlines()) < 30
@@ -48,7 +48,7 @@ def test_an_adapter_tests_a_running_database(page, system):
     page.follow()
 
 
-@follows("transactions.md")
+@follows("databases/transactions.md")
 def test_the_tests_on_the_page_pass(page):
     status, printed = page.shell("pytest -q -p no:hypothesispytest")
     assert status == 0, printed

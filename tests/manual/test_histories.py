@@ -16,7 +16,11 @@ PUT = {"f": "put", "key": "k", "value": "new"}
 GET = {"f": "get", "key": "k", "output": "new"}
 
 
-@follows("history-files.md", "stock.csv", Step("--together", prints="linearizable .2 operations"))
+@follows(
+    "histories/history-files.md",
+    "stock.csv",
+    Step("--together", prints="linearizable .2 operations"),
+)
 def test_a_spreadsheet_and_a_history_in_two_files_are_checked(page):
     page.save("load-1.jsonl", sequential(PUT, start=10**14))
     page.save("load-2.jsonl", sequential(GET, start=10**14 + 1))
@@ -29,7 +33,7 @@ def test_the_history_of_the_readme_has_a_stale_read(page):
     page.follow()
 
 
-@follows("checking.md", "--key-fields")
+@follows("histories/checking.md", "--key-fields")
 def test_key_fields_separate_objects(page):
     history = sequential(
         {"f": "write", "key": 5, "generation": 0, "value": 1},
@@ -40,13 +44,13 @@ def test_key_fields_separate_objects(page):
     page.follow()
 
 
-@follows("causal-consistency.md", "gong check")
+@follows("histories/causal-consistency.md", "gong check")
 def test_a_stale_read_is_causally_consistent(page):
     page.save("history.jsonl", sequential(PUT, {**PUT, "value": "newer"}, {**GET, "process": 1}))
     page.follow()
 
 
-@follows("jepsen.md", Step("gong check", prints="linearizable .2 operations"))
+@follows("histories/jepsen.md", Step("gong check", prints="linearizable .2 operations"))
 def test_a_file_in_a_jepsen_store_is_checked(page):
     events = (
         f"{{:type :{kind}, :process 0, {operation}}}\n"
@@ -57,20 +61,20 @@ def test_a_file_in_a_jepsen_store_is_checked(page):
     page.follow()
 
 
-@follows("transactions.md", "bookings.jsonl")
+@follows("databases/transactions.md", "bookings.jsonl")
 def test_a_phantom_is_explained(page):
     page.save("bookings.jsonl", *page.blocks("json"))
     page.follow()
 
 
-@follows("transactions.md", "skew.jsonl")
+@follows("databases/transactions.md", "skew.jsonl")
 def test_write_skew_is_explained_drawn_and_verified(page):
     page.save("skew.jsonl", *page.blocks("jsonl"))
     page.follow()
     assert (page.folder / "skew.html").read_text().count('<g class="edge rw">') == 2
 
 
-@follows("weaker-guarantees.md", Step("gong check", status=1, prints="Wrong echo"))
+@follows("histories/weaker-guarantees.md", Step("gong check", status=1, prints="Wrong echo"))
 def test_a_model_for_another_guarantee_finds_a_violation(page):
     page.save("history.jsonl", sequential({"f": "echo", "value": 1, "output": 2}))
     page.follow()
@@ -78,7 +82,7 @@ def test_a_model_for_another_guarantee_finds_a_violation(page):
     assert page.shell("python broker.py") == (0, "")
 
 
-@follows("kafka.md", "gong check")
+@follows("histories/kafka.md", "gong check")
 def test_a_torn_transaction_is_explained(page):
     page.save("torn.edn", *page.blocks("clojure"))
     page.follow()

@@ -17,9 +17,9 @@ from gong.node.settings import MIB, Limits, Snapshots, Timing
 from tests.support.needed import is_missing
 from tests.support.pages import ROOT, Step, blocks, follows, read
 
-NOT_RUN = {("replicas.md", "make demo"): "it installs gong, and .ci/run runs it"}
+NOT_RUN = {("store/replicas.md", "make demo"): "it installs gong, and .ci/run runs it"}
 
-(TOUR,) = blocks(read("replicas.md"), "toml")
+(TOUR,) = blocks(read("store/replicas.md"), "toml")
 PATIENT = "--timeout 60"
 
 
@@ -65,7 +65,7 @@ def start_cluster(page, config=TOUR, name="cluster"):
 
 
 @follows(
-    "replicas.md",
+    "store/replicas.md",
     "export PATH",
     "cas-twice",
     Step("gong simulate", replace={"100": "3 --jobs 1"}),
@@ -76,7 +76,7 @@ def test_the_tour_finds_a_violation_and_an_injected_bug(page):
 
 
 @follows(
-    "replicas.md",
+    "store/replicas.md",
     "--config",
     Step("blue red", status=1, add=PATIENT),
     Step("gong kv", add=PATIENT),
@@ -94,7 +94,7 @@ def test_the_cluster_of_the_tour_survives_a_kill(page):
     page.follow()
 
 
-@follows("kv.md", "export", Step("gong kv", add=PATIENT))
+@follows("store/kv.md", "export", Step("gong kv", add=PATIENT))
 def test_keys_are_written_and_listed(page):
     start_cluster(page)
     page.follow()
@@ -103,7 +103,7 @@ def test_keys_are_written_and_listed(page):
 
 
 @follows(
-    "backup.md",
+    "store/backup.md",
     Step("admin backup", prints="slot"),
     Step("admin rescue", prints="slot"),
     "gong admin",
@@ -132,7 +132,7 @@ def http_get(address, path):
         return connection.getresponse().read().decode()
 
 
-@follows("operating.md", "--join", Step("gong admin", add=PATIENT))
+@follows("store/operating.md", "--join", Step("gong admin", add=PATIENT))
 def test_a_replica_is_replaced_and_the_cluster_is_monitored(page):
     start_cluster(page, TOUR + 'metrics_address = "127.0.0.1:7433"\n')
     page.shell(f"export GONG_ENDPOINTS={page.addresses['127.0.0.1:7412']}")
@@ -152,12 +152,12 @@ def test_a_replica_is_replaced_and_the_cluster_is_monitored(page):
 
 @pytest.mark.parametrize("table", [Limits, Snapshots, Timing])
 def test_every_setting_is_listed_with_its_default(table):
-    rows = re.findall(r"(?m)^\| `(\w+)` \| ([\d,]+)( MiB)? \|", read("operating.md"))
+    rows = re.findall(r"(?m)^\| `(\w+)` \| ([\d,]+)( MiB)? \|", read("store/operating.md"))
     listed = {key: int(value.replace(",", "")) * (MIB if unit else 1) for key, value, unit in rows}
     assert msgspec.structs.asdict(table()).items() <= listed.items()
 
 
-@follows("cluster-id.md")
+@follows("store/cluster-id.md")
 def test_a_mistyped_data_directory_is_logged_and_can_be_corrected(page):
     start_cluster(page)
     page.shell(f"export GONG_ENDPOINTS={page.addresses['127.0.0.1:7412']}")
@@ -172,7 +172,7 @@ def test_a_mistyped_data_directory_is_logged_and_can_be_corrected(page):
     assert output_of(page, f"gong kv get colour {PATIENT}") == "blue\n"
 
 
-@follows("tls.md", Step("gong ", add=PATIENT), "")
+@follows("store/tls.md", Step("gong ", add=PATIENT), "")
 def test_the_certificates_of_the_page_work(page):
     if shutil.which("openssl") is None:
         is_missing("openssl is not installed")
@@ -181,12 +181,14 @@ def test_the_certificates_of_the_page_work(page):
     page.follow()
 
 
-@follows("multi-dispatch.md", Step("gong run", seconds=8), Step("gong check", status=1))
+@follows("store/multi-dispatch.md", Step("gong run", seconds=8), Step("gong check", status=1))
 def test_sessions_keep_their_order_and_a_reordered_history_is_rejected(page):
     page.follow()
 
 
-@follows("replicated-log.md", "python", Step("gong simplesvr", replace={"docs/examples/": ""}))
+@follows(
+    "store/replicated-log.md", "python", Step("gong simplesvr", replace={"docs/examples/": ""})
+)
 def test_the_log_serves_the_example_and_the_text_protocol(page):
     config = json.loads((ROOT / "docs/examples/simplesvr.json").read_text())
     config["groups"][0]["port"] = int(on_free_ports(page, "127.0.0.1:10001").split(":")[1])

@@ -15,21 +15,24 @@ from tests.support.processes import wait_until
 LIGHT = "--clients 6 --rate 100"
 
 NOT_RUN = {
-    ("disk-faults.md", "my_store.py --"): "The store is the reader's own.",
+    ("faults/disk-faults.md", "my_store.py --"): "The store is the reader's own.",
     ("README.md", "make "): "It installs gong. `.ci/run` runs both targets.",
-    ("ci.md", "sysctl"): "It changes the whole machine.",
+    ("running/ci.md", "sysctl"): "It changes the whole machine.",
     **{
         (f"findings/{page.name}", ""): "It needs a particular release of a third-party system."
         for page in (ROOT / "docs/findings").glob("*.md")
     },
-    ("applications.md", "shop_test.py"): "The application is the reader's own.",
-    ("call-faults.md", "shop_test.py"): "The application is the reader's own.",
-    ("ci.md", "docker run"): "It needs Docker and an image.",
-    ("remote-hosts.md", "--hosts"): "It needs other machines. See tests/support/remote_hosts.py.",
+    ("applications/stacks.md", "shop_test.py"): "The application is the reader's own.",
+    ("applications/call-faults.md", "shop_test.py"): "The application is the reader's own.",
+    ("running/ci.md", "docker run"): "It needs Docker and an image.",
+    (
+        "databases/remote-hosts.md",
+        "--hosts",
+    ): "It needs other machines. See tests/support/remote_hosts.py.",
     ("scoreboard.md", "benchmarks.scoreboard"): "It is a benchmark with many long runs.",
     ("scoreboard.md", "npm install"): "It prepares that benchmark.",
-    ("writing-tests.md", "FILE.py"): "It has placeholders.",
-    ("writing-tests.md", " RUN"): "It has a placeholder.",
+    ("running/writing-tests.md", "FILE.py"): "It has placeholders.",
+    ("running/writing-tests.md", " RUN"): "It has a placeholder.",
 }
 
 
@@ -43,13 +46,15 @@ def test_nats_serves_stale_reads(page):
     page.follow()
 
 
-@follows("systems.md", Step("redis-sentinel", status=1, prints="pause-leader 1", seconds=None))
+@follows(
+    "databases/systems.md", Step("redis-sentinel", status=1, prints="pause-leader 1", seconds=None)
+)
 def test_a_paused_redis_master_loses_writes(page):
     page.follow()
 
 
 @follows(
-    "disk-faults.md",
+    "faults/disk-faults.md",
     Step("appendfsync=always", add=LIGHT),
     Step(
         "--system redis", status=1, add="--keys 100 --rate 300", prints="NOT LINEARIZABLE", tries=2
@@ -60,20 +65,20 @@ def test_redis_survives_a_power_cut_only_if_it_always_syncs(page):
     page.follow()
 
 
-@follows("ci.md", Step("--network namespaces", add=LIGHT, seconds=10))
+@follows("running/ci.md", Step("--network namespaces", add=LIGHT, seconds=10))
 def test_a_job_can_require_namespaces_and_power_cuts(page):
     need_disks()
     need_namespaces()
     page.follow()
 
 
-@follows("causal-consistency.md", Step("zookeeper", add=LIGHT, seconds=5))
+@follows("histories/causal-consistency.md", Step("zookeeper", add=LIGHT, seconds=5))
 def test_zookeeper_is_causally_consistent(page):
     page.follow()
 
 
 # The violation is sometimes explained as another anomaly than the one on the page.
-@follows("clock-faults.md", Step("gong run", tries=3))
+@follows("faults/clock-faults.md", Step("gong run", tries=3))
 def test_a_lock_is_granted_twice_when_the_clock_strobes(page):
     if problem := why_not():
         is_missing(problem)
@@ -81,7 +86,7 @@ def test_a_lock_is_granted_twice_when_the_clock_strobes(page):
 
 
 @follows(
-    "faults.md",
+    "faults/injecting.md",
     Step("membership", add=LIGHT, seconds=25),
     Step("--system etcd", add=LIGHT, seconds=10),
 )
@@ -90,7 +95,7 @@ def test_etcd_survives_membership_changes_and_upgrades(page):
 
 
 @follows(
-    "suites.md",
+    "running/suites.md",
     Step(
         "--repeat 5",
         replace={"--repeat 5": "--repeat 1"},
@@ -106,7 +111,7 @@ def test_a_suite_has_a_cell_for_each_combination(page):
 
 
 @follows(
-    "writing-tests.md",
+    "running/writing-tests.md",
     Step("all,rewrite", seconds=10),
     Step("tickets.py", replace={"--repeat 20": "--repeat 1"}, seconds=8),
 )
@@ -116,17 +121,17 @@ def test_tickets_are_unique(page):
     page.follow()
 
 
-@follows("maelstrom.md", Step("maelstrom test", seconds=None))
+@follows("databases/maelstrom.md", Step("maelstrom test", seconds=None))
 def test_a_maelstrom_node_gets_the_shown_verdict(page):
     page.follow()
 
 
-@follows("simulating-your-own-program.md", "python ")
+@follows("databases/simulating-your-own-program.md", "python ")
 def test_the_simulation_finds_the_shown_seed(page):
     page.follow()
 
 
-@follows("testing-your-own-objects.md", "python ")
+@follows("histories/testing-your-own-objects.md", "python ")
 def test_only_the_naive_counter_has_a_race(page):
     page.follow()
 
@@ -138,7 +143,7 @@ def on_loopback(text, **options):
 
 
 @follows(
-    "dask.md",
+    "running/dask.md",
     on_loopback("dask scheduler", add="--port $PORT --dashboard-address 127.0.0.1:0 2>dask.log &"),
     on_loopback(
         "dask worker", add="--nthreads 1 --host 127.0.0.1 --dashboard-address 127.0.0.1:0 &"
@@ -151,7 +156,10 @@ async def test_dask_workers_simulate_run_and_check(page):
     if find_spec("distributed") is None:
         is_missing("Dask is missing: install gong with the extra [dask]")
     page.save("nightly.toml", "[[matrix]]\nreplicas = 1\nclients = 2\nrate = 100\n")
-    page.save("model.py", next(b for b in blocks(read("models.md"), "python") if "class Bank" in b))
+    page.save(
+        "model.py",
+        next(b for b in blocks(read("histories/models.md"), "python") if "class Bank" in b),
+    )
     move = ':process 0, :f :move, :value ["a" "b" 1]'
     for name in "ab":
         page.save(f"histories/{name}.edn", f"{{:type :invoke, {move}}}\n{{:type :ok, {move}}}\n")

@@ -5,9 +5,9 @@ import re
 from tests.support.disks import need_disks
 from tests.support.pages import ROOT, Step, files, follows, read
 
-FILES = files(read("tutorial.md"))
+FILES = files(read("databases/tutorial.md"))
 
-NOT_RUN = {("tutorial.md", "venv"): "It prepares the installation."}
+NOT_RUN = {("databases/tutorial.md", "venv"): "It prepares the installation."}
 
 
 def save_server(page, *, cache_s):
@@ -16,7 +16,7 @@ def save_server(page, *, cache_s):
 
 
 @follows(
-    "tutorial.md",
+    "databases/tutorial.md",
     Step("--faults all", seconds=15),
     Step("pytest -q", varies=True),
     "gong run",
@@ -42,7 +42,7 @@ def test_the_adapter_has_fewer_than_sixty_lines():
     assert len(FILES["adapter.py"].splitlines()) < 60
 
 
-@follows("adapters.md", "--conformance")
+@follows("databases/adapters.md", "--conformance")
 def test_the_adapter_conforms(page):
     save_server(page, cache_s=0)
     page.save("adapter.py", FILES["adapter.py"] + page.blocks("python")[0].partition("...\n")[2])
@@ -50,7 +50,7 @@ def test_the_adapter_conforms(page):
 
 
 @follows(
-    "debugging.md",
+    "running/debugging.md",
     Step("--fail-fast", status=1, add="--clients 1 --keys 1 --rate 100"),
     Step("gong shrink", status=1, add="--attempts 1 --measure 1", prints="gong run --replay"),
 )
@@ -59,7 +59,9 @@ def test_a_failing_run_stops_early_and_is_shrunk(page):
     page.follow()
 
 
-@follows("faults.md", Step("--replay", status=1, prints="Stale read", seconds=None, tries=2))
+@follows(
+    "faults/injecting.md", Step("--replay", status=1, prints="Stale read", seconds=None, tries=2)
+)
 def test_a_failing_run_is_replayed(page):
     save_server(page, cache_s=5)
     page.shell("gong run --system adapter.py --clients 2 --rate 100 --time-limit 1")
@@ -67,14 +69,14 @@ def test_a_failing_run_is_replayed(page):
     page.follow()
 
 
-@follows("crash-points.md", Step("adapter.py", add="--clients 4 --rate 100", seconds=5))
+@follows("faults/crash-points.md", Step("adapter.py", add="--clients 4 --rate 100", seconds=5))
 def test_the_fixed_server_survives_its_crash_points(page):
     need_disks()
     save_server(page, cache_s=0)
     page.follow()
 
 
-@follows("disk-faults.md")
+@follows("faults/disk-faults.md")
 def test_the_fixed_server_survives_a_power_cut_in_pytest(page):
     need_disks()
     save_server(page, cache_s=0)

@@ -4,7 +4,7 @@ from tests.support.pages import Step, follows
 
 
 @follows(
-    "virtual-time.md",
+    "running/virtual-time.md",
     Step("--virtual-time", seconds=None, prints=r"virtual time \d+\.\d s, digest \w{16}\n"),
     Step("--replay", seconds=None, prints="the replay is identical"),
 )
@@ -12,6 +12,6 @@ def test_a_failure_repeats_exactly(page):
     page.follow()
 
 
-@follows("search.md", Step("--search", seconds=None, prints=r"search +\d+ runs? "))
+@follows("running/search.md", Step("--search", seconds=None, prints=r"search +\d+ runs? "))
 def test_a_search_finds_a_bug_of_the_scoreboard(page):
     page.follow()

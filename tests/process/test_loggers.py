@@ -1,4 +1,4 @@
-"""The loggers in docs/history-files.md write what gong reads: each is run where its language is installed."""
+"""The loggers in docs/histories/history-files.md write what gong reads: each is run where its language is installed."""
 
 import re
 import shutil
@@ -14,7 +14,7 @@ from tests.support.needed import is_missing
 
 pytestmark = [pytest.mark.slow, pytest.mark.process]
 
-PAGE = (Path(__file__).parents[2] / "docs" / "history-files.md").read_text()
+PAGE = (Path(__file__).parents[2] / "docs" / "histories/history-files.md").read_text()
 
 GO = """package main
 

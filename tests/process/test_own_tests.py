@@ -33,7 +33,7 @@ def test_the_bank_example_fails_only_at_a_weak_isolation_level(tmp_path, isolati
 def test_the_example_in_the_guide_works_in_the_namespaces_that_network_faults_use(tmp_path):
     if missing := redis_single.System().missing() or why_not():
         pytest.skip(missing)
-    guide = (Path(__file__).parents[2] / "docs/writing-tests.md").read_text()
+    guide = (Path(__file__).parents[2] / "docs/running/writing-tests.md").read_text()
     file = tmp_path / "redis_tickets.py"
     file.write_text(guide.partition("```python\n")[2].partition("```")[0])
     tickets = load_reference(str(file), gong.Test)
@@ -62,7 +62,7 @@ def test_a_fault_has_clients_of_the_own_store(tmp_path):
 
 def test_the_fixture_has_the_verdict_rules_and_the_run_directory_of_a_run(pytester):
     pytester.makepyfile(
-        test_guide=files(read("pytest.md"))["test_store.py"],
+        test_guide=files(read("running/pytest.md"))["test_store.py"],
         test_it="""
         import gong
         from gong.harness.store.adapter import OwnStore

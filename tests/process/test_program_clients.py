@@ -21,7 +21,7 @@ pytestmark = pytest.mark.process
 ROOT = Path(__file__).parents[2]
 EXAMPLES = ROOT / "examples" / "clients"
 GUIDE = ROOT / "docs" / "examples" / "own_server"
-PAGE = (ROOT / "docs" / "client-protocol.md").read_text()
+PAGE = (ROOT / "docs" / "databases/client-protocol.md").read_text()
 GREET = """echo '{"methods": ["get"]}';"""
 
 

@@ -22,7 +22,7 @@ TIMEOUT_S: Final = 300
 
 @pytest.fixture
 def suite(pytester: pytest.Pytester) -> pytest.Pytester:
-    """A directory with the server of docs/tutorial.md, without its bug."""
+    """A directory with the server of docs/databases/tutorial.md, without its bug."""
     for name in ("server.py", "adapter.py"):
         shutil.copy(SERVER / name, pytester.path)
     set_cache(pytester, seconds="0")

@@ -82,7 +82,7 @@ def test_each_outcome_reaches_the_pytest_that_was_started(pytester):
 
 
 def test_the_example_of_the_manual_passes(pytester):
-    pytester.makepyfile(test_pause=files(read("pytest.md"))["test_pause.py"])
+    pytester.makepyfile(test_pause=files(read("running/pytest.md"))["test_pause.py"])
     pytester.runpytest_subprocess("--gong-seed=1").assert_outcomes(passed=1)
 
 

@@ -1,7 +1,7 @@
 """The rules for what a sync makes durable, and what else may survive a power cut.
 
 A model may keep more than its file system promises, because a kernel can write anything back early.
-It must never produce a state that the file system cannot. docs/disk-faults.md cites the sources.
+It must never produce a state that the file system cannot. docs/faults/disk-faults.md cites the sources.
 """
 
 from abc import ABC, abstractmethod

@@ -62,7 +62,7 @@ _INTERFACE: Final = b"gong"
 
 _ALLOWING: Final = (
     "A container needs `--cap-add SYS_ADMIN --cap-add NET_ADMIN --device /dev/net/tun`, and Ubuntu "
-    "24.04 needs `sysctl kernel.apparmor_restrict_unprivileged_userns=0`; see docs/ci.md"
+    "24.04 needs `sysctl kernel.apparmor_restrict_unprivileged_userns=0`; see docs/running/ci.md"
 )
 
 

@@ -25,7 +25,7 @@ def check_assertions(run: EndedRun) -> Iterator[Finding]:
                 Level.WARNING,
                 f"gong may have missed assertions of {each.node}, whose SDK output has a line that "
                 f"gong cannot read: {each.details[:80]!r}. If the node has several processes, give "
-                "each its own file; see docs/assertions.md",
+                "each its own file; see docs/running/assertions.md",
             )
     faults = faults_of(run.history) if broken else []
     for reports in broken.values():

@@ -21,8 +21,8 @@ from gong.harness.workloads.validity import too_few_successes, too_slow_before
 from gong.history import History, Outcome
 
 _BYPASS: Final = (
-    "the nodes' traffic bypasses gong's proxies; allow network namespaces (see docs/ci.md), or "
-    "give each node the addresses from `node.way_to`"
+    "the nodes' traffic bypasses gong's proxies; allow network namespaces "
+    "(see docs/running/ci.md), or give each node the addresses from `node.way_to`"
 )
 
 

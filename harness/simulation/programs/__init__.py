@@ -3,7 +3,7 @@
     result = simulate(main, seed=1)        main(world) starts programs and injects faults
 
 The same seed always reproduces the same run. Nothing in this package depends on gong's replicas.
-Start reading at `simulation.py` and `hosts.py`; docs/simulating-your-own-program.md is the guide
+Start reading at `simulation.py` and `hosts.py`; docs/databases/simulating-your-own-program.md is the guide
 for users.
 """
 

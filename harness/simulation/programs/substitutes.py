@@ -3,7 +3,7 @@
 Only code that runs for a simulated host (`hosts.CURRENT`) is affected. Other code in the process
 gets the real functions. The functions are replaced as attributes of their modules (`time.time`,
 `trio.sleep`). For names that the program's own modules imported earlier (`from time import time`),
-see `memory/renewal.py` and docs/simulating-your-own-program.md.
+see `memory/renewal.py` and docs/databases/simulating-your-own-program.md.
 """
 
 import builtins

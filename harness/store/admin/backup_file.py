@@ -7,7 +7,7 @@
     {"keys":1,"sha256":"…"}                            of all bytes before this line
 
 The file gets its final name only after it has been synced to disk and read back. The last line
-distinguishes a complete file from a truncated one. docs/backup.md specifies the format.
+distinguishes a complete file from a truncated one. docs/store/backup.md specifies the format.
 """
 
 import json

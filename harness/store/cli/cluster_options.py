@@ -126,7 +126,8 @@ def cluster_options(*, timeout_s: float) -> Callable[[CommandT], CommandT]:
             "--tls",
             type=click.Path(path_type=Path),
             metavar="FILE",
-            help="A PEM file with the certificates for a cluster that uses TLS; see docs/tls.md.  "
+            help="A PEM file with the certificates for a cluster that uses TLS; "
+            "see docs/store/tls.md.  "
             f"[default: ${TLS_VARIABLE}]",
         ),
         click.option(

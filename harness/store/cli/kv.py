@@ -162,7 +162,7 @@ def list_keys(prefix: str, limit: int | None, after: str | None) -> ExitCode:
     Without PREFIX, all keys are listed. To print the values too, use `get --prefix`.
 
     The listing reflects every write that completed before it started. It is read in pages and is
-    not a snapshot, so concurrent writes may or may not appear. See docs/kv.md.
+    not a snapshot, so concurrent writes may or may not appear. See docs/store/kv.md.
     """
     return _list(prefix, limit=limit, after=after, with_values=False)
 

@@ -88,7 +88,7 @@ async def _open_listeners(address: Address, at: Address | None) -> Sequence[Any]
         if at is None and isinstance(error, socket.gaierror):
             reason += (
                 "; if only other machines can resolve this name, configure a separate listen"
-                " address (docs/operating.md)"
+                " address (docs/store/operating.md)"
             )
         raise ConfigError(f"cannot listen on {bound}: {reason}") from error
 

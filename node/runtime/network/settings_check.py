@@ -2,7 +2,7 @@
 
 The settings are compared as text that can be logged, so their wording is part of the wire protocol.
 All other settings may differ, so that they can be changed one replica at a time; see
-`docs/operating.md`.
+`docs/store/operating.md`.
 """
 
 from collections.abc import Iterable

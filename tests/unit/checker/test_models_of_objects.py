@@ -189,7 +189,7 @@ def test_observers_change_nothing_and_unknown_outcomes_are_always_possible(name:
 
 
 def test_the_page_names_every_model_and_operation() -> None:
-    page = (ROOT / "docs" / "models.md").read_text()
+    page = (ROOT / "docs" / "histories/models.md").read_text()
     for model in MODELS.values():
         row = next(line for line in page.splitlines() if line.startswith(f"| `{model.name}`"))
         for f in model.operations:
@@ -197,7 +197,7 @@ def test_the_page_names_every_model_and_operation() -> None:
 
 
 def examples() -> dict[str, str]:
-    page = (ROOT / "docs" / "models.md").read_text()
+    page = (ROOT / "docs" / "histories/models.md").read_text()
     blocks = re.findall(r"^```python\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
     return {match[1]: block for block in blocks if (match := re.search(r"class (\w+)", block))}
 

@@ -233,7 +233,10 @@ def test_an_unread_put_with_unknown_outcome_can_still_make_a_cas_fail(check):
 
 @pytest.mark.parametrize(
     ("page", "model", "anomaly"),
-    [("models.md", "mvcc-kv", "inconsistent snapshot"), ("weaker-guarantees.md", "watch", None)],
+    [
+        ("histories/models.md", "mvcc-kv", "inconsistent snapshot"),
+        ("histories/weaker-guarantees.md", "watch", None),
+    ],
 )
 def test_the_histories_in_the_manual_have_their_verdicts(check, page, model, anomaly):
     blocks = re.findall(r"```jsonl\n(.*?)```", (DOCS / page).read_text(), re.DOTALL)

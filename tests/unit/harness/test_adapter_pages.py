@@ -11,7 +11,7 @@ import pytest
 from gong.harness.workloads import WORKLOADS, find_workload, simulate
 
 DOCS: Final = Path(__file__).parents[3] / "docs"
-PAGE: Final = DOCS / "tutorial.md"
+PAGE: Final = DOCS / "databases/tutorial.md"
 
 
 class Answering:
@@ -49,7 +49,7 @@ def test_a_get_of_an_absent_key_returns_none() -> None:
 
 
 def test_the_table_says_what_each_operation_of_a_workload_returns() -> None:
-    table = (DOCS / "adapters.md").read_text().partition("## Client methods")[2]
+    table = (DOCS / "databases/adapters.md").read_text().partition("## Client methods")[2]
     named = set(re.findall(r"`(\w+)\(", table.partition("## Errors")[0]))
     requests = (simulate(find_workload(name), operations=100).requests for name in WORKLOADS)
     assert {each.method or each.f for some in requests for each in some} <= named

@@ -25,7 +25,7 @@ from gong.history import Recorder, load
 from tests.support.fault_schedule import Cluster, Run, fault
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs/custom-faults.md").read_text()
+PAGE = (ROOT / "docs/faults/custom-faults.md").read_text()
 DOCUMENTED = {word for code in re.findall(r"`(.+?)`", PAGE) for word in re.findall(r"\w+", code)}
 OF_FAULTS = {inspect.getmodule(kind) for kind in KINDS.values()}
 TRAITS = [name for name in Traits.__annotations__ if name != "name"]

@@ -242,8 +242,8 @@ def test_the_fault_and_the_pytest_function_of_the_guides_work(tmp_path):
         "    def compact(self): open('called', 'w').close()\n    def take(self):",
     )
     guides = {}
-    exec(blocks(read("custom-faults.md"), "python")[0], guides)
-    exec(blocks(read("writing-tests.md"), "python")[1].replace("=30", "=2"), guides)
+    exec(blocks(read("faults/custom-faults.md"), "python")[0], guides)
+    exec(blocks(read("running/writing-tests.md"), "python")[1].replace("=30", "=2"), guides)
     endless = gong.Workload(lambda _: gong.Request("take"), invariants=[lambda _: True])
     faults = [guides["Compact"]()]
     guides["test"] = replace(

@@ -1,4 +1,4 @@
-"""The example of docs/simulating-your-own-program.md finds what it says, and the fixture its page shows."""
+"""The example of docs/databases/simulating-your-own-program.md finds what it says, and the fixture its page shows."""
 
 import importlib.util
 import re
@@ -71,7 +71,7 @@ def test_a_failing_scenario_names_its_seed_and_shows_its_last_events(
 def test_the_page_s_test_passes_as_it_stands(
     pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    page = (ROOT / "docs" / "simulating-your-own-program.md").read_text()
+    page = (ROOT / "docs" / "databases/simulating-your-own-program.md").read_text()
     (block,) = re.findall(r"```python\n# test_server\.py\n(.*?)```", page, re.DOTALL)
     pytester.makepyfile(test_server=block)
     monkeypatch.syspath_prepend(str(ROOT / "docs" / "examples"))

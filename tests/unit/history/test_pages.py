@@ -1,4 +1,4 @@
-"""What docs/recording.md and docs/history-files.md show was run."""
+"""What docs/histories/recording.md and docs/histories/history-files.md show was run."""
 
 import re
 from pathlib import Path
@@ -32,7 +32,7 @@ class Client:
 
 def test_the_programs_about_recording_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    wrap, judge, mark, by_hand = blocks("recording.md", "python")
+    wrap, judge, mark, by_hand = blocks("histories/recording.md", "python")
     names = {"gong": gong, "Client": Client, "port": 1, "server": Client(1)}
     exec(wrap, names)
     store = names["store"]
@@ -47,7 +47,7 @@ def test_the_programs_about_recording_run(tmp_path: Path, monkeypatch: pytest.Mo
 
 
 def test_the_lines_for_any_language_are_a_history(tmp_path: Path) -> None:
-    (lines,) = blocks("history-files.md", "jsonl")
+    (lines,) = blocks("histories/history-files.md", "jsonl")
     path = tmp_path / "history.jsonl"
     path.write_text(lines)
     history = gong.load(path)

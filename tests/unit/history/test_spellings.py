@@ -21,7 +21,7 @@ from gong.history.schema.fields import Record
 
 pytestmark = pytest.mark.skipif(not columnar.IS_NATIVE, reason="no native reader in this build")
 
-PAGE = Path(__file__).parents[3] / "docs" / "history-files.md"
+PAGE = Path(__file__).parents[3] / "docs" / "histories/history-files.md"
 
 EVENTS: list[Record] = [
     {"type": "invoke", "process": 0, "f": "cas", "key": "x", "value": [1, 2], "time": 10},

@@ -13,7 +13,7 @@ import gong.harness.workloads
 from gong.harness.workloads import WORKLOADS, Played, find_workload, limit
 from gong.history import pair
 
-PAGE: Final = (Path(__file__).parents[4] / "docs" / "workloads.md").read_text()
+PAGE: Final = (Path(__file__).parents[4] / "docs" / "databases/workloads.md").read_text()
 PROGRAMS: Final = re.findall(r"^```python\n(.*?)^```$", PAGE, re.MULTILINE | re.DOTALL)
 
 
@@ -56,7 +56,7 @@ async def test_the_client_of_the_page_goes_on_after_a_lost_answer() -> None:
         "stop": trio.Event(),
         "Random": Random,
     }
-    code = compile(program, "workloads.md", "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
+    code = compile(program, "databases/workloads.md", "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
     await eval(code, names)
     played = names["played"]
     assert isinstance(played, Played)
