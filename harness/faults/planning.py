@@ -161,13 +161,13 @@ class _Planner:
         ]
         if self._settings.overlaps and main:
             rest = [name for name in rest if name not in self._background]
-        named = (name for name in self._settings.named if name not in main)
+        named = (name for name in self._settings.named if name not in main[:1])
         others = chain(named, self._shuffled(rest))
         seconds = cycle([self._shuffled(alternate), others] if alternate else [others])
         absences = self._shuffled(self._of_followers)
         for number, name in enumerate(cycle(main)):
             yield name, True
-            yield from ((other, False) for other in named)
+            yield from ((other, other in main) for other in named)
             absence = [*islice(absences, number % 3 == 0)]
             first, second = absence or [*islice(others, 1)], [*islice(next(seconds), 1)]
             if self._settings.nodes == 1:  # without replication, the bugs are in the storage

@@ -135,9 +135,11 @@ def test_without_a_known_leader_all_partitions_every_node():
         }
 
 
-def test_a_fault_that_is_named_in_addition_to_all_comes_early():
-    plan = make_plan(["corrupt", *EVERY], replace(MIXED, named=("corrupt",), time_limit_s=12))
-    assert "corrupt" in {fault.kind for fault in plan}
+@pytest.mark.parametrize("name", ["corrupt", "kill-leader", "pause-leader", "partition-leader"])
+def test_a_fault_that_is_named_in_addition_to_all_comes_early(name):
+    kinds = list(dict.fromkeys([name, *EVERY]))
+    plan = make_plan(kinds, replace(MIXED, named=(name,), time_limit_s=12))
+    assert name in {fault.kind for fault in plan}
 
 
 def test_all_leaves_out_what_cannot_work():
