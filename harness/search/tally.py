@@ -9,6 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from gong.harness.plurals import count_of, times
+from gong.harness.run.checks.coverage import gap_prefix
 from gong.harness.run.result import RunResult, Searched
 
 _REMEMBERED_MAX: Final = 2000
@@ -30,6 +31,11 @@ class _Remarks:
         for shape, line in {re.sub(r"[\d.,]*\d", "0", line): line for line in lines}.items():
             self.counts[shape] += 1
             self.examples.setdefault(shape, (seed, line))
+
+    def forget(self, starts: tuple[str, ...]) -> None:
+        for shape, (_, line) in list(self.examples.items()):
+            if line.startswith(starts):
+                del self.counts[shape], self.examples[shape]
 
     def most_common(self, what: str) -> Iterator[str]:
         for shape, number in self.counts.most_common(_REMARKS_MAX):
@@ -57,6 +63,8 @@ class Tally:
     _latest: dict[str, RunResult] = field(default_factory=dict)
     """A run of each outcome: the first one that failed, and the last one otherwise."""
     _points: set[str] = field(default_factory=set)
+    _fully_tested: set[str] = field(default_factory=set)
+    """The kinds of fault that some run has injected without leaving anything untested."""
     _skipped: dict[str, str] = field(default_factory=dict)
     _assertions: dict[str, bool] = field(default_factory=dict)
     """For each assertion that must sometimes hold, whether it did in any run."""
@@ -97,10 +105,20 @@ class Tally:
             return [result] if earlier else []
         self._latest[result.outcome] = result
         if result.outcome == "passed":
-            self._warnings.add(seed, result.warnings)
+            self._add_warnings(seed, result)
             return [result]
         self._undecided.add(seed, [str(result.reason)])
         return [earlier] if earlier else []
+
+    def _add_warnings(self, seed: int, result: RunResult) -> None:
+        """Keep a warning about what a kind of fault did not test only until another run tests it."""
+        self._fully_tested.update(
+            kind
+            for kind in result.faults
+            if not any(each.startswith(gap_prefix(kind)) for each in result.warnings)
+        )
+        self._warnings.add(seed, result.warnings)
+        self._warnings.forget(tuple(map(gap_prefix, self._fully_tested)))
 
     def deciding_run(self) -> RunResult | None:
         """Return the run that failed, or an undecided run if most runs were undecided."""

@@ -176,8 +176,13 @@ def run_warnings(covered: Sequence[Coverage], history: History) -> list[str]:
                 "the client uses other nodes and should set `served_by`"
             )
         if gaps:
-            warnings.append(f"{kind} was injected {times(len(faults))}: {'; '.join(gaps)}")
+            warnings.append(f"{gap_prefix(kind)}{times(len(faults))}: {'; '.join(gaps)}")
     return warnings
+
+
+def gap_prefix(kind: str) -> str:
+    """Return the first words of a warning about what a kind of fault left untested."""
+    return f"{kind} was injected "
 
 
 def _unread_clocks(history: History) -> set[str]:

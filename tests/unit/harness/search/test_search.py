@@ -94,6 +94,13 @@ def test_a_pass_mentions_the_leader_only_if_there_was_one(runs, gong, changed):
     assert ("no change was observed" in gong(*SEARCH, "--search=0.05").out) == (changed is False)
 
 
+@pytest.mark.parametrize("complete", [None, 1, 3, 5])
+def test_a_gap_in_one_run_is_reported_only_if_no_other_run_fills_it(runs, gong, complete):
+    gap = "kill was injected 2 times: it never hit the leader, so it tested no failover"
+    runs.fields = lambda seed: {"warnings": [gap] * (seed != complete)}
+    assert (gap in gong(*SEARCH, "--search=0.05").out) == (complete is None)
+
+
 def test_later_runs_learn_what_earlier_ones_tried(runs, gong):
     runs.fields = lambda seed: {"tried": [f"point {seed}"]}
     gong(*SEARCH, "--search=0.05")
