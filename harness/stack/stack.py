@@ -1,7 +1,9 @@
 """`gong.Stack`: the services of an application and their dependencies, as one system."""
 
+import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
@@ -298,9 +300,26 @@ def _in_shell(command: str | Sequence[str], directory: Path, value_of: ValueOf) 
     return ["sh", "-c", f"cd {shlex.quote(str(directory))} || exit; {script}"]
 
 
+def _path_of_services() -> str:
+    """Return PATH with the directory of gong's Python.
+
+    A user who calls `.venv/bin/gong` means that environment, so it comes first, as if it had been
+    activated. It comes last if PATH has an environment already, or leads to gong, as with pipx.
+    """
+    own, entries = Path(sys.executable).parent, search_path().split(pathsep)
+    gong = shutil.which("gong")
+    is_linked = gong is not None and Path(gong).resolve().parent == own.resolve()
+    is_first = _is_venv(own) and not is_linked and not any(map(_is_venv, map(Path, entries)))
+    return pathsep.join([str(own), *entries] if is_first else [*entries, str(own)])
+
+
+def _is_venv(programs: Path) -> bool:
+    return os.access(programs.parent / "pyvenv.cfg", os.F_OK)
+
+
 def _environment(variables: Mapping[str, object], value_of: ValueOf) -> dict[str, str]:
     defaults = {
-        "PATH": f"{search_path()}{pathsep}{Path(sys.executable).parent}",
+        "PATH": _path_of_services(),
         "PYTHONUNBUFFERED": "1",  # a kill would lose the last lines of the log
     }
     return defaults | {name: filled(str(value), value_of) for name, value in variables.items()}

@@ -67,6 +67,24 @@ def test_a_dependency_that_nothing_mentions_is_passed_in_its_usual_variable():
     assert "PORT" not in environment
 
 
+@pytest.mark.parametrize(
+    ("path", "is_first"), [("system", True), ("other/bin", False), ("links", False)]
+)
+def test_the_environment_of_gong_comes_first_unless_the_user_has_chosen_another(
+    tmp_path, monkeypatch, path, is_first
+):
+    for directory in ("own/bin", "other/bin", "links"):
+        (tmp_path / directory).mkdir(parents=True)
+    for file in ("own/pyvenv.cfg", "other/pyvenv.cfg", "own/bin/gong"):
+        (tmp_path / file).touch(0o755)
+    (tmp_path / "links/gong").symlink_to(tmp_path / "own/bin/gong")  # as pipx installs it
+    monkeypatch.setattr("sys.executable", str(tmp_path / "own/bin/python"))
+    monkeypatch.setenv("PATH", str(tmp_path / path))
+    stack = Stack(worker=Service("python work.py"))
+    entries = stack.environment(nodes_of(stack)["worker"])["PATH"].split(":")
+    assert entries[0 if is_first else -1] == str(tmp_path / "own/bin")
+
+
 def test_settings_reach_all_services_or_one_role():
     stack = Stack(cache=Redis(), a=Service("a"), b=Service("b"))
     stack.use_settings({"MODE": "x", "b.MODE": "y", "cache.appendonly": "no"})
