@@ -5,6 +5,7 @@ only a slow network, so the fault is exact however long gong takes to send a sig
 """
 
 from collections.abc import Callable, Sequence
+from math import inf
 from random import Random
 from typing import Final
 
@@ -15,7 +16,7 @@ from gong.harness.cluster.network.calls import Call, Request, Side, Stop
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.roles import layout_of, stated_settle_s
-from gong.harness.faults.call_coverage import is_minor, point_of
+from gong.harness.faults.call_coverage import LONG_PAUSE, is_minor, point_of
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Kind, Need, Needs, Placement
 from gong.harness.faults.plan import (
@@ -44,6 +45,8 @@ _LAST_PART_S: Final = 10.0
 _LAST_PAUSE_S: Final = (70.0, 70.0, 70.0, 130.0, 310.0)
 """A queue may need another 30 s to notice that a lease of 30 s has expired."""
 _LEASE_MARGIN: Final = 1.2
+_STALL_S: Final = 40.0
+"""How long the last pause waits for its call, which the lease of a killed process may hold up."""
 _AFTERMATH_S: Final = 3.0
 """The clients should still send requests for this long after a fault."""
 _DELIVERY_S: Final = 0.02
@@ -87,6 +90,7 @@ class AtCall(Fault):
         self._cluster, self._calls, self._random = cluster, cluster.network.calls, random
         self._coverage = cluster.stats.calls
         stored = (cluster.planned and cluster.planned.call) or None
+        self._is_last_pause = False
         try:
             if stop := await (self._repeat(stored) if stored else self._choose()):
                 try:
@@ -113,11 +117,14 @@ class AtCall(Fault):
         return [each for each in self.actions if not (is_spared and each in _OF_CALLERS)]
 
     async def _wait(self, limit_s: float, wants: Callable[[Request, Side], bool]) -> Stop | None:
+        """Wait for a call. The last pause may also hit the backlog that remains at the time limit."""
+
         def is_wanted(request: Request, side: Side) -> bool:
             is_up = request.source == CLIENTS or self._cluster.running(request.source)
             return bool(is_up) and wants(request, side)
 
-        with trio.move_on_at(min(self._cluster.deadline, trio.current_time() + limit_s)):
+        deadline = inf if self._is_last_pause else self._cluster.deadline
+        with trio.move_on_at(min(deadline, trio.current_time() + limit_s)):
             return await self._calls.stop_at(is_wanted)
         return None
 
@@ -130,25 +137,55 @@ class AtCall(Fault):
             return is_allowed and side == stored.at and stored.call in map(str, names)
 
         self._fault = stored
-        if (stop := await self._wait(REPLAY_WAIT_S, wants)) is None:
+        left_s = self._cluster.deadline - trio.current_time()
+        is_pause = stored.action == "pause-caller"
+        self._is_last_pause = is_supervised() and is_pause and stored.seconds > left_s
+        limit_s = _STALL_S + WAIT_S if self._is_last_pause else REPLAY_WAIT_S
+        if (stop := await self._wait(limit_s, wants)) is None:
             self._cluster.stats.note_missed(self.name, [stored])
         return stop
 
     async def _choose(self) -> Stop | None:
-        """Wait for the first call at which an action is untried, or for the least tried."""
+        """Wait for a call, and decide what to do at it."""
         self._learn()
+        links = self._calls.links
+        pausable = [
+            c for c in links if any("pause-caller" in self._actions_on(*on) for on in links[c])
+        ]
+        pause_s = self._last_pause_s() if pausable else None
+        if stop := await (self._last_pause(pausable, pause_s) if pause_s else self._least_tried()):
+            self._cluster.store_call(self._fault)
+        else:
+            applies = any(self._actions_on(*link) for each in links.values() for link in each)
+            self._cluster.stats.not_injected[self.name] = _NO_TIME if applies else _NO_CALLS
+        return stop
+
+    async def _last_pause(self, calls: Sequence[Call], seconds: float) -> Stop | None:
+        """Wait for the most promising of these calls, or for any if that one does not come."""
+        layout, began = layout_of(self._cluster.system), trio.current_time()
+        replicated = [role for role, nodes in layout.roles.items() if nodes[1:]] if layout else []
+        best = self._coverage.choose_for_long_pause(calls, replicated, self._random)
+
+        def wants(request: Request, side: Side) -> bool:
+            is_due = request.call == best or trio.current_time() > began + _STALL_S
+            possible = self._actions_on(request.source, request.target)
+            return is_due and side == "response" and "pause-caller" in possible
+
+        self._is_last_pause = True
+        if stop := await self._wait(_STALL_S + WAIT_S, wants):
+            call = str(stop.request.call)
+            self._fault = CallFault(action="pause-caller", call=call, at=stop.side, seconds=seconds)
+        return stop
+
+    async def _least_tried(self) -> Stop | None:
+        """Wait for the first call at which an action is untried, or for the least tried."""
         coverage, began = self._coverage, trio.current_time()
-        last_pause_s = self._last_pause_s()
         order = [*self._random.sample(_BRIEF, len(_BRIEF)), "hold-request", "pause-caller"]
-        delays_s = (
-            coverage.delays_of_long_pause_s() if last_pause_s else coverage.delays_across_calls_s()
-        )
+        delays_s = coverage.delays_across_calls_s()
         chosen: list[Action] = []
 
         def wants(request: Request, side: Side) -> bool:
             call, possible = request.call, self._actions_on(request.source, request.target)
-            if last_pause_s:
-                possible = [each for each in possible if each == "pause-caller"]
             if not possible:
                 return False
             action = min(
@@ -166,12 +203,8 @@ class AtCall(Fault):
         wait_s = (self._cluster.planned and self._cluster.planned.wait_s) or WAIT_S
         if stop := await self._wait(wait_s, wants):
             action, call = chosen[0], stop.request.call
-            seconds = last_pause_s or self._seconds(action, call)
+            seconds = self._seconds(action, call)
             self._fault = CallFault(action=action, call=str(call), at=stop.side, seconds=seconds)
-            self._cluster.store_call(self._fault)
-        else:
-            applies = any(self._actions_on(*link) for s in self._calls.links.values() for link in s)
-            self._cluster.stats.not_injected[self.name] = _NO_TIME if applies else _NO_CALLS
         return stop
 
     def _is_second_try(self, action: Action, call: Call) -> bool:
@@ -184,7 +217,7 @@ class AtCall(Fault):
 
     def _last_pause_s(self) -> float | None:
         """Return the length of the long pause that ends a run in virtual time, if it is due."""
-        if not (is_supervised() and "pause-caller" in self.actions and self._coverage.tried):
+        if not (is_supervised() and self._coverage.tried):
             return None
         system, left_s = self._cluster.system, self._cluster.deadline - trio.current_time()
         if layout_of(system) and (lease_s := stated_settle_s(system)):
@@ -209,7 +242,8 @@ class AtCall(Fault):
 
     async def _strike(self, stop: Stop) -> None:
         cluster, fault, request = self._cluster, self._fault, stop.request
-        self._coverage.tried[point_of(fault.action, request.call)] += 1
+        counted_as = LONG_PAUSE if self._is_last_pause else fault.action
+        self._coverage.tried[point_of(counted_as, request.call)] += 1
         node = request.target if request.source == CLIENTS else request.source
         details = {"event": self._describe(stop), "ids": ids_in(bytes(request.sent))}
         cluster.begin(node, step=fault.action, details=details)

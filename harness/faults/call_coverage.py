@@ -2,9 +2,10 @@
 
 import re
 from collections import Counter
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from math import inf
+from random import Random
 from typing import Any, Final
 
 from gong.harness.cluster.network.call_names import BINARY, ENCRYPTED, Name
@@ -25,9 +26,13 @@ _REPEAT_S: Final = 3.5
 """How long a call is spared while others have had fewer faults. Minor calls wait longer still."""
 _RARE_SHARE: Final = 0.05
 """gong does not wait for a call that is this much rarer than the most common one."""
+_REGULAR: Final = 10
+"""A call that has occurred this often will probably occur again."""
+LONG_PAUSE: Final = "long pause"
+"""It is counted apart from `pause-caller`, because a short pause says nothing about a lease."""
 
 
-def point_of(action: Action, call: Call | str) -> str:
+def point_of(action: str, call: Call | str) -> str:
     """Return the name under which the tries of one fault at one call are counted."""
     return f"{action} at {call}"
 
@@ -69,14 +74,30 @@ class CallCoverage(PointCoverage):
         fewest = min((tries[calls[p]] for p in best if self.seen[p] >= common), default=inf)
         return delays_s | {point: _REPEAT_S for point in best if tries[calls[point]] > fewest}
 
-    def delays_of_long_pause_s(self) -> dict[str, float]:
-        """Return `delays_s` for a pause that outlasts a lease. It prefers reads, which go stale."""
-        calls = {point_of("pause-caller", call): call for call in self.calls}
-        seen = {point: self.seen[point] for point in calls if point in self.seen}
-        return self.delays_s(seen, {p for p in seen if not _READ.match(calls[p].name.words)})
+    def choose_for_long_pause(
+        self, calls: Sequence[Call], replicated: Collection[str], random: Random
+    ) -> Call:
+        """Return the call at which a pause that outlasts a lease is most likely to do harm.
+
+        That needs another node which takes over, as a `replicated` role has, and the response to a
+        read, on which the caller acts when it is out of date.
+        """
+
+        def rank(call: Call) -> tuple[object, ...]:
+            return (
+                self.calls[call] < _REGULAR,
+                self.tries(point_of(LONG_PAUSE, call)),
+                call.caller not in replicated,
+                not _READ.match(call.name.words),
+                is_minor(call),
+            )
+
+        return min(random.sample(calls, len(calls)), key=rank)
 
     def _tries_at(self, call: Call) -> dict[Action, int]:
-        return {each: count for each in ACTIONS if (count := self.tried[point_of(each, call)])}
+        tries = Counter({each: self.tried[point_of(each, call)] for each in ACTIONS})
+        tries["pause-caller"] += self.tried[point_of(LONG_PAUSE, call)]
+        return dict(+tries)
 
     def notes(self) -> list[str]:
         """Return the sentences that accompany a verdict."""

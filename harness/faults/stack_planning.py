@@ -22,8 +22,12 @@ _FIRST_S: Final = 2.0
 _DOWN_S: Final = (0.2, 2.0)
 _SHORT_S: Final = (0.5, 6.0)
 _GAP_S: Final = (0.5, 2.0)
+_FREQUENT_GAP_S: Final = (0.2, 0.8)
+"""A fault at a call then waits for its call, which shows that the application works again."""
 _MOMENT_S: Final = 0.1
 _LONG_SHARE: Final = 0.25
+_LONG_SHARE_WITH_CALLS: Final = 0.05
+"""A long fault takes the time of twenty faults at calls, and those have long pauses of their own."""
 _LONG_MAX: Final = 0.6
 """The largest share of a run that one fault takes."""
 _FREQUENT_TURNS: Final = 3
@@ -70,6 +74,10 @@ def _episodes(
         if kind.role is Role.NODE and (nodes := kind.among or range(1, settings.nodes + 1))
     }
     long_s = min(1.2 * lease_s, _LONG_MAX * settings.time_limit_s)
+    has_calls = any(Need.CALLS in kind.needs for kind in kinds)
+    long_share = (
+        (_LONG_SHARE_WITH_CALLS if has_calls else _LONG_SHARE) if settings.shuffles else 0.5
+    )
     at, paid_off = _FIRST_S if interval_s is None else interval_s / 2, 0.0
     for number, kind in enumerate(turns):
         length_s = _length(kind, random, interval_s)
@@ -78,11 +86,7 @@ def _episodes(
         if settings.shuffles and kind.links and all(CLIENTS in link for link in kind.links):
             may_be_long = False  # it would only leave the application without requests
         is_early = number < len(settings.named) - 1
-        if (
-            may_be_long
-            and not is_early
-            and random.random() < (_LONG_SHARE if settings.shuffles else 0.5)
-        ):
+        if may_be_long and not is_early and random.random() < long_share:
             length_s = max(length_s, min(long_s, settings.time_limit_s - at))
             paid_off = at + 2 * length_s
         target = next(targets[kind.name]) if kind.name in targets else None
@@ -100,7 +104,8 @@ def _episodes(
             episode = [before, replace(fault, start_s=at + 1.0)]
         yield episode
         end_s = max(each.end_s for each in episode)
-        at = end_s + _between(_GAP_S, random) if interval_s is None else at + interval_s
+        gap_s = _FREQUENT_GAP_S if Placement.EVERY_ROUND in kind.placement else _GAP_S
+        at = end_s + _between(gap_s, random) if interval_s is None else at + interval_s
 
 
 def _mixed(kinds: Sequence[Kind], random: Random) -> Iterator[Kind]:

@@ -75,6 +75,10 @@ async def run_cluster(
 
     waits = waits_for_quiet(run.system.layout, run.test.own_workload)
 
+    def is_idle() -> bool:
+        """A pause that outlasts a lease can make healing as long as the wait that follows it."""
+        return progress.phase == DRAINING or (waits and progress.phase == "healing")
+
     def note_signal(number: int) -> None:
         if progress.phase != _KEPT:
             observed.problem = f"interrupted by {signal.Signals(number).name}"
@@ -82,9 +86,7 @@ async def run_cluster(
 
     async with until_signal(note_signal):
         with (
-            timing_logs(
-                directory.path / "logs", time.monotonic_ns, lambda: progress.phase == DRAINING
-            ),
+            timing_logs(directory.path / "logs", time.monotonic_ns, is_idle),
             Recorder(
                 directory.history, time.monotonic_ns, header=header, keep_events=waits
             ) as recorder,

@@ -14,7 +14,8 @@ from gong.harness.run.fault_selection import OF_PACKETS
 from gong.harness.run.options import RunOptions
 from gong.harness.stack.stack import Stack
 
-_RATES: Final = (3.0, 5.0, 8.0)
+_RATES: Final = (2.5, 3.5, 5.0)
+"""Requests take much of a run's CPU time, and a fault at a call needs only one of them."""
 _CLIENTS: Final = (4, 6, 10)
 _REFUSED: Final = {
     "hosts": "--hosts: a stack runs on this machine",

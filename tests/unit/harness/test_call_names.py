@@ -9,7 +9,7 @@ import pytest
 
 from gong.harness.cluster.network.call_names import Name, Namer, ids_in
 from gong.harness.cluster.network.calls import CALLS_MAX, Call, Calls
-from gong.harness.faults.call_coverage import CallCoverage, point_of
+from gong.harness.faults.call_coverage import LONG_PAUSE, CallCoverage, point_of
 from gong.harness.faults.plan import ACTIONS
 
 
@@ -152,8 +152,12 @@ def test_each_call_gets_a_fault_before_any_gets_a_second():
     assert untried < tried < minor
 
 
-def test_a_long_pause_prefers_a_read():
+def test_long_pauses_begin_at_the_reads_of_a_role_with_several_nodes():
     coverage, calls = coverage_of("SELECT paid FROM orders", "UPDATE orders", "BEGIN")
-    delays_s = coverage.delays_of_long_pause_s()
-    read, *others = (delays_s[point_of("pause-caller", call)] for call in calls)
-    assert read < min(others)
+    calls.append(alone := Call("api", "db", calls[0].name))
+    coverage.calls[alone] = 100
+    coverage.tried[point_of("pause-caller", calls[0])] += 1  # a short pause does not count
+    rare = Call("worker", "db", Name("SELECT version"))
+    for expected in (*calls, calls[0]):
+        assert coverage.choose_for_long_pause([rare, *calls], ["worker"], Random(1)) == expected
+        coverage.tried[point_of(LONG_PAUSE, expected)] += 1
