@@ -92,6 +92,10 @@ class Clock:
         """Set the clock to the true time plus `offset_s`."""
         self._shared[_OFFSET_NS] = round(offset_s * 1e9)
 
+    def advance(self, seconds: float) -> None:
+        """Move the clock forward from wherever it is."""
+        self._shared[_OFFSET_NS] += round(seconds * 1e9)
+
     async def follow(self, skew: Skew) -> None:
         """Keep the clock skewed until this is cancelled, which leaves it as it is."""
         began, offset_s = trio.current_time(), skew.offset_s

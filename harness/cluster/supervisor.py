@@ -209,6 +209,13 @@ class Supervisor(ABC):
         assert isinstance(server, LocalServer), "the server does not run on this machine"
         server.clock = clock
 
+    def advance_clocks(self, seconds: float) -> None:
+        """Advance the wall clocks of all nodes, each of which must have been given one."""
+        for server in (member.server for member in self._members.values()):
+            assert isinstance(server, LocalServer), "the server does not run on this machine"
+            assert server.clock is not None, "the server uses the machine's clock"
+            server.clock.advance(seconds)
+
     def allow_exit(self, node: int, *, is_allowed: bool) -> None:
         """Say whether a fault, such as a failing disk, may make the node's server exit."""
         member = self._members[node]

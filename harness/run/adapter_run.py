@@ -310,7 +310,9 @@ class AdapterRun(Loading):
         context.progress.phase = DRAINING
         patience = patience_for(self._system, is_virtual=context.options.virtual_time)
         try:
-            return await wait_quiet(read, context.recorder.events, self.workload, patience)
+            return await wait_quiet(
+                read, context.recorder.events, self.workload, patience, self.cluster.advance_clocks
+            )
         finally:
             context.progress.phase = "final reads"
 

@@ -32,6 +32,8 @@ class Quiet:
     waited_s: float = 0.0
     unchanged_s: float = 0.0
     """The time at the end of the wait during which the results of the reads did not change."""
+    advanced_s: float = 0.0
+    """How far gong has advanced the nodes' wall clocks, because work was still missing."""
 
 
 @dataclass(slots=True)

@@ -4,6 +4,9 @@ gong repeats the final reads, without recording them, until their results have s
 pause proves little, because work may resume when a lease expires. gong therefore waits even if the
 invariants hold, and much longer before it believes that they do not. It stops at once for a
 violation that waiting cannot undo.
+
+Some queues redeliver a job only after hours, which would take too long even in virtual time. Before
+gong reports missing work there, it advances the wall clocks of all nodes, and waits again.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
@@ -14,7 +17,7 @@ from typing import Final, Literal
 import trio
 
 from gong.harness.cluster.interface import System
-from gong.harness.cluster.roles import Layout, WithRoles, stated_settle_s
+from gong.harness.cluster.roles import Layout, WithRoles, layout_of, stated_settle_s
 from gong.harness.run.checks.invariants import first_look
 from gong.harness.run.observations import Quiet
 from gong.harness.workloads import Workload
@@ -36,11 +39,18 @@ class Patience:
     """The time without a change after which it accepts that they are broken."""
     drain_limit_s: float
     """The time after healing at which a further change makes the run undecided."""
+    advances_s: tuple[float, ...] = ()
+    """The offsets that the clocks get in turn, while the invariants remain broken."""
 
 
 _REAL: Final = Patience(holds_s=5.0, broken_s=60.0, drain_limit_s=180.0)
 _VIRTUAL: Final = Patience(holds_s=45.0, broken_s=900.0, drain_limit_s=1800.0)
 """Many queues redeliver after 30 s. RQ, with its defaults, may need more than 13 minutes."""
+_ADVANCES_S: Final = (3600.0, 12 * 3600.0)
+"""Celery on Redis redelivers after an hour, and others after four. The smaller step comes first,
+because a needlessly large one would also expire idempotency keys."""
+_AFTER_ADVANCE_S: Final = 120.0
+"""Celery looks for expired tasks every 100 s."""
 
 
 def patience_for(system: System, *, is_virtual: bool) -> Patience:
@@ -52,6 +62,7 @@ def patience_for(system: System, *, is_virtual: bool) -> Patience:
         holds_s=default.holds_s if settle_s is None else settle_s,
         broken_s=default.broken_s if settle_s is None else settle_s,
         drain_limit_s=limit_s or max(default.drain_limit_s, 3 * (settle_s or 0)),
+        advances_s=_ADVANCES_S if is_virtual and settle_s is None and layout_of(system) else (),
     )
 
 
@@ -75,6 +86,7 @@ async def wait_quiet(
     before: Sequence[Event],
     workload: Workload,
     patience: Patience,
+    advance_clocks: Callable[[float], None],
 ) -> tuple[Quiet | None, frozenset[str]]:
     """Return how the wait ended, and the last results. Without final reads, there is no wait.
 
@@ -83,10 +95,11 @@ async def wait_quiet(
     """
     began = changed_at = trio.current_time()
     known: frozenset[str] | None = None
-    needed_s = inf
+    look, quiet_at, limit = "holds", inf, began + patience.drain_limit_s
+    advances_s, advanced_s = iter(patience.advances_s), 0.0
 
     def ended(how: Literal["quiet", "changing", "cut short"]) -> Quiet:
-        return Quiet(how, waited_s=asked_at - began, unchanged_s=max(0.0, asked_at - changed_at))
+        return Quiet(how, asked_at - began, max(0.0, asked_at - changed_at), advanced_s)
 
     while True:
         asked_at = trio.current_time()
@@ -96,7 +109,7 @@ async def wait_quiet(
             return None, frozenset()
         if known != (known := results_of(events)):
             changed_at = trio.current_time()
-            if asked_at - began > patience.drain_limit_s:
+            if asked_at > limit:
                 return ended("changing"), known
             trial = history_of(
                 enumerate((*before, *events), start=1),
@@ -110,9 +123,13 @@ async def wait_quiet(
             )
             if look == "permanently broken":
                 return ended("cut short"), known
-            needed_s = patience.broken_s if look == "broken" else patience.holds_s
-        elif asked_at >= changed_at + needed_s:
-            return ended("quiet"), known
+            quiet_at = changed_at + (patience.broken_s if look == "broken" else patience.holds_s)
+        elif asked_at >= quiet_at:
+            if look == "holds" or (offset_s := next(advances_s, None)) is None:
+                return ended("quiet"), known
+            advance_clocks(offset_s - advanced_s)
+            advanced_s = offset_s
+            quiet_at, limit = asked_at + _AFTER_ADVANCE_S, asked_at + patience.drain_limit_s
         now = trio.current_time()
         pause_s = min(max(_POLL_S[0], (now - changed_at) / 2, (now - began) / 20), _POLL_S[1])
-        await trio.sleep_until(min(now + pause_s, changed_at + needed_s))
+        await trio.sleep_until(min(now + pause_s, quiet_at))

@@ -47,11 +47,14 @@ class Testbed:
 async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncIterator[Testbed]:
     """Prepare the system without starting it. Leaving the block ends all its processes."""
     options, run = context.options, context.directory.path.absolute()
-    with_clock = range(1, options.replicas + 1) if Need.CLOCK in context.needs else ()
+    nodes = range(1, options.replicas + 1)
+    with_clock = context.confined.get(Need.CLOCK, nodes if Need.CLOCK in context.needs else ())
+    if system.layout and options.virtual_time:
+        with_clock = nodes  # the wait for an application's work may advance them
     with_disk = system.node_names(options) if Need.DISK in context.needs else ()
     places = {node: run / "data" / name for node, name in enumerate(with_disk, start=1)}
     places = {node: places[node] for node in context.confined.get(Need.DISK, places)}
-    with open_clocks(run / "clocks", [*context.confined.get(Need.CLOCK, with_clock)]) as clocks:
+    with open_clocks(run / "clocks", [*with_clock]) as clocks:
         model, observed = options.disk_model, context.observed
         async with (
             collecting_assertions(run),

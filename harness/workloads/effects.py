@@ -162,9 +162,9 @@ class Effects:
                 "crash or an expired lease, and nothing recognized the repetition."
             )
         elif anomaly == "lost effect":
-            summary = f"{subject} was acknowledged, but never took effect"
+            summary = f"{subject} was acknowledged, but had no effect"
             reason = (
-                "The work was dropped after the client had been told that it was accepted."
+                "The application accepted the work, and then dropped it or left it waiting."
                 if counts
                 else f"No {self.request} took effect at all, so look at the workers' logs first."
             )

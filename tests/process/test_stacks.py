@@ -79,6 +79,13 @@ def test_an_effect_is_lost_only_after_the_stated_time(run):
     assert "nothing changed in the last 20 s" in str(finished)
 
 
+def test_a_job_that_is_redelivered_after_an_hour_is_late_and_not_lost(run):
+    stack = shop(worker=gong.Service([*SHOP, "worker"]), env={"LEASE_S": 3600})
+    finished = run(stack, ["kill:worker@log:working on 9$"])
+    finished.assert_passed()
+    assert "only after gong had advanced all clocks by 1 h" in str(finished.result["warnings"])
+
+
 def test_a_backlog_that_outlasts_the_limit_is_undecided(run):
     finished = run(shop(env={"WORK_S": 3}, drain_limit_s=10), [])
     assert finished.outcome == "undecided"

@@ -13,7 +13,7 @@ from gong.harness.guarantees import OUTCOMES, guarantees, holds, worst
 from gong.harness.report.fault_context import with_faults
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import first_loss
-from gong.harness.run.checks.invariants import check_invariants, guarantee_of
+from gong.harness.run.checks.invariants import check_invariants, guarantee_of, late_work
 from gong.harness.run.checks.mistakes import UPDATES, find_mistake
 from gong.harness.run.definition import Test
 from gong.harness.run.observations import Observed
@@ -44,6 +44,7 @@ def check_history(run: EndedRun) -> Iterator[Finding]:
             f"{why or 'it found no violation'}",
         )
     yield from findings(Level.INCONCLUSIVE, [why])
+    yield from findings(Level.WARNING, [late_work(run.observed.quiet)], ["passed"])
 
 
 def check_run(

@@ -41,8 +41,9 @@ def check_invariants(
 ) -> Valid | Invalid | Undecided:
     """Call each invariant on a history that is not empty.
 
-    If gong waited for the system in vain, only a violation counts that waiting cannot undo. Raises
-    UserCodeError if an invariant has a bug or reaches the time limit, unless another is broken.
+    If gong waited for the system in vain, only a violation counts that waiting cannot undo. Even that
+    does not count if it appeared only after gong had advanced the clocks. Raises UserCodeError if an
+    invariant has a bug or reaches the time limit, unless another is broken.
     """
     tally, names, mistakes = Tally(), [], []
     deadline = time.monotonic() + time_limit_s
@@ -57,15 +58,9 @@ def check_invariants(
         names.append(name)
         tally.summary += (each.text for each in findings if isinstance(each, Summary))
         for found in (each for each in findings if isinstance(each, Violation)):
-            if (found.is_permanent or not is_early) and tally.is_first(found.anomaly, found.count):
-                reason = (
-                    found.reason
-                    if found.is_permanent
-                    else f"{found.reason}\n{_waited(quiet)}".strip()
-                )
-                tally.examples[found.anomaly] = counterexample_of(
-                    found.anomaly, None, found.summary, found.lines, reason
-                )
+            counts = not (quiet and quiet.advanced_s) if found.is_permanent else not is_early
+            if counts and tally.is_first(found.anomaly, found.count):
+                tally.examples[found.anomaly] = _example(found, quiet)
         if (plain := [each for each in findings if isinstance(each, tuple)]) and not is_early:
             _explain(tally, name, plain, history, _waited(quiet))
     if mistakes and not tally.examples:
@@ -94,17 +89,50 @@ def first_look(
     return "holds" if all(isinstance(each, Summary) for each in found) else "broken"
 
 
+def _example(found: Violation, quiet: Quiet | None) -> Counterexample:
+    summary, reason = found.summary, found.reason
+    if quiet is not None and not found.is_permanent:
+        summary += f" {quiet.waited_s:,.0f} s after healing"
+        reason += f"\n{_waited(quiet)}"
+    return counterexample_of(found.anomaly, None, summary, found.lines, reason)
+
+
 def _waited(quiet: Quiet | None) -> str:
     if quiet is None:
         return ""
-    return (
+    waited = (
         f"gong waited {quiet.waited_s:,.0f} s after healing, and nothing changed in the last "
-        f"{quiet.unchanged_s:,.0f} s. If work can resume later than that, for example after a "
-        "visibility timeout, raise `settle_s`."
+        f"{quiet.unchanged_s:,.0f} s."
+    )
+    if quiet.advanced_s:
+        waited += f" It also {_advanced(quiet)}, so that timeouts on the wall clock expired."
+    return (
+        f"{waited} If work can resume later, for example after a visibility timeout, set the "
+        "system's `settle_s` to the number of seconds that gong must wait."
+    )
+
+
+def _advanced(quiet: Quiet) -> str:
+    return f"advanced all clocks by {quiet.advanced_s / 3600:g} h"
+
+
+def late_work(quiet: Quiet | None) -> str | None:
+    """Return the warning for a run whose invariants held only after the clocks had been advanced."""
+    if quiet is None or not quiet.advanced_s:
+        return None
+    return (
+        f"some work was done only after gong had {_advanced(quiet)}; it probably waited for a "
+        "visibility timeout or a lease; to make such a delay fail the run, set `settle_s`"
     )
 
 
 def _why_early(quiet: Quiet) -> str:
+    if quiet.ending == "cut short" and quiet.advanced_s:
+        return (
+            f"work was missing until gong {_advanced(quiet)}, and then the final reads failed or "
+            "showed a surplus effect, which that step may have caused; to wait without it, set the "
+            f"stack's `settle_s` to {quiet.advanced_s + quiet.waited_s:.0f}"
+        )
     if quiet.ending == "cut short":
         return "gong could not wait for the system to finish its work"
     return (

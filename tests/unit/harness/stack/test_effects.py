@@ -56,7 +56,9 @@ def test_requests_with_one_id_are_attempts_of_one_request():
 def test_a_lost_effect_says_how_long_gong_waited():
     verdict = check([(1, "ok"), (2, "ok")], [1], quiet=Quiet("quiet", 70, 60))
     explanation = verdict.counterexample.explanation
-    assert explanation.startswith("Lost effect: order 2 was acknowledged, but never took effect.")
+    headline = "Lost effect: order 2 was acknowledged, but had no effect 70 s after healing."
+    assert explanation.startswith(headline)
+    assert "`settle_s`" in explanation
     assert "waited 70 s after healing, and nothing changed in the last 60 s" in explanation
 
 
@@ -65,6 +67,12 @@ def test_only_a_duplicate_counts_while_the_backlog_is_draining():
     assert "still working 180 s after healing" in check(orders, [1], quiet=draining).reason
     assert isinstance(check(orders, [1], lambda _: False, draining), gong.Undecided)
     assert isinstance(check(orders, [1, 1], quiet=draining), gong.Invalid)
+
+
+def test_a_duplicate_after_the_clocks_were_advanced_is_undecided():
+    verdict = check([(1, "ok")], [1, 1], quiet=Quiet("cut short", 950, 0, 3600))
+    assert isinstance(verdict, gong.Undecided)
+    assert verdict.reason.endswith("`settle_s` to 4550")
 
 
 @pytest.mark.parametrize(
@@ -90,7 +98,8 @@ def test_a_mistake_in_the_test_is_neither_a_violation_nor_a_pass(
     [
         ({0: [1], 3: [1, 2]}, "quiet", (13, 16)),
         ({0: [1], 80: [1, 2]}, "quiet", (90, 125)),  # a lease expires
-        ({0: [1]}, "quiet", (100, 101)),
+        ({0: [1], 3700: [1, 2]}, "quiet", (110, 150)),  # it expires when the clocks are advanced
+        ({0: [1]}, "quiet", (220, 221)),
         ({0: [1, 2], 8: [1, 2, 2]}, "cut short", (8, 11)),
         ({n: [1, *range(3, n)] for n in range(999)}, "changing", (200, 215)),
     ],
@@ -102,17 +111,22 @@ async def test_the_wait_outlasts_pauses_but_not_a_duplicate(
         return function(*arguments)
 
     async def read():
-        return events_of([], charged_at[max(at for at in charged_at if at <= trio.current_time())])
+        now = trio.current_time() + sum(advances)
+        return events_of([], charged_at[max(at for at in charged_at if at <= now)])
 
+    advances = []
     monkeypatch.setattr(trio.to_thread, "run_sync", in_place)
     workload = gong.Workload(gong.Request("order"), invariants=EXACTLY_ONCE)
-    patience = Patience(holds_s=10, broken_s=100, drain_limit_s=200)
-    quiet, _ = await wait_quiet(read, events_of([(1, "ok"), (2, "ok")]), workload, patience)
+    patience = Patience(holds_s=10, broken_s=100, drain_limit_s=200, advances_s=(3600,))
+    before = events_of([(1, "ok"), (2, "ok")])
+    quiet, _ = await wait_quiet(read, before, workload, patience, advances.append)
+    assert quiet.advanced_s == sum(advances)
     assert quiet.ending == ending
     assert waited_s[0] <= quiet.waited_s <= waited_s[1]
 
 
 def test_a_stated_settle_s_replaces_both_defaults_even_if_it_is_the_default_of_adapters():
     api = gong.Service("serve")
-    assert patience_for(gong.Stack(api=api), is_virtual=True) == Patience(45, 900, 1800)
+    default = Patience(45, 900, 1800, (3600, 43200))
+    assert patience_for(gong.Stack(api=api), is_virtual=True) == default
     assert patience_for(gong.Stack(api=api, settle_s=10), is_virtual=True) == Patience(10, 10, 1800)
