@@ -20,11 +20,13 @@ from gong.harness.adapters.redis_sentinel import Commands
 from gong.harness.cluster.disk.mount import why_not as why_no_disks
 from gong.harness.cluster.keeper import children_of
 from gong.harness.errors import InputError
+from gong.harness.faults.fault import Need
 from gong.harness.run.preparation import prepare
 from gong.harness.run.references import UNNAMED
 from gong.harness.run.replay import restated
 from gong.harness.run.virtual_run import pickled_test
 from gong.harness.virtual.supervisor import why_not
+from tests.support import small_store
 from tests.support.command_line import caller
 from tests.support.needed import is_missing
 
@@ -290,3 +292,47 @@ def test_all_faults_of_the_store_are_those_that_the_supervised_process_accepts()
     run = prepare({"virtual_time": True, "nemesis": "all", "time_limit_s": 600.0})
     assert "membership" in run.faults_skipped
     assert prepare(restated(asdict(run.options), {}), plan=run.plan).plan == run.plan
+
+
+SYNCING = """
+import os, runpy, sys, threading, time
+def sync():
+    with open("synced", "wb", buffering=0) as file:
+        while file.write(b"."):
+            os.fsync(file.fileno())
+            time.sleep(0.01)
+threading.Thread(target=sync, daemon=True).start()
+del sys.argv[0]
+runpy.run_path(sys.argv[0], run_name="__main__")
+"""
+
+
+class Syncing(small_store.System):
+    """A server with a thread that syncs a file again and again."""
+
+    def command(self, node):
+        python, *rest = super().command(node)
+        return [python, "-c", SYNCING, *rest]
+
+
+class PauseInSync(gong.Fault):
+    needs = (Need.DISK, Need.PAUSE)
+
+    async def inject(self, cluster, random):
+        (disk,) = cluster.disks(1)
+        await disk.inject("slow", 0.5)
+        await cluster.sleep(0.1)
+        await cluster.pause(1)
+        await disk.heal("slow")
+        await cluster.sleep(0.5)
+
+    async def heal(self, cluster):
+        await cluster.resume()
+
+
+def test_a_server_that_is_paused_while_it_waits_for_its_disk_resumes(tmp_path):
+    if problem := why_no_disks():
+        is_missing(problem)
+    options = {"nemesis_interval_s": 3, "time_limit_s": 4, "rate": 10, "clients": 2}
+    test = gong.Test(Syncing(), faults=[PauseInSync()], virtual_time=True, **options)
+    gong.run(test, out=tmp_path, seed=1).assert_passed()

@@ -99,7 +99,9 @@ void settle_threads_in_kernel(World& world) {
         int status;
         if (check(waitpid(thread->id, &status, __WALL | WNOHANG), "wait for a thread") > 0) {
           thread->place = Thread::Place::kElsewhere;
-          thread->unhandled_status = status;
+          // Another thread has already reported a group-stop, which is over by the time that this one runs.
+          const bool is_group_stop = status >> 16 == PTRACE_EVENT_STOP;
+          thread->unhandled_status = is_group_stop ? PTRACE_EVENT_STOP << 16 | W_STOPCODE(SIGTRAP) : status;
           thread->ready_at = world.now();
           continue;
         }
