@@ -1,7 +1,7 @@
 """Add to the explanation of a violation which faults were active at the time."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from math import inf
 from typing import Final, TypeVar
@@ -56,12 +56,10 @@ def faults_in_words(found: Counterexample, history: History) -> list[str]:
 
 def _of_application(active: Sequence[Fault], steps: dict[int, Operation]) -> list[str]:
     """List the faults at calls that carried a step's ID, and then the earliest of the others."""
-    ids = {str(each) for step in steps.values() for each in (step.key, step.value)}
     carried: dict[str, list[Fault]] = {}
     others: list[Fault] = []
     for fault in active:
-        mentioned = fault.value.get("ids")
-        shared = ids.intersection(map(str, mentioned)) if isinstance(mentioned, list) else set()
+        shared = mentioned_ids(fault, steps.values())
         (carried.setdefault(min(shared), []) if shared else others).append(fault)
     lines = []
     for known, faults in carried.items():
@@ -75,6 +73,13 @@ def _of_application(active: Sequence[Fault], steps: dict[int, Operation]) -> lis
         if later := len(others) - len(listed):
             lines.append(f"  - {count_of(later, 'later fault')}, which the report lists")
     return lines
+
+
+def mentioned_ids(fault: Fault, operations: Iterable[Operation]) -> set[str]:
+    """Return the keys and values of the operations that occurred in the call which a fault hit."""
+    ids = {str(each) for operation in operations for each in (operation.key, operation.value)}
+    mentioned = fault.value.get("ids")
+    return ids.intersection(map(str, mentioned)) if isinstance(mentioned, list) else set()
 
 
 def active_during(operation: Operation, faults: Sequence[Fault]) -> list[Fault]:

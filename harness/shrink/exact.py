@@ -17,7 +17,9 @@ from gong.harness.faults.plan import Plan
 from gong.harness.interrupts import until_signal
 from gong.harness.plurals import times
 from gong.harness.report import write_run_report
+from gong.harness.report.coverage import faults_of
 from gong.harness.report.failure import locate_failure
+from gong.harness.report.fault_context import mentioned_ids
 from gong.harness.run.changes import CHANGES, Changes, read_changes, read_requests
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.result import RunResult
@@ -27,7 +29,7 @@ from gong.harness.shrink.removals import Parts
 from gong.harness.shrink.replays import Replay, all_at_once, replay
 from gong.harness.shrink.search import Attempt
 from gong.harness.workloads import Request
-from gong.history import Operation, Outcome, load
+from gong.history import History, Operation, Outcome, load
 from gong.history.analysis import NS_PER_S
 
 _LATE_S: Final = 0.05
@@ -191,9 +193,26 @@ def read_parts(run: Path, result: RunResult, standing: Collection[str] = ()) -> 
         began=began,
         failed_at_s=None if failure.time is None else (failure.time - began) / NS_PER_S,
         cause_after_s=(calls[-2] - began) / NS_PER_S if len(calls) > 1 else inf,
+        suspects=_suspects(history, failure.operations, faults, began),
         evidence=evidence,
         related=names_of([o for o in history.operations if any(k in keys for k in _keys(o))]),
     )
+
+
+def _suspects(history: History, evidence: Collection[Operation], plan: Plan, began: int) -> Plan:
+    """Return the faults that may have hit a request to an application, with the likeliest first.
+
+    As in the explanation, those are the faults at calls that mentioned it, and then the earliest.
+    """
+    if "roles" not in history.header or not evidence:
+        return ()
+    sent = min(each.call_time for each in evidence)
+    later = [each for each in faults_of(history) if each.end >= sent]
+    suspects = []
+    for fault in sorted(later, key=lambda each: (not mentioned_ids(each, evidence), each.start)):
+        start_s = (fault.start - began) / NS_PER_S
+        suspects += [each for each in plan if each.start_s <= start_s + _LATE_S][-1:]
+    return tuple(dict.fromkeys(suspects))
 
 
 def first_response(operations: Collection[Operation], changes: Changes) -> int:

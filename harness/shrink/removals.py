@@ -13,6 +13,9 @@ from gong.history.analysis import NS_PER_S
 
 _STEP_S: Final = 0.1
 """The load ends at a multiple of this time."""
+_SUSPECTS_MAX: Final = 3
+_AROUND_S: Final = 3.0
+"""A fault that is tried alone keeps the requests from this long before it until this long after."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +46,8 @@ class Parts:
     failed_at_s: float | None = None
     cause_after_s: float = inf
     """When the last operation of the counterexample but one began."""
+    suspects: Plan = ()
+    """The faults that may have caused the failure of an application, with the likeliest first."""
     evidence: frozenset[Hashable] = frozenset()
     """The names of the requests that are never removed, such as those of the counterexample."""
     related: frozenset[Hashable] = frozenset()
@@ -77,6 +82,10 @@ class Parts:
         requests = [each for each in self.requests if each.name not in self.evidence]
         names = [each.name for each in requests]
         faults = [_name(each) for each in self.faults]
+        if self.suspects and len(faults) > 1:
+            # A run of an application is costly, and each fault at a call waits for its requests.
+            yield from map(self._all_but, self.suspects[:_SUSPECTS_MAX])
+            yield from _halves(faults)
         if self.failed_at_s is not None:
             yield _ending(self.failed_at_s)
         yield Removal(frozenset(names))
@@ -97,6 +106,12 @@ class Parts:
         for client in sorted({each.client for each in requests}, reverse=True):
             yield Removal(frozenset(name for name in names if name[0] == client))
         yield from _halves(names)
+
+    def _all_but(self, fault: PlannedFault) -> Removal:
+        """Remove the other faults, and the requests that are not close to this one."""
+        early = {each.name for each in self.requests if each.end_s < fault.start_s - _AROUND_S}
+        parts = {*map(_name, self.faults), *early} - {_name(fault)} - self.evidence
+        return Removal(frozenset(parts), _ending(fault.end_s + _AROUND_S).end_s)
 
     def without(self, removal: Removal, seed: int | None = None) -> Changes:
         """Return the changes of a candidate.

@@ -1,5 +1,6 @@
 """Exact shrinking, branching and the story of a failure, with fake runs."""
 
+import dataclasses
 import json
 from random import Random
 
@@ -64,6 +65,14 @@ async def shrunk(fails, *, schedules=3, jobs=2):
     await search.run(1e6)
     assert search.stopped_by is None
     return search.best
+
+
+def test_the_first_candidate_of_an_application_has_one_suspect_and_the_requests_around_it():
+    parts = dataclasses.replace(GIVEN, suspects=GIVEN.faults[4:], evidence=frozenset({(0, 0)}))
+    changes = parts.without(next(parts.removals()))
+    assert changes.faults == (GIVEN.faults[4],)
+    assert [each.end_s for each in changes.kept[:2]] == [0, 2]
+    assert 8.5 <= changes.load_s < 9
 
 
 def has_the_cause(parts):
