@@ -114,7 +114,7 @@ $(BIN)/python:
 # pip shows the compiler's progress only in its verbose output, so that goes to a log and the loop prints the steps.
 # The folders are prerequisites too, so that removing a source file also causes a rebuild.
 $(GONG): pyproject.toml CMakeLists.txt $(shell find $(NATIVE)) | $(BIN)/python
-	@echo "Installing gong and compiling its C++ modules (about a minute on two cores; log: build/install.log)"
+	@echo "Installing gong and compiling its C++ modules (two to three minutes on two cores; log: build/install.log)"
 	@mkdir -p build && rm -f $@
 	@{ $(PIP) install --verbose --editable . 2>&1 && touch $@; } | tee build/install.log | \
 	  while read -r first rest; do case "$$first $$rest" in \

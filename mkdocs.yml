@@ -56,6 +56,7 @@ nav:
           - databases/systems.md
           - databases/workloads.md
   - Check a history:
+      - histories/tutorial.md
       - Guides:
           - histories/recording.md
           - histories/jepsen.md

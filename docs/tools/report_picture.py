@@ -1,7 +1,7 @@
 """Make the README's picture of a report: `python docs/tools/report_picture.py`.
 
-This runs gong against a real NATS cluster, which serves stale reads, and takes a screenshot of the
-report. It needs Debian's nats-server and chromium.
+This performs the README's search against a real NATS cluster, which serves stale reads, and takes a
+screenshot of the report. It needs Debian's nats-server and chromium.
 """
 
 import os
@@ -15,7 +15,7 @@ PICTURE = Path(__file__).parents[1] / "figures" / "report.png"
 BROWSER = (
     "chromium", "--headless", "--disable-gpu", "--disable-quic", "--no-first-run",
     "--disable-background-networking", "--disable-component-update", "--disable-sync",
-    "--hide-scrollbars", "--window-size=1400,930",
+    "--hide-scrollbars", "--window-size=1280,694",
     *(["--no-sandbox"] if os.geteuid() == 0 else []),  # Chromium refuses to run as root otherwise
 )  # fmt: skip
 
@@ -23,7 +23,7 @@ BROWSER = (
 def main() -> None:
     """Write the picture, and print the output of the run."""
     with tempfile.TemporaryDirectory() as scratch:
-        run = [sys.executable, "-m", "gong", "run", "--system", "nats"]
+        run = [sys.executable, "-m", "gong", "run", "--system", "nats", "--search", "60"]
         if subprocess.run(run, cwd=scratch, check=False).returncode != 1:  # noqa: S603 - a fixed command
             sys.exit("the run found no violation; try again")
         report = Path(scratch, "runs", "latest", "report.html").as_uri()

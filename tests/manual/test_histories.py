@@ -15,6 +15,15 @@ def sequential(*operations, start=0):
 PUT = {"f": "put", "key": "k", "value": "new"}
 GET = {"f": "get", "key": "k", "output": "new"}
 
+NOT_RUN = {("histories/tutorial.md", "venv"): "It prepares the installation."}
+
+
+@follows("histories/tutorial.md", "gong ", "sed ", "python load.py")
+def test_the_tutorial_finds_and_fixes_a_stale_read(page):
+    page.save("log.jsonl", *page.blocks("jsonl"))
+    page.follow()
+    assert "Stale read" in (page.folder / "history.html").read_text()
+
 
 @follows(
     "histories/history-files.md",

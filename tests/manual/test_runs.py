@@ -41,7 +41,7 @@ def need_namespaces():
         is_missing(problem)
 
 
-@follows("README.md", Step("--system nats", seconds=5, tries=2))
+@follows("README.md", Step("--system nats", add="--seed 1 --jobs 1", seconds=5))
 def test_nats_serves_stale_reads(page):
     page.follow()
 

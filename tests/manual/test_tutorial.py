@@ -1,4 +1,4 @@
-"""The tutorial, and the pages that test its server."""
+"""The tutorial for databases, and the pages that test its server."""
 
 import re
 
@@ -18,15 +18,16 @@ def save_server(page, *, cache_s):
 @follows(
     "databases/tutorial.md",
     Step("--faults all", seconds=15),
+    Step("--search", add="--seed 1 --jobs 1", seconds=None, prints="Faults active at that time"),
+    Step("--replay", seconds=None, prints="the replay is identical"),
     Step("pytest -q", varies=True),
     "gong run",
     "sed ",
-    "log.jsonl",
 )
-def test_the_tutorial_finds_and_fixes_a_stale_read(page):
+def test_the_tutorial_finds_and_fixes_a_stale_read_and_a_lost_write(page):
     page.follow()
     (failure,) = re.findall(r"(?m)^report: (\S+)$", page.text)
-    for report in (failure, "runs/latest/report.html", "log.html"):
+    for report in (failure, "runs/latest/report.html"):
         assert (page.folder / report).exists()
 
 
