@@ -41,7 +41,11 @@ def need_namespaces():
         is_missing(problem)
 
 
-@follows("README.md", Step("--system nats", add="--seed 1 --jobs 1", seconds=5))
+# Naming the fault lets a short run find the stale read, so the search ends sooner.
+NARROWED = "--seed 200 --jobs 1 --faults partition-new-leaders"
+
+
+@follows("README.md", Step("--system nats", add=NARROWED, seconds=12, prints="Stale read"))
 def test_nats_serves_stale_reads(page):
     page.follow()
 
