@@ -246,9 +246,7 @@ class SystemCluster(Supervisor):
 
     async def upgrade(self, node: int) -> None:
         """Stop the node with SIGTERM, and start its new version; raises StartError."""
-        if self.is_up(node):
-            with trio.CancelScope(shield=True):  # a server's close is bounded
-                await self._mark_down(node).close()
+        await self.terminate(node)
         self._upgraded.add(node)
         await self.start(node)
 

@@ -180,6 +180,12 @@ class Supervisor(ABC):
         """End all processes of the node, as a crash would."""
         self._mark_down(node).kill()
 
+    async def terminate(self, node: int) -> None:
+        """Stop the node with SIGTERM if it is running, and kill it if it takes too long."""
+        if self.is_up(node):
+            with trio.CancelScope(shield=True):  # a server's close is bounded
+                await self._mark_down(node).close()
+
     def _mark_down(self, node: int) -> Server:
         """Return the server of a node that is about to be ended, after noting an earlier crash."""
         member = self._members[node]

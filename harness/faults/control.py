@@ -225,6 +225,16 @@ class ClusterControl(FaultRecord):
         for node in running:
             self._annotate_start("kill", [node], details)
 
+    async def terminate(self, *nodes: int) -> None:
+        """Send SIGTERM to those of the nodes that are running, and wait until they have ended."""
+        assert isinstance(self._cluster, SystemCluster), "list Need.TERMINATE in `needs`"
+        async with trio.open_nursery() as stopping:
+            for node in self.running(*nodes):
+                self._hit([node])
+                self._state.restarted.discard(node)
+                self._state.keeps_down = self._state.causes_failover = True
+                stopping.start_soon(self._cluster.terminate, node)
+
     async def start(self, *nodes: int, grace_s: float = 0.0) -> None:
         """Start those of the nodes that are down, and wait until each is healthy.
 

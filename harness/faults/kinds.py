@@ -63,6 +63,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     clock.ClockDrift,
     maintenance.Membership,
     maintenance.Upgrade,
+    maintenance.Terminate,
 )
 KINDS: Final = {fault.name: fault for fault in _FAULTS}
 """The kinds of fault, by the names that `gong run --faults` accepts."""

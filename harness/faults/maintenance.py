@@ -1,4 +1,4 @@
-"""What an operator does to a cluster under load: replace a member, or upgrade the nodes in turn."""
+"""What an operator does to a cluster under load: replace a member, upgrade or restart a node."""
 
 from collections.abc import Awaitable, Callable
 from random import Random
@@ -51,6 +51,18 @@ async def _change(change: Callable[[int], Awaitable[None]], node: int) -> None:
                     f"removing or adding node {node} failed for {CHANGE_TIMEOUT_S:.0f} s: {error}"
                 ) from error
         await trio.sleep(_RETRY_S)
+
+
+class Terminate(NodeFault):
+    """Shuts a node down cleanly, and restarts it. Many servers take a snapshot on the way out."""
+
+    needs = (Need.TERMINATE,)
+    in_all, is_confined, family = False, True, "crash"
+
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Terminate the targets."""
+        cluster.begin(*cluster.targets)
+        await cluster.terminate(*cluster.targets)
 
 
 class Upgrade(NodeFault):

@@ -19,6 +19,8 @@ class Need(Enum):
     PAUSE = auto()
     CHILDREN = auto()
     """A node may have several processes, which gong can signal separately."""
+    TERMINATE = auto()
+    """Nodes can be asked to shut down with SIGTERM."""
     CLIENT_LINKS = auto()
     """The network also has the links between clients and nodes."""
     DISK = auto()

@@ -15,7 +15,7 @@ from gong.harness.faults.interface import Target
 from gong.harness.faults.plan import PlannedFault
 from gong.harness.faults.when import When
 
-_EXCLUSIVE: Final = frozenset({Need.DISK, Need.MEMBERSHIP, Need.VERSIONS})
+_EXCLUSIVE: Final = frozenset({Need.DISK, Need.MEMBERSHIP, Need.VERSIONS, Need.TERMINATE})
 """A fault with one of these needs relies on no other fault stopping or starting its nodes."""
 _GAP_MIN_S: Final = 1.0
 

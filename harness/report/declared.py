@@ -20,7 +20,7 @@ FAMILIES: Final = {
     | {"flaky", "clog", "packet"},
 }
 """The faults that share a colour, by the words in their names. The first match applies."""
-GRADUAL_STOPS: Final = ("kill-main", "membership", "upgrade")
+GRADUAL_STOPS: Final = ("kill-main", "membership", "terminate", "upgrade")
 """The faults that stop a server, but leave it or its children the time to log exceptions."""
 _CONFINED: Final = ("kill", "kill-leader", "kill-main", "power-cut", "pause", "pause-leader")
 _WITHOUT_FAILOVER: Final = ("lag", "partition-clients", "crash-points", "kill-recovering")

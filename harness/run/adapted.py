@@ -105,6 +105,7 @@ class Adapted(SystemFactory):
             lacks[Need.LEADER] = "the adapter does not implement `leads`, so the leader is unknown"
         if adapter.implements("streams"):
             lacks[Need.CHILDREN] = f"the nodes of {options.system} are killed as a whole; use kill"
+            lacks[Need.TERMINATE] = f"the nodes of {options.system} can only be killed; use kill"
         if options.hosts and not (needs or self.watches_hosts):
             return lacks
         if options.hosts:

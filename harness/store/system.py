@@ -80,6 +80,7 @@ class OwnReplicas(SystemFactory):
         lacks = {
             Need.VERSIONS: "gong's own store runs only the installed version",
             Need.CHILDREN: f"the nodes of {options.system} are killed as a whole; use kill",
+            Need.TERMINATE: f"the nodes of {options.system} can only be killed; use kill",
             Need.MESSAGES: NO_MESSAGES,
             **lacks_of_network(options, wanted),
         }
