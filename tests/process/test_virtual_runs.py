@@ -336,3 +336,39 @@ def test_a_server_that_is_paused_while_it_waits_for_its_disk_resumes(tmp_path):
     options = {"nemesis_interval_s": 3, "time_limit_s": 4, "rate": 10, "clients": 2}
     test = gong.Test(Syncing(), faults=[PauseInSync()], virtual_time=True, **options)
     gong.run(test, out=tmp_path, seed=1).assert_passed()
+
+
+SHARING = """
+import os, runpy, sys, threading, time
+def churn(name):
+    while True:
+        with open(name, "wb", buffering=0) as file:
+            os.fsync(file.fileno())
+        os.mkdir(f"{name}.d")
+        os.rename(name, f"{name}.d/file")
+        os.truncate(f"{name}.d/file", 1)
+        os.listdir()
+        os.unlink(f"{name}.d/file")
+        os.rmdir(f"{name}.d")
+        time.sleep(0.1)
+for name in "abc":
+    threading.Thread(target=churn, args=[name], daemon=True).start()
+del sys.argv[0]
+runpy.run_path(sys.argv[0], run_name="__main__")
+"""
+
+
+class Sharing(small_store.System):
+    """A server whose threads change one directory at once, and so wait for its lock."""
+
+    def command(self, node):
+        python, *rest = super().command(node)
+        return [python, "-c", SHARING, *rest]
+
+
+def test_a_thread_may_wait_for_a_directory_that_another_is_changing(tmp_path):
+    if problem := why_no_disks():
+        is_missing(problem)
+    options = {"nemesis_interval_s": 1, "time_limit_s": 2, "rate": 10, "clients": 2}
+    test = gong.Test(Sharing(), faults=["disk-slow"], virtual_time=True, **options)
+    gong.run(test, out=tmp_path, seed=1).assert_passed()

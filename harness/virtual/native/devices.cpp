@@ -18,7 +18,13 @@ namespace {
 // Parts of the names of the kernel's functions in which a thread sleeps. In the first, it waits for a response. In the
 // others, it waits for a lock or a page, which may depend on a response but also on a real disk.
 constexpr std::string_view kRequestWaits[] = {"request_wait_answer", "fuse_"};
-constexpr std::string_view kLockWaits[] = {"rwsem", "d_alloc_parallel"};
+// Newer kernels do not name "rwsem", but the function that wants the lock of a directory or a file.
+constexpr std::string_view kLockWaits[] = {
+    "rwsem",          "d_alloc_parallel", "filename_",   "path_openat", "open_last_lookups", "lookup_open",
+    "lookup_slow",    "walk_component",   "iterate_dir", "start_dirop", "start_creating",    "start_removing",
+    "start_renaming", "lock_rename",      "lock_two_",   "do_unlinkat", "do_rmdir",          "do_renameat",
+    "vfs_unlink",     "vfs_rmdir",        "vfs_rename",  "vfs_link",    "vfs_utimes",        "do_truncate",
+    "chmod_common",   "chown_common"};
 constexpr std::string_view kPageWaits[] = {"folio_", "wait_on_page", "lock_page"};
 
 constexpr Time kPause = 100 * kMicrosecond;
