@@ -154,6 +154,7 @@ class _Run:
         self._watch = watch
         self._keeps = keeps
         self._startup_s = 0.0
+        self._is_stack = run.system.layout is not None
         self._testbed = testbed
         self._tested = tested = testbed.tested
         self._context = context
@@ -194,7 +195,8 @@ class _Run:
         began = trio.current_time()
         try:
             problem = await self._testbed.start()
-            self._startup_s = trio.current_time() - began
+            # The stages and migrations of a stack say nothing about the restart of one service.
+            self._startup_s = 0.0 if self._is_stack else trio.current_time() - began
         except StartError as error:
             self._observed.problem = str(error)
             return

@@ -66,6 +66,11 @@ def test_a_correct_shop_survives_its_faults_and_its_workers_are_restarted(run):
     assert logs == {"queue.log", "api.log", "worker-1.log", "worker-2.log"}
 
 
+def test_a_slow_start_does_not_crowd_out_the_faults_at_calls(run):
+    finished = run(shop(migrate="sleep 30", settle_s=2), ["all"], time_limit_s=4)
+    assert finished.result["faults"]["calls"]
+
+
 def test_a_duplicate_is_found_when_the_lease_has_expired(run):
     finished = run(shop(env={"BUG": "double"}), ["kill:worker@log:working on 9$"])
     assert str(finished).startswith("NOT EXACTLY ONCE\n")
