@@ -39,7 +39,9 @@ _NOT_IN_MAELSTROM: Final = frozenset({Need.KILL, Need.DISK, Need.CLOCK, Ability.
 
 def _hints(run: EndedRun) -> Iterator[Finding]:
     """A failure may have its cause in the test: in data from before the run, or in long values."""
-    if run.is_violated:
+    # gong's disks begin empty, so unknown data on them is more likely to be damaged than old.
+    has_disks = any(Need.DISK in each.needs for each in run.observed.fault_stats.traits.values())
+    if run.is_violated and not has_disks:
         yield from findings(Level.WARNING, [leftover_hint(run.history.operations)], IF_FAILED)
     if run.options.write_once_keys and (run.is_violated or _has_failed(run)):
         hints = long_value_hints(run.history, has_server_failed=_has_failed(run))

@@ -1,7 +1,11 @@
 """The hint about values that a system held before the run."""
 
+from unittest.mock import MagicMock
+
 import pytest
 
+from gong.harness.faults.kinds import KINDS
+from gong.harness.run.adapted import _hints
 from gong.harness.run.checks.leftovers import leftover_hint
 from gong.history import Recorder, pair
 
@@ -40,6 +44,15 @@ def test_a_first_read_of_data_that_the_run_had_not_written_gets_the_hint(steps):
 )
 def test_other_violations_get_no_hint(steps):
     assert hint(*steps) is None
+
+
+@pytest.mark.parametrize(("fault", "hints"), [("kill", 1), ("power-cut", 0), ("crash-points", 0)])
+def test_data_on_gongs_own_disks_is_not_left_over(fault, hints):
+    recorder, run = Recorder(None, keep_events=True), MagicMock()
+    recorder.ok(recorder.invoke(0, "get", key="k"), "garbage")
+    run.history, run.options.write_once_keys = pair(enumerate(recorder.events, start=1)), 0
+    run.observed.fault_stats.traits = {fault: KINDS[fault]}
+    assert len([*_hints(run)]) == hints
 
 
 def test_the_version_that_a_get_returns_is_not_left_over_data():
