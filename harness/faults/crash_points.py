@@ -17,7 +17,7 @@ from msgspec import UNSET, UnsetType
 
 from gong.harness.cluster.disk.tripwire import follows_metadata
 from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.disk import PowerCut
+from gong.harness.faults.disk import NO_MATCH, PowerCut
 from gong.harness.faults.fault import Fault, Need, Placement
 from gong.harness.faults.plan import REPLAY_WAIT_S, WAIT_S, Crash
 
@@ -53,12 +53,14 @@ class CrashPoints(Fault):
     placement = (Placement.EVERY_ROUND, Placement.DURING_RECOVERY)
     marks_start = is_momentary = chooses_moment = True
     tests_failover, family = False, "crash"
-    cuts_power = True
+    kills = cuts_power = True
+    pattern = ""
+    """If this regular expression is set, the fault takes all points that it matches, and no other."""
 
     @classmethod
     def without(cls, kind: str) -> type[Fault] | None:
         """Return a fault that only kills, if power cuts are left out."""
-        return KillPoints if kind == PowerCut.name else None
+        return KillPoints if kind == PowerCut.name and not cls.pattern else None
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Wait for a point, crash the nodes that reach it, and restart them."""
@@ -117,6 +119,8 @@ class CrashPoints(Fault):
         reasons = self._cluster.stats.not_injected
         if not self._coverage.seen:
             reasons[self.name] = _NO_WRITES
+        elif self.pattern:
+            reasons[self.name] = NO_MATCH
         elif reasons.get(self.name) == _NO_WRITES:
             del reasons[self.name]
 
@@ -125,7 +129,7 @@ class CrashPoints(Fault):
         if reached := {n: point for n in nodes if (point := await self._disks[n].reached())}:
             await self._learn()
             # A disk also stops at a point that it has not seen before, which may not qualify.
-            is_exact = self._stored or self._spared_in_recovery is not None
+            is_exact = self._stored or self.pattern or self._spared_in_recovery is not None
             spared = [] if is_exact else self._coverage.spared(waited_s)
             if wanted := {node: point for node, point in reached.items() if point not in spared}:
                 return wanted
@@ -139,6 +143,8 @@ class CrashPoints(Fault):
         elif self._may_crash and trio.current_time() < self._cluster.deadline:
             in_recovery = self._spared_in_recovery
             spared = coverage.spared(waited_s) if in_recovery is None else in_recovery
+            if self.pattern:  # a recovery would otherwise be crashed at one point again and again
+                spared = [] if in_recovery is None else [crash.point for crash in self._done]
             await self._aim(nodes, spared, is_inverted=True)
         return {}
 
@@ -146,7 +152,7 @@ class CrashPoints(Fault):
         self, nodes: Collection[int], points: Sequence[str], *, is_inverted: bool = False
     ) -> None:
         for node in nodes:
-            await self._disks[node].aim(points, is_inverted=is_inverted)
+            await self._disks[node].aim(points, is_inverted=is_inverted, pattern=self.pattern)
 
     def _choose(self, point: str) -> Crash:
         """Alternate between kills and power cuts at each point."""
@@ -154,7 +160,7 @@ class CrashPoints(Fault):
             return self._stored[len(self._done)]
         # A power cut may undo a change to a name, so a kill shows more there.
         cuts_power = (self._coverage.tries(point) + follows_metadata(point)) % 2 == 0
-        cuts_power &= self.cuts_power
+        cuts_power = self.cuts_power and (cuts_power or not self.kills)
         return Crash(
             point=point,
             how="power cut" if cuts_power else "kill",
@@ -270,3 +276,9 @@ class KillPoints(CrashPoints):
     """Takes the place of `CrashPoints` in a run that leaves power cuts out."""
 
     name, cuts_power = CrashPoints.name, False
+
+
+class PowerCutPoints(CrashPoints):
+    """Only cuts the power at crash points."""
+
+    kills = False

@@ -5,8 +5,13 @@ a failure. When the fault ends, the disk is repaired and the node is restarted. 
 ends long before that, so the restart reveals what a server that carried on has done to its files.
 """
 
+from collections import Counter
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from random import Random
 from typing import ClassVar, Final
+
+import trio
 
 from gong.harness.cluster.disk.failures import DiskFault
 from gong.harness.errors import StartError
@@ -18,6 +23,8 @@ _SYNC_DELAYS_S: Final = (0.02, 0.05, 0.15, 0.5)
 _TRANSIENT_SHARE: Final = 0.6
 _SPARED_READS: Final = (0, 1, 2, 4, 8)
 """A recovery may get this far before its reads fail."""
+_LOOK_AGAIN_S: Final = 0.05
+NO_MATCH: Final = "no crash point matched in time; result.json lists them under crash_points"
 
 
 class PowerCut(KillOne):
@@ -68,19 +75,36 @@ class _Failure(NodeFault):
     affects = "disk I/O"
     excuses_crashes, family = True, "disk"
     errors: ClassVar[tuple[DiskFault, ...]] = ()
+    retry_may_fail = False
+    """Whether a transient error may hit a second call, even if the first is not a short write."""
+    pattern = ""
+    """If this regular expression is set, the errors begin at a crash point that it matches."""
     _flipped_bits = 0
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Make the targets' disks return errors."""
         if not (nodes := cluster.running(*cluster.targets)):
             return
+        if not self.pattern:
+            await self._fail(cluster, random, nodes)
+            return
+        async with _holding(cluster, nodes, self.pattern) as held:
+            if held:
+                await self._fail(cluster, random, held)
+            else:
+                cluster.stats.not_injected[self.name] = NO_MATCH
+
+    async def _fail(self, cluster: ClusterControl, random: Random, nodes: list[int]) -> None:
         cluster.allow_exit(*nodes)
         error = random.choice(self.errors)
         is_transient = random.random() < _TRANSIENT_SHARE
         is_read = error == "read-error"
-        is_short = error in ("full", "write-error") and random.choice([False, True])
+        # A fault that looks for a write to cut short could let the aimed one pass.
+        may_be_short = error in ("full", "write-error") and not self.pattern
+        is_short = may_be_short and random.choice([False, True])
         # The kernel retries a failed read, and most libraries retry the rest of a short write.
-        times = (2 if is_read else random.randint(1, 1 + is_short)) if is_transient else None
+        times_max = 2 if is_short or self.retry_may_fail else 1
+        times = (2 if is_read else random.randint(1, times_max)) if is_transient else None
         spared = random.choice(_SPARED_READS) if is_read else 0
         # A short recovery may need no further reads, and a run without any effect is undecided.
         after = spared if cluster.stats.effects.get(self.name) else 0
@@ -121,6 +145,25 @@ class DiskErrors(_Failure):
     errors = ("write-error", "sync-error", "read-error")
 
 
+class DiskWriteError(_Failure):
+    """Makes only writes fail with EIO."""
+
+    errors, in_all = ("write-error",), False
+
+
+class DiskSyncError(_Failure):
+    """Makes only syncs fail with EIO."""
+
+    errors, in_all = ("sync-error",), False
+    retry_may_fail = True  # a server may sync again while it closes the file after an error
+
+
+class DiskReadError(_Failure):
+    """Restarts a node, and makes only its reads fail with EIO."""
+
+    errors, in_all = ("read-error",), False
+
+
 class Corrupt(_Failure):
     """Kills a node, flips a bit of its data, and starts it."""
 
@@ -137,6 +180,31 @@ class Corrupt(_Failure):
                 self._flipped_bits = 1
                 cluster.note("flipped-bit", node, file=place[0], offset=place[1])
             await _try_to_run(cluster, [node], "refused-damaged-data")
+
+
+@asynccontextmanager
+async def _holding(
+    cluster: ClusterControl, nodes: list[int], pattern: str
+) -> AsyncIterator[list[int]]:
+    """Wait for a matching crash point, and hold the server there until the block ends.
+
+    Yield the nodes, or none if the time limit comes first.
+    """
+    disks = cluster.disks(*nodes)
+    try:
+        for disk in disks:
+            await disk.aim((), is_inverted=True, pattern=pattern)
+        with trio.move_on_at(cluster.deadline) as waiting:
+            while not any([await disk.reached() for disk in disks]):  # noqa: ASYNC110
+                await trio.sleep(_LOOK_AGAIN_S)
+        if waiting.cancelled_caught and not cluster.stats.crash_points.seen:
+            counts = [await disk.crash_points() for disk in disks]
+            cluster.stats.crash_points.seen = sum(counts, Counter())
+        yield [] if waiting.cancelled_caught else nodes
+    finally:
+        with trio.CancelScope(shield=True):  # a server that is held cannot even be killed
+            for disk in disks:
+                await disk.aim(())
 
 
 async def _try_to_run(cluster: ClusterControl, nodes: list[int], refusal: str) -> None:

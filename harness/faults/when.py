@@ -1,4 +1,4 @@
-"""`gong.When`, which ties a fault to an event, and its form in `--faults`."""
+"""`gong.When`, which ties a fault to an event, and the names with `@` in `--faults`."""
 
 import re
 from collections.abc import Iterable, Sequence
@@ -8,11 +8,20 @@ from typing import Any, Final
 
 from gong.harness.errors import InputError
 from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.crash_points import KillPoints, PowerCutPoints
+from gong.harness.faults.disk import DiskFull, DiskSyncError, DiskWriteError
 from gong.harness.faults.events import LEADER, LOG, RECEIVED, SENT, SOURCES, Event
 from gong.harness.faults.fault import Fault, Kind, Need, Role
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan, PlannedFault
 
+_POINT: Final = "point"
+_AT_POINTS: Final[dict[str, type[Fault]]] = {
+    "kill": KillPoints,
+    "power-cut": PowerCutPoints,
+    **{kind.name: kind for kind in (DiskFull, DiskWriteError, DiskSyncError)},
+}
+"""The faults that can be aimed at a crash point."""
 _NEEDS: Final = {
     LOG: (),
     LEADER: (Need.LEADER,),
@@ -57,10 +66,7 @@ class When(Fault):
         if type(length_s) not in {int, float} or not 0 <= length_s < inf:
             raise InputError(f"length_s is {length_s!r}; expected a number of seconds")
         self.source, self._text = events[0][0], events[0][1]
-        try:
-            self._pattern = re.compile(log or "")
-        except re.error as error:
-            raise InputError(f"{log!r} is not a regular expression: {error}") from error
+        self._pattern = _compile(log or "")
         base, _, self.target = fault.partition(":") if isinstance(fault, str) else (fault, "", "")
         kind = _kind(base)
         self.fault = kind = kind.at_event(self.source, self._text) if kind.chooses_moment else kind
@@ -110,19 +116,36 @@ def standing_plan(kinds: Iterable[Kind], seed: int) -> Plan:
     )
 
 
-def _parse(name: str) -> When:
+def _parse(name: str) -> Kind:
     """Return the fault for a name such as `kill@log:snapshot`. Raises InputError."""
     fault, _, event = name.partition("@")
     source, _, text = event.partition(":")
-    if event != LEADER and not (source in {LOG, SENT, RECEIVED} and text):
+    if event != LEADER and not (source in {LOG, _POINT, SENT, RECEIVED} and text):
         raise InputError(
-            f"--faults: {name}: expected log:PATTERN, leader, sent:TYPE or received:TYPE after @"
+            f"--faults: {name}: expected log:PATTERN, point:PATTERN, leader, sent:TYPE or "
+            "received:TYPE after @"
         )
     arguments: dict[str, Any] = {source: text or True}
     try:
-        return When(fault, **arguments)
+        return _at_points(name, fault, text) if source == _POINT else When(fault, **arguments)
     except InputError as why:
         raise InputError(f"--faults: {name}: {why}") from why
+
+
+def _at_points(name: str, fault: str, pattern: str) -> Kind:
+    """Return a fault that the plan schedules, and that then waits for a matching crash point."""
+    if fault not in _AT_POINTS:
+        raise InputError(f"only {', '.join(_AT_POINTS)} can be aimed at a crash point")
+    base = _AT_POINTS[fault]
+    traits = {"name": name, "pattern": _compile(pattern).pattern, "placement": ()}
+    return type(base.__name__, (base,), {"__module__": base.__module__, **traits})
+
+
+def _compile(pattern: str) -> re.Pattern[str]:
+    try:
+        return re.compile(pattern)
+    except re.error as error:
+        raise InputError(f"{pattern!r} is not a regular expression: {error}") from error
 
 
 def _kind(fault: Kind | str) -> Kind:

@@ -51,9 +51,13 @@ class WithGap(Atomic):
     mode = "gap"
 
 
-def run(system, out, plan=None):
+def run(system, out, plan=None, **changes):
     options = {"nemesis": "crash-points", "time_limit_s": 8, "rate": 40, "clients": 2, "out": out}
-    return launch(prepare({**options, "system": f"{__file__}:{system}"}, plan=plan))
+    return launch(prepare({**options, **changes, "system": f"{__file__}:{system}"}, plan=plan))
+
+
+def run_aimed(system, out, fault):
+    return run(system, out, nemesis=fault, time_limit_s=3, nemesis_interval_s=1)
 
 
 def test_a_correct_store_passes_and_its_replay_has_the_points_that_were_tried(tmp_path):
@@ -83,6 +87,28 @@ def test_a_stored_point_is_hit_and_the_finding_names_it(tmp_path):
     search = dict.fromkeys(["reproduced", "attempts", "failures", "measured"], 1)
     shrunk = {"anomaly": "", "original": size, "smallest": size, "stopped_by": None, "replay": ""}
     assert f"kill {GAP}" in summary(search | shrunk)
+
+
+@pytest.mark.parametrize(("fault", "how"), [("kill", "kill"), ("power-cut", "power cut")])
+def test_a_crash_can_be_aimed_at_one_point(tmp_path, fault, how):
+    finished = run_aimed("WithGap", tmp_path, f"{fault}@point:after `remove .*`$")
+    plan = prepare_replay(finished.path, {}).plan
+    assert {(c.how, c.point) for each in plan for c in each.crashes or ()} == {(how, GAP)}
+
+
+def test_a_disk_error_can_be_aimed_at_one_point(tmp_path):
+    finished = run_aimed("Atomic", tmp_path, "disk-sync-error@point:after `rename next state`")
+    failures = (finished.path / "disks.log").read_text().splitlines()
+    assert failures
+    assert all("affected fsync ." in line for line in failures), "it follows the sync of `next`"
+
+
+@pytest.mark.parametrize("fault", ["kill", "disk-full"])
+def test_a_pattern_that_matches_no_point_makes_the_run_undecided(tmp_path, fault):
+    result = run_aimed("Atomic", tmp_path, f"{fault}@point:{GAP}").result
+    assert result["outcome"] == "undecided"
+    assert "no crash point matched" in result["reason"]
+    assert result["crash_points"]["seen"]
 
 
 async def test_an_adapters_own_writes_are_not_crash_points(tmp_path):

@@ -135,8 +135,8 @@ class FileSystem:
             if request in self._held:
                 self._aim([], is_inverted=False)
 
-    def _aim(self, points: list[str], *, is_inverted: bool) -> None:
-        self._tripwire.aim(points, is_inverted=is_inverted)
+    def _aim(self, points: list[str], *, is_inverted: bool, pattern: str = "") -> None:
+        self._tripwire.aim(points, is_inverted=is_inverted, pattern=pattern)
         while self._held and self._tripwire.reached is None:
             self._execute(self._held.pop(0), may_hold=False)
 
@@ -193,8 +193,8 @@ class FileSystem:
         match command, arguments:
             case "crash-points", ():
                 return dict(self._tripwire.seen)
-            case "aim", (points, is_inverted):
-                self._aim(points, is_inverted=is_inverted)
+            case "aim", (points, is_inverted, pattern):
+                self._aim(points, is_inverted=is_inverted, pattern=pattern)
             case "reached", ():
                 return self._tripwire.reached
             case "crashed", ():

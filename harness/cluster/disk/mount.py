@@ -177,10 +177,15 @@ class Disk:
         """Return how often the server has come to each crash point."""
         return Counter(await self._ask("crash-points"))
 
-    async def aim(self, points: Sequence[str], *, is_inverted: bool = False) -> None:
-        """Hold the server at these crash points, or at all others. Elsewhere, let it go on."""
+    async def aim(
+        self, points: Sequence[str], *, is_inverted: bool = False, pattern: str = ""
+    ) -> None:
+        """Hold the server at these crash points, or at all others. Elsewhere, let it go on.
+
+        The regular expression `pattern` must match a point too.
+        """
         self._faults.add("crash-points")
-        await self._ask("aim", points, is_inverted)
+        await self._ask("aim", points, is_inverted, pattern)
 
     async def reached(self) -> str | None:
         """Return the crash point at which the server is being held, if any."""

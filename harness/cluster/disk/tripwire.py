@@ -58,13 +58,14 @@ class Tripwire:
         """The point at which the server is being held."""
         self._points: Collection[str] = ()
         self._is_inverted = False
+        self._pattern = ""
         self._previous = ""
         self._is_recovering = False
         self._names: dict[str, set[str]] = {}
 
-    def aim(self, points: Collection[str], *, is_inverted: bool) -> None:
-        """Stop at these points, or at all others. A server that is held elsewhere may go on."""
-        self._points, self._is_inverted = frozenset(points), is_inverted
+    def aim(self, points: Collection[str], *, is_inverted: bool, pattern: str = "") -> None:
+        """Stop as `Disk.aim` describes. A server that is held elsewhere may go on."""
+        self._points, self._is_inverted, self._pattern = frozenset(points), is_inverted, pattern
         if self.reached is not None and not self._wants(self.reached):
             self.reached = None
 
@@ -92,7 +93,8 @@ class Tripwire:
         return self.reached is not None
 
     def _wants(self, point: str) -> bool:
-        return (point in self._points) != self._is_inverted
+        is_named = (point in self._points) != self._is_inverted
+        return is_named and re.search(self._pattern, point) is not None
 
     def _describe(self, request: Request, inode_of: Callable[[int], Inode]) -> str | None:
         """Return the signature of a request, or None if the server changes nothing with it."""

@@ -39,6 +39,12 @@ def test_all_changes_wait_from_the_point_on_except_those_of_mappings():
     assert not holds(tripwire, "fsync")
 
 
+def test_a_pattern_lets_the_server_pass_all_other_points_even_new_ones():
+    tripwire = Tripwire()
+    tripwire.aim((), is_inverted=True, pattern="before `remove [cd]`")
+    assert [holds(tripwire, "remove", name) for name in "cabd"] == [False, False, False, True]
+
+
 def after(operation):
     return f"after `{operation}` and before `fsync log`"
 

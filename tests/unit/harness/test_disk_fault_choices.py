@@ -5,6 +5,7 @@ from unittest.mock import AsyncMock, MagicMock
 
 from gong.harness.cluster.disk.volume import Loss
 from gong.harness.faults.disk import DiskErrors, PowerCut
+from gong.harness.faults.kinds import KINDS
 
 
 def cluster_with(disk):
@@ -23,6 +24,15 @@ async def test_errors_may_be_transient_and_only_read_errors_begin_with_a_restart
         seen.add(("short" if settings["is_short"] else error, settings["times"] is None))
     kinds = "short", "write-error", "sync-error", "read-error"
     assert seen == {(kind, lasts) for kind in kinds for lasts in (False, True)}
+
+
+async def test_a_single_kind_of_error_can_be_named_and_may_hit_one_call_or_two():
+    for error, counts in ("write-error", {1, 2}), ("sync-error", {1, 2}), ("read-error", {2}):
+        cluster = cluster_with(disk := AsyncMock())
+        for seed in range(20):
+            await KINDS[f"disk-{error}"]().inject(cluster, Random(seed))
+        seen = {(*call.args, call.kwargs["times"]) for call in disk.inject.await_args_list}
+        assert seen == {(error, times) for times in (None, *counts)}
 
 
 async def test_no_read_is_spared_until_the_fault_has_had_an_effect():

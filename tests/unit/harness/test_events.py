@@ -152,6 +152,9 @@ def test_a_signature_ignores_what_differs_between_runs():
         ("kil@leader", "'kil' is neither"),
         ("hold@leader", "hold needs"),
         ("crash-points@leader", "chooses its own moment"),
+        ("pause@point:fsync", "only kill, power-cut, .* can be aimed at a crash point"),
+        ("kill@point:(", "is not a regular expression"),
+        ("kill@point:", "point:PATTERN"),
     ],
 )
 def test_an_invalid_event_is_refused(name, problem):
