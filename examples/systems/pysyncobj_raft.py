@@ -2,15 +2,18 @@
 
 gong run examples/systems/pysyncobj_raft.py              network faults and pauses
 gong run examples/systems/pysyncobj_raft.py:with_kills   kills at crash points
+gong run examples/systems/pysyncobj_raft.py:large_state  large and slow snapshots
 
 Reads go through the log too. PySyncObj does not sync its files, so there are no power cuts.
 This file is also the server.
 """
 
 import json
+import os
 import socket
 import socketserver
 import sys
+import time
 from contextlib import closing, suppress
 from dataclasses import replace
 from threading import Thread  # noqa: TID251
@@ -20,11 +23,22 @@ from pysyncobj import SyncObj, SyncObjConf, SyncObjException, replicated
 import gong
 
 
+class Ballast:
+    """Stands in for a large state: its snapshot takes several ticks, and several messages."""
+
+    def __reduce__(self):
+        time.sleep(0.3)
+        padding = os.urandom(100_000)
+        print("snapshot taken", flush=True)
+        return Ballast, (), {"padding": padding}
+
+
 def serve(host, port, own_address, *peers):
     class Store(SyncObj):
         def __init__(self, conf):
             super().__init__(own_address, peers, conf)
             self.data = {}
+            self.ballast = Ballast() if "LARGE_STATE" in os.environ else None
 
         @replicated
         def get(self, key):
@@ -104,16 +118,21 @@ class PySyncObj(gong.System):
             return client.call("_isLeader")
 
 
+class WithLargeState(PySyncObj):
+    def environment(self, node):
+        return {"LARGE_STATE": "1"}
+
+
 test = gong.Test(
     system=PySyncObj,
     workload="append-list",
     faults=["partition-leader", "lag", "partition", "pause-leader", "break"],
-    network="namespaces",
     clients=9,
     rate=30,
     time_limit_s=60,
 )
 with_kills = replace(test, faults=["crash-points", "-power-cut"])
+large_state = replace(test, system=WithLargeState)
 
 if __name__ == "__main__":
     serve(*sys.argv[1:])

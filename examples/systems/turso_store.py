@@ -1,7 +1,8 @@
 """Turso, a rewrite of SQLite in Rust: `pip install pyturso==0.8.4`.
 
 With `synchronous=full`, a commit is durable. `--setting journal_mode=mvcc` selects concurrent
-transactions, which have snapshot isolation.
+transactions, which have snapshot isolation. The setting `padding` is the least length of a stored
+value, so `--setting padding=5000` makes every put span several disk blocks.
 """
 
 import json
@@ -14,21 +15,30 @@ import gong
 
 
 class Store:
-    def __init__(self, directory, journal_mode):
-        self.path, self.journal_mode = str(directory / "db"), journal_mode
+    def __init__(self, directory, journal_mode, mvcc_checkpoint_threshold, padding):
+        self.path, self.journal_mode, self.padding = (
+            str(directory / "db"),
+            journal_mode,
+            int(padding),
+        )
         self.db = turso.connect(self.path, isolation_level=None)
         self.db.execute(f"PRAGMA journal_mode = {journal_mode}").fetchall()
         if journal_mode == "mvcc":
-            self.db.execute("PRAGMA mvcc_checkpoint_threshold = 30000")
+            self.db.execute(f"PRAGMA mvcc_checkpoint_threshold = {mvcc_checkpoint_threshold}")
         self.db.execute("CREATE TABLE IF NOT EXISTS kv (k TEXT PRIMARY KEY, v TEXT)")
 
     def connect(self):
-        return Connection(self.path, "BEGIN CONCURRENT" if self.journal_mode == "mvcc" else "BEGIN")
+        begin = "BEGIN CONCURRENT" if self.journal_mode == "mvcc" else "BEGIN"
+        return Connection(self.path, begin, self.padding)
 
 
 class Connection:
-    def __init__(self, path, begin):
-        self.db, self.begin = turso.connect(path, isolation_level=None), begin
+    def __init__(self, path, begin, padding):
+        self.db, self.begin, self.padding = (
+            turso.connect(path, isolation_level=None),
+            begin,
+            padding,
+        )
         self.db.execute("PRAGMA synchronous = full")
         self.db.execute("PRAGMA busy_timeout = 500")
 
@@ -41,7 +51,7 @@ class Connection:
 
     def put(self, key, value):
         upsert = "INSERT INTO kv VALUES (?, ?) ON CONFLICT (k) DO UPDATE SET v = excluded.v"
-        self.db.execute(upsert, (key, json.dumps(value)))
+        self.db.execute(upsert, (key, json.dumps(value).ljust(self.padding)))
 
     def delete(self, key):
         self.db.execute("DELETE FROM kv WHERE k = ?", (key,))
@@ -66,10 +76,36 @@ class Connection:
         return steps
 
 
+class Tenants:
+    """Gives each key a database of its own, so that faults can interrupt the creation of one."""
+
+    def __init__(self, directory, **settings):
+        self.directory, self.settings, self.connections = directory, settings, {}
+        for path in sorted(directory.iterdir()):
+            self._open(path.name)
+
+    def _open(self, key):
+        if key not in self.connections:
+            (self.directory / key).mkdir(exist_ok=True)
+            self.connections[key] = Store(self.directory / key, **self.settings).connect()
+        return self.connections[key]
+
+    def get(self, key):
+        return self._open(key).get(key)
+
+    def put(self, key, value):
+        self._open(key).put(key, value)
+
+
 class Turso(gong.Embedded):
     store = Store
-    settings = {"journal_mode": "wal"}
+    settings = {"journal_mode": "wal", "mvcc_checkpoint_threshold": "30000", "padding": "0"}
+
+
+class TursoTenants(Turso):
+    store = Tenants
 
 
 test = gong.Test(Turso, "kv", ["crash-points"], keys=100, clients=3, rate=30, time_limit_s=60)
 transactions = replace(test, workload="txn-list-append", consistency="snapshot-isolation", keys=8)
+tenants = replace(test, system=TursoTenants, keys=30, rate=5)

@@ -107,7 +107,6 @@ test = gong.Test(
     system=ValkeyCluster,
     faults=[CrashInMigration()],
     nemesis_interval_s=8,
-    network="namespaces",
     clients=4,
     keys=50,
     rate=40,
