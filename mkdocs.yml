@@ -13,6 +13,7 @@ theme:
   variant: classic
   font: false
   features: [content.code.copy, navigation.footer, search.highlight]
+extra_css: [site.css]
 
 markdown_extensions:
   - pymdownx.highlight

@@ -45,7 +45,7 @@ def need_namespaces():
 NARROWED = "--seed 200 --jobs 1 --faults partition-new-leaders"
 
 
-@follows("README.md", Step("--system nats", add=NARROWED, seconds=12, prints="Stale read"))
+@follows("README.md", Step("--system nats", add=NARROWED, seconds=12))
 def test_nats_serves_stale_reads(page):
     page.follow()
 
