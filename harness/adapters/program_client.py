@@ -25,11 +25,17 @@ class ProgramClient(JsonLinesClient):
     Args:
         command: the program and its arguments.
         timeout_s: how long the program may take to start or to respond before it is ended.
+        chooses_node: whether the program chooses its servers by itself. gong then attributes its
+            operations to no node, instead of to the one that was passed to `System.client`.
     """
 
-    def __init__(self, command: Sequence[object], *, timeout_s: float = 5.0) -> None:
+    def __init__(
+        self, command: Sequence[object], *, timeout_s: float = 5.0, chooses_node: bool = False
+    ) -> None:
         if isinstance(command, str) or not command:
             raise TypeError(f"expected a list of a program and its arguments, but got {command!r}")
+        if chooses_node:
+            self.served_by = None
         self._timeout_s = timeout_s
         self._received = bytearray()
         self._log = b""

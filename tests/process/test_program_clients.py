@@ -121,3 +121,10 @@ async def test_the_adapter_of_the_page_finds_the_stale_cache_of_the_guide(tmp_pa
     options = ("--clients", 2, "--keys", 1, "--rate", 100, "--time-limit", 30, "--fail-fast")
     done = await gong("run", "--system", tmp_path / "adapter.py", *options, "--out", tmp_path)
     assert (done.code, "Stale read" in done.out) == (1, True), done.out + done.err
+
+
+def test_a_program_that_chooses_its_servers_names_no_node():
+    with closing(ProgramClient(["sh", "-c", GREET], chooses_node=True)) as client:
+        assert client.served_by is None
+    with shell(GREET) as client:
+        assert not hasattr(client, "served_by")

@@ -173,7 +173,8 @@ def run_warnings(covered: Sequence[Coverage], history: History) -> list[str]:
         if kind in unstopped:
             gaps.append(
                 "its target kept answering throughout, so either the server was not stopped, or "
-                "the client uses other nodes and should set `served_by`"
+                "the client uses other nodes and should set `served_by` (in a `ProgramClient`, "
+                "`chooses_node`)"
             )
         if gaps:
             warnings.append(f"{gap_prefix(kind)}{times(len(faults))}: {'; '.join(gaps)}")
