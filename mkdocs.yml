@@ -105,6 +105,14 @@ nav:
       - findings/sqlite-failed-sync.md
       - findings/pysyncobj-uncommitted-write.md
       - findings/pysyncobj-discarded-journal.md
+      - findings/pysyncobj-repeated-entries.md
+      - findings/pysyncobj-reused-request-id.md
+      - findings/pysyncobj-old-acknowledgement.md
+      - findings/antietcd-stale-read.md
+      - findings/antietcd-dirty-read.md
+      - findings/antietcd-term-not-stored.md
+      - findings/antietcd-unsynced-rename.md
+      - findings/redis-semaphore-limit.md
       - findings/valkey-slot-migration.md
       - findings/valkey-waitaof.md
       - scoreboard.md
