@@ -26,8 +26,8 @@ _HEADER: Final = re.compile(rb"\A.\0\0..", re.DOTALL)
 _TLS_HANDSHAKE: Final = re.compile(rb"\x16\x03[\x00-\x04]..\x01", re.DOTALL)
 _TEXT: Final = re.compile(rb"(?:[ -~\t]|(?<!\r)\n){2,}")
 """A line of a text protocol, or a string in a binary one. SQL may span several lines."""
-_HANDLE: Final = re.compile(r"(?=.*[A-Za-z_])(?=.*\d)\w+")
-"""The name of a prepared statement, such as `S_1`."""
+_HANDLE: Final = re.compile(r"(?=.*[A-Za-z_])(?=.*\d)\w+|_\w+")
+"""The name of a prepared statement, such as `S_1`, or `__asyncpg_stmt_a__` in hexadecimal."""
 _QUOTED: Final = re.compile(r"'[^']*(?:'|$)")
 _IDENTIFIER: Final = re.compile(
     r"""

@@ -88,6 +88,14 @@ def test_a_prepared_statement_keeps_its_words():
     ]
 
 
+def test_the_name_of_a_prepared_statement_needs_no_digit():
+    statement = b"__asyncpg_stmt_a__"
+    assert names(parse(statement, "DELETE FROM jobs"), execute(statement, b"7")) == [
+        '"# DELETE FROM jobs"',
+        '"DELETE FROM jobs"',
+    ]
+
+
 def test_requests_without_words_are_named_by_their_position():
     run = mysql(b"\x17", struct.pack("<IBIH", 1, 0, 1, 0x594A))  # the number reads "JY"
     assert names(mysql(b"\x16", b"DELETE FROM jobs"), run, run)[1:] == [
