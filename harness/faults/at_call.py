@@ -51,6 +51,7 @@ _AFTERMATH_S: Final = 3.0
 """The clients should still send requests for this long after a fault."""
 _DELIVERY_S: Final = 0.02
 _OF_CALLERS: Final = ("kill-caller", "pause-caller")
+_OF_REQUESTS: Final = ("hold-request", "late-request")
 _BRIEF: Final = ("lose-response", "kill-caller")
 """These come first at each call, because they leave the most time to other faults."""
 _LEFT_OUT_WITH: Final = {"kill": "kill-caller", "pause": "pause-caller"}
@@ -66,7 +67,7 @@ class AtCall(Fault):
     """Loses a response, kills or pauses a caller, or holds a request, at each distinct call."""
 
     name = "calls"
-    actions: tuple[Action, ...] = ACTIONS
+    actions: tuple[Action, ...] = (*_BRIEF, "pause-caller", "hold-request")
     needs: Needs = (*_LINKS, Need.KILL, Need.PAUSE)
     placement = (Placement.EVERY_ROUND, Placement.DURING_RECOVERY, Placement.ALONE)
     marks_start = is_momentary = chooses_moment = acts_on_links = in_stacks = True
@@ -180,7 +181,7 @@ class AtCall(Fault):
     async def _least_tried(self) -> Stop | None:
         """Wait for the first call at which an action is untried, or for the least tried."""
         coverage, began = self._coverage, trio.current_time()
-        order = [*self._random.sample(_BRIEF, len(_BRIEF)), "hold-request", "pause-caller"]
+        order = [*self._random.sample(_BRIEF, len(_BRIEF)), *_OF_REQUESTS, "pause-caller"]
         delays_s = coverage.delays_across_calls_s()
         chosen: list[Action] = []
 
@@ -213,7 +214,7 @@ class AtCall(Fault):
     def _side_of(self, action: Action, call: Call) -> Side:
         # The previous step of a caller may have had no response, as a message to a queue has none.
         is_before = action == "kill-caller" and self._is_second_try(action, call)
-        return "request" if is_before or action == "hold-request" else "response"
+        return "request" if is_before or action in _OF_REQUESTS else "response"
 
     def _last_pause_s(self) -> float | None:
         """Return the length of the long pause that ends a run in virtual time, if it is due."""
@@ -231,7 +232,7 @@ class AtCall(Fault):
         match action:
             case "pause-caller":
                 lengths: Sequence[float] = _PAUSE_S
-            case "hold-request":
+            case "hold-request" | "late-request":
                 lengths = _HOLD_S
             case "lose-response" if self._is_second_try(action, call):
                 lengths = _HANG_S
@@ -252,10 +253,10 @@ class AtCall(Fault):
         match fault.action:
             case "lose-response":
                 await cluster.sleep(fault.seconds)
-                stop.reset()
+                stop.connection.reset()
             case "kill-caller":
                 await cluster.kill(node)
-                stop.reset()
+                stop.connection.reset()
             case "pause-caller":
                 await cluster.pause(node)
                 await (trio.sleep if is_supervised() else cluster.sleep)(fault.seconds)
@@ -264,6 +265,9 @@ class AtCall(Fault):
                 await trio.sleep(_DELIVERY_S)
             case "hold-request":
                 await self._hold(request.call.callee, fault.seconds)
+            case "late-request":
+                stop.connection.reset_caller(stop.held, stop.released)
+                await cluster.sleep(fault.seconds)
 
     async def _hold(self, callee: str, seconds: float) -> None:
         cluster, responses = self._cluster, self._calls.responses
@@ -289,6 +293,8 @@ class AtCall(Fault):
                 return f"paused for {seconds:g} s after {sent}"
             case "hold-request":
                 return f"when {sent}, the request was held back for {seconds:g} s"
+            case "late-request":
+                return f"when {sent}, its connection was reset, and it arrived {seconds:g} s later"
 
 
 def _draw(lengths: Sequence[float], random: Random) -> float:
@@ -318,3 +324,9 @@ class HoldRequest(AtCall):
     """Holds one request back, while those on other connections pass."""
 
     actions, needs, in_stacks = ("hold-request",), _LINKS, False
+
+
+class LateRequest(AtCall):
+    """Resets a caller's connection while its request is in flight, and then delivers the request."""
+
+    actions, needs, in_stacks = ("late-request",), _LINKS, False

@@ -61,6 +61,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     at_call.KillCaller,
     at_call.PauseCaller,
     at_call.HoldRequest,
+    at_call.LateRequest,
     clock.ClockJump,
     clock.ClockStrobe,
     clock.ClockDrift,

@@ -14,7 +14,9 @@ WAIT_S: Final = 10.0
 REPLAY_WAIT_S: Final = 20.0
 """A stored point may take longer to come up, once the faults before it have been removed."""
 CALL_FAULT_MAX_S: Final = 7200.0
-Action: TypeAlias = Literal["lose-response", "kill-caller", "pause-caller", "hold-request"]
+Action: TypeAlias = Literal[
+    "lose-response", "kill-caller", "pause-caller", "hold-request", "late-request"
+]
 ACTIONS: Final[tuple[Action, ...]] = get_args(Action)
 
 

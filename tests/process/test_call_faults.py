@@ -60,6 +60,7 @@ CHARGE = '"CHARGE #"'
         (planned("kill-caller", CHARGE), "killed after worker-"),
         (planned("pause-caller", CHARGE, seconds=2.5), "paused for 2.5 s after worker-"),
         (planned("hold-request", CHARGE, "request", 2.5), "held back for 2.5 s"),
+        (planned("late-request", CHARGE, "request", 2.5), "it arrived 2.5 s later"),
     ],
 )
 def test_each_fault_hits_a_stored_call_and_the_finding_names_it(plan, words, tmp_path):

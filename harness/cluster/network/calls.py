@@ -12,7 +12,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from math import inf
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, Literal, NamedTuple, Protocol, TypeAlias
 
 import trio
 
@@ -51,14 +51,24 @@ class Request(NamedTuple):
     """Its first bytes. They grow while the caller continues the request."""
 
 
+class Connection(Protocol):
+    """A relayed connection that a fault can end."""
+
+    def reset(self) -> None:
+        """Discard the held bytes, and reset both ends."""
+
+    def reset_caller(self, in_flight: bytes, arrives: trio.Event) -> None:
+        """Reset the caller's end now. The callee still gets these bytes once `arrives` is set."""
+
+
 @dataclass(slots=True)
 class Stop:
     """A connection that is being held at a request, or at its response."""
 
     request: Request
     side: Side
-    reset: Callable[[], None]
-    """Discards the held bytes, and resets both ends of the connection."""
+    connection: Connection
+    held: bytes
     released: trio.Event = field(default_factory=trio.Event)
     """Set this to deliver the held bytes."""
 
@@ -113,11 +123,13 @@ class Calls:
         self.links[call].add((source, target))
         return Request(call, source, target, name, bytearray())
 
-    async def let_pass(self, request: Request, side: Side, reset: Callable[[], None]) -> None:
+    async def let_pass(
+        self, request: Request, side: Side, connection: Connection, data: bytes
+    ) -> None:
         """Return at once, unless a fault wants to hold the connection here."""
         for aim in self._aims:
             if aim.stop is None and aim.wants(request, side):
-                aim.stop = Stop(request, side, reset)
+                aim.stop = Stop(request, side, connection, data)
                 aim.is_reached.set()
                 await aim.stop.released.wait()
                 return
@@ -126,8 +138,8 @@ class Calls:
 class Conversation:
     """Follows the requests and responses of one connection."""
 
-    def __init__(self, calls: Calls, link: tuple[int, int], reset: Callable[[], None]) -> None:
-        self._calls, self._link, self._reset = calls, link, reset
+    def __init__(self, calls: Calls, link: tuple[int, int], connection: Connection) -> None:
+        self._calls, self._link, self._connection = calls, link, connection
         self._namer = Namer()
         self._unanswered: Request | None = None
         self._sent_at = -inf
@@ -139,7 +151,7 @@ class Conversation:
         elif self._unanswered is None or trio.current_time() - self._sent_at > _PAUSE_S:
             request = self._calls.count(*self._link, self._namer.name(data))
             request.sent.extend(data[:_SENT_BYTES_MAX])
-            await self._calls.let_pass(request, "request", self._reset)
+            await self._calls.let_pass(request, "request", self._connection, data)
             self._unanswered = request
         else:
             self._unanswered.sent.extend(data[: _SENT_BYTES_MAX - len(self._unanswered.sent)])
@@ -149,5 +161,5 @@ class Conversation:
         """Wait until these bytes may go to the caller."""
         request, self._unanswered = self._unanswered, None
         if data and request is not None:
-            await self._calls.let_pass(request, "response", self._reset)
+            await self._calls.let_pass(request, "response", self._connection, data)
             self._calls.responses[request.call.callee] += 1

@@ -8,7 +8,7 @@ the proxies.
 
 import select
 import socket
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from functools import partial
 from itertools import product
@@ -16,7 +16,7 @@ from random import Random
 
 import trio
 
-from gong.harness.cluster.network.calls import Calls, Conversation
+from gong.harness.cluster.network.calls import Calls, Connection, Conversation
 from gong.harness.cluster.network.direct import LOOPBACK, OnLoopback
 from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsolate
 from gong.harness.cluster.network.relay import Link, Port
@@ -106,8 +106,8 @@ class Proxies(OnLoopback):
         self._nursery.start_soon(carrying.serve)
         return f"{LOOPBACK}:{listener.getsockname()[1]}", carrying
 
-    def _follow(self, link: tuple[int, int], reset: Callable[[], None]) -> Conversation | None:
-        return None if self.calls is None else Conversation(self.calls, link, reset)
+    def _follow(self, link: tuple[int, int], connection: Connection) -> Conversation | None:
+        return None if self.calls is None else Conversation(self.calls, link, connection)
 
 
 def _bound_socket() -> socket.socket:

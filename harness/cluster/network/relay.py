@@ -19,7 +19,7 @@ from typing import Final, TypeAlias
 
 import trio
 
-from gong.harness.cluster.network.calls import Conversation
+from gong.harness.cluster.network.calls import Connection, Conversation
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.relay_fast_path import Mover
 
@@ -34,8 +34,8 @@ _WAIT_FOR_FILES_S: Final = 0.05
 _ABORT: Final = struct.pack("ii", 1, 0)
 """An SO_LINGER value with which `close` discards unsent data and sends RST."""
 
-Follow: TypeAlias = Callable[[Callable[[], None]], Conversation | None]
-"""Given the function that resets a new connection, returns what follows its calls, if anything."""
+Follow: TypeAlias = Callable[[Connection], Conversation | None]
+"""Given a new connection, returns what follows its calls, if anything."""
 _Gate: TypeAlias = Callable[[bytes], Awaitable[None]]
 
 
@@ -214,15 +214,26 @@ class _Connection:
         self._backward = backward
         self._carrying = trio.CancelScope()
         self._is_broken = False
+        self._in_flight: tuple[bytes, trio.Event] | None = None
 
     def break_off(self) -> None:
         """Reset the connection, as if a middlebox had dropped its state."""
         self._forward.affected[Ability.BREAK] += 1
-        self._fail()
+        self.reset()
+
+    def reset(self) -> None:
+        """Discard the held bytes, and reset both ends."""
+        self._is_broken = True
+        self._carrying.cancel()
+
+    def reset_caller(self, in_flight: bytes, arrives: trio.Event) -> None:
+        """Reset the initiator's end now. The target still gets these bytes once `arrives` is set."""
+        self._in_flight = in_flight, arrives
+        self.reset()
 
     async def run(self, follow: Follow) -> None:
         """Relay until both ends finish or the connection breaks. The caller closes the sockets."""
-        calls, initiator, target = follow(self._fail), self._initiator, self._target
+        calls, initiator, target = follow(self), self._initiator, self._target
         requests, responses = (calls.from_caller, calls.from_callee) if calls else (None, None)
         with self._carrying:
             async with trio.open_nursery() as directions:
@@ -231,19 +242,26 @@ class _Connection:
         if self._is_broken:
             async with trio.open_nursery() as resets:
                 resets.start_soon(_reset, self._initiator, self._backward)
-                resets.start_soon(_reset, self._target, self._forward)
+                resets.start_soon(self._end_target)
+
+    async def _end_target(self) -> None:
+        if self._in_flight is None:
+            await _reset(self._target, self._forward)
+            return
+        data, arrives = self._in_flight
+        await arrives.wait()
+        with suppress(OSError):  # the target may have gone in the meantime
+            await _send_all(self._target, self._forward, data)
+            # Unlike a reset, this cannot discard the bytes before the target has read them.
+            self._target.shutdown(socket.SHUT_WR)
 
     async def _carry(
         self, source: socket.socket, target: socket.socket, link: Link, gate: _Gate | None
     ) -> None:
         try:
-            await _Direction(source, target, link, self._mover, fail=self._fail, gate=gate).carry()
+            await _Direction(source, target, link, self._mover, fail=self.reset, gate=gate).carry()
         except OSError:
-            self._fail()
-
-    def _fail(self) -> None:
-        self._is_broken = True
-        self._carrying.cancel()
+            self.reset()
 
 
 class _Direction:
@@ -336,12 +354,16 @@ class _Direction:
             # has then cancelled this one.
             await trio.lowlevel.checkpoint_if_cancelled()
             self._target.shutdown(socket.SHUT_WR)
-        while data:
-            try:
-                data = data[self._target.send(data) :]
-            except BlockingIOError:
-                await trio.lowlevel.wait_writable(self._target)
-                await self._link.wait_open()
+        await _send_all(self._target, self._link, data)
+
+
+async def _send_all(end: socket.socket, link: Link, data: bytes) -> None:
+    while data:
+        await link.wait_open()
+        try:
+            data = data[end.send(data) :]
+        except BlockingIOError:
+            await trio.lowlevel.wait_writable(end)
 
 
 def is_listening(listener: socket.socket) -> bool:
