@@ -115,6 +115,9 @@ nav:
       - findings/redis-semaphore-limit.md
       - findings/valkey-slot-migration.md
       - findings/valkey-waitaof.md
+      - findings/dbos-late-commit.md
+      - findings/pgqueuer-canceled-job.md
+      - findings/saq-interrupted-sweep.md
       - scoreboard.md
   - gong's own store:
       - store/replicas.md
