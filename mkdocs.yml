@@ -108,6 +108,10 @@ nav:
       - findings/pysyncobj-repeated-entries.md
       - findings/pysyncobj-reused-request-id.md
       - findings/pysyncobj-old-acknowledgement.md
+      - findings/nats-rejected-publish.md
+      - findings/nats-last-message-id.md
+      - findings/nats-purged-messages.md
+      - findings/patroni-old-timeline.md
       - findings/antietcd-stale-read.md
       - findings/antietcd-dirty-read.md
       - findings/antietcd-term-not-stored.md

@@ -23,7 +23,11 @@ def stand_in(name):
     """Return a class that can be subclassed, called, or listed as an error."""
     if name.startswith("__"):
         raise AttributeError(name)
-    return StandIn(name, (Exception,), {"__call__": lambda _, decorated: decorated})
+    methods = {
+        "__call__": lambda _, decorated: decorated,
+        "__getattr__": lambda _, attribute: stand_in(attribute),
+    }
+    return StandIn(name, (Exception,), methods)
 
 
 class StandIn(type):
