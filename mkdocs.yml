@@ -117,6 +117,8 @@ nav:
       - findings/antietcd-term-not-stored.md
       - findings/antietcd-unsynced-rename.md
       - findings/redis-semaphore-limit.md
+      - findings/zmq-raft-repeated-request.md
+      - findings/zmq-raft-torn-append.md
       - findings/valkey-slot-migration.md
       - findings/valkey-waitaof.md
       - findings/dbos-late-commit.md
