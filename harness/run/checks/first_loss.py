@@ -14,6 +14,8 @@ from gong.history import History, Operation, Outcome
 
 _SHORT_BYTES_MAX: Final = 100
 """A server that fails for an unknown reason is not suspected of a limit below this length."""
+_UNPADDED_BYTES_MAX: Final = 16
+"""Values without padding differ in length too, but no server is suspected of refusing them."""
 _ADVICE: Final = "If the system limits the length of a value, set the adapter's `value_bytes_max`."
 
 
@@ -73,6 +75,8 @@ def _lost_long_values(readbacks: Sequence[_Readback]) -> str | None:
     if not kept:
         return None
     limit, oldest = max(map(_length, kept)), min(lost.values(), key=_end)
+    if _length(oldest) <= _UNPADDED_BYTES_MAX:
+        return None
     if (shortest := min(map(_length, lost.values()))) > limit:
         return (
             f"Only long values were lost from the write-once keys: each had at least "

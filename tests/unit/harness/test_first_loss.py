@@ -35,6 +35,10 @@ def test_the_loss_of_only_long_values_is_named(hints):
     assert "each had at least 1,000 bytes, and those that survived had at most 100." in hint
 
 
+def test_a_value_of_a_few_bytes_is_not_called_long(hints):
+    assert not hints([12, 0], lambda values: [None, values[1]])
+
+
 def test_a_recovery_that_stops_at_a_long_value_is_named(hints):
     hint = hints([100, 5000, 0], lambda values: [values[0], None, None])
     assert "The oldest value that was lost, that of k1, had 5,000 bytes." in hint
