@@ -124,6 +124,19 @@ async def test_a_read_error_spares_data_that_has_not_left_the_page_cache(tmp_pat
         assert old.read_text() == "synced"
 
 
+@pytest.mark.parametrize("spared", [1, 2])
+async def test_a_transient_read_error_is_not_used_up_by_the_kernels_reading_ahead(tmp_path, spared):
+    file, size = tmp_path / "n1" / "file", 1 << 22
+    async with open_disks({1: file.parent}, tmp_path / "log") as disks:
+        file.write_bytes(b"x" * size)
+        await disks[1].sync()
+        await disks[1].inject("read-error", times=2, after=spared)
+        with file.open("rb", buffering=0) as reader:
+            assert reader.read(32)
+            assert len(os.pread(reader.fileno(), size, 0)) < size
+        assert len(file.read_bytes()) == size
+
+
 async def test_an_unsupported_feature_fails_and_is_named(tmp_path):
     file, notes = tmp_path / "n1" / "file", []
     async with open_disks({1: file.parent}, tmp_path / "log", notes=notes):

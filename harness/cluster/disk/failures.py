@@ -32,6 +32,8 @@ class Failure:
     calls: list[str] = field(default_factory=list)
     """Descriptions of the first operations that failed or were cut short."""
     _spare_writes: int = _SPARE_WRITES
+    _bad_place: tuple[int, int] | None = None
+    """The inode and the offset of the first read that a transient fault has failed."""
 
     @property
     def is_active(self) -> bool:
@@ -59,7 +61,7 @@ class Failure:
             case "full", operation if operation in CREATIONS:
                 self._fail()
             case "read-error", "read" if inode.file.needs_disk(*request.arguments):
-                self._fail()
+                self._read(inode, *request.arguments)
             case "sync-error", "fsync":
                 self._fail()
             case _:
@@ -76,6 +78,15 @@ class Failure:
     def _fail(self) -> None:
         if self.strikes():
             raise CallError(errno.ENOSPC if self.fault == "full" else errno.EIO)
+
+    def _read(self, inode: Inode, offset: int, size: int) -> None:
+        # Linux ignores a failed read ahead, and tries its first block again when the server needs it.
+        # A transient fault must stay at that block, or other reads ahead would use it up unnoticed.
+        number, bad = self._bad_place or (inode.number, offset)
+        if number == inode.number and offset <= bad < offset + size:
+            if self.times is not None and self.after <= 0:
+                self._bad_place = number, bad
+            self._fail()
 
     def _write(self, request: Request, inode: Inode) -> Request:
         offset, *flags, data = request.arguments
