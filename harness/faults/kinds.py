@@ -75,3 +75,9 @@ AT_EVERY_ROLE: Final = (process.KillOne, process.PauseOne)
 """The kinds that `all` aims at each role of a stack, in the order of their turns."""
 AT_EVERY_LINK: Final = (links.AnyPartition, links.Break, links.Slow)
 """The kinds that `all` aims at each link of a stack, in the order of their turns."""
+AT_POINTS: Final[dict[str, type[Fault]]] = {
+    process.KillOne.name: crash_points.KillPoints,
+    disk.PowerCut.name: crash_points.PowerCutPoints,
+    **{kind.name: kind for kind in (disk.DiskFull, disk.DiskWriteError, disk.DiskSyncError)},
+}
+"""For each kind that can be aimed at a crash point, the fault that then injects it."""

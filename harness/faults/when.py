@@ -8,20 +8,12 @@ from typing import Any, Final
 
 from gong.harness.errors import InputError
 from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.crash_points import KillPoints, PowerCutPoints
-from gong.harness.faults.disk import DiskFull, DiskSyncError, DiskWriteError
 from gong.harness.faults.events import LEADER, LOG, RECEIVED, SENT, SOURCES, Event
 from gong.harness.faults.fault import Fault, Kind, Need, Role
-from gong.harness.faults.kinds import KINDS
+from gong.harness.faults.kinds import AT_POINTS, KINDS
 from gong.harness.faults.plan import Plan, PlannedFault
 
 _POINT: Final = "point"
-_AT_POINTS: Final[dict[str, type[Fault]]] = {
-    "kill": KillPoints,
-    "power-cut": PowerCutPoints,
-    **{kind.name: kind for kind in (DiskFull, DiskWriteError, DiskSyncError)},
-}
-"""The faults that can be aimed at a crash point."""
 _NEEDS: Final = {
     LOG: (),
     LEADER: (Need.LEADER,),
@@ -134,9 +126,9 @@ def _parse(name: str) -> Kind:
 
 def _at_points(name: str, fault: str, pattern: str) -> Kind:
     """Return a fault that the plan schedules, and that then waits for a matching crash point."""
-    if fault not in _AT_POINTS:
-        raise InputError(f"only {', '.join(_AT_POINTS)} can be aimed at a crash point")
-    base = _AT_POINTS[fault]
+    if fault not in AT_POINTS:
+        raise InputError(f"only {', '.join(AT_POINTS)} can be aimed at a crash point")
+    base = AT_POINTS[fault]
     traits = {"name": name, "pattern": _compile(pattern).pattern, "placement": ()}
     return type(base.__name__, (base,), {"__module__": base.__module__, **traits})
 
