@@ -43,7 +43,8 @@ _PLAIN_WORD: Final = re.compile(r"[A-Z]{3}|[A-Za-z][a-z]{2}")
 """Two letters in a row are common in binary numbers, so they do not begin a name."""
 _FRAMING: Final = re.compile(rb"(?m) HTTP/\d\.\d\r$|^[A-Za-z][\w-]*: .*\r$|[$*]\d+")
 """The version and the headers of HTTP, the lengths of Redis, and the placeholders of SQL."""
-_ID: Final = re.compile(rb"\w[\w-]*")
+_ID: Final = re.compile(rb"\w[\w-]*(?:\.\d+)*")
+"""The fraction of a timestamp is not an ID of its own."""
 _IDS_MAX: Final = 16
 _ID_LENGTH_MAX: Final = 40
 

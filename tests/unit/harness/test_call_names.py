@@ -138,6 +138,7 @@ def test_random_bytes_make_a_bounded_number_of_calls():
     [
         (b'POST /a/b-7 HTTP/1.1\r\nContent-Length: 9\r\n\r\n{"id":77}', ["b-7", "77"]),
         (b"*3\r\n$3\r\nSET\r\n$7\r\nlock:12\r\n$1\r\n5\r\n", ["12", "5"]),
+        (b'{"job": 7, "at": 1798761600.0}', ["7", "1798761600.0"]),
         (query("DELETE FROM outbox WHERE id = 36 OR id = $1"), ["36"]),
     ],
 )
