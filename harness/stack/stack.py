@@ -69,7 +69,7 @@ class Stack(WithRoles, Configurable):
         client: type[StackClient] = StackClient,
         env: Mapping[str, object] | None = None,
         env_file: str | PathLike[str] | None = None,
-        migrate: str | Sequence[str] = (),
+        migrate: str | Sequence[str] | None = None,
         directory: str | PathLike[str] | None = None,
         settle_s: float | None = None,
         drain_limit_s: float | None = None,
@@ -80,7 +80,7 @@ class Stack(WithRoles, Configurable):
     ) -> None:
         self._parts, self._client = roles, client
         self._directory = _callers_directory() / (directory or "")
-        self._migrations = [migrate] if isinstance(migrate, str) else [*map(str, migrate)]
+        self._migrations = [migrate] if isinstance(migrate, str) else [*map(str, migrate or ())]
         require_variables(env or {})
         wiring = wire(
             roles,
