@@ -8,6 +8,7 @@ from typing import Final
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST
 from gong.harness.cluster.clocks import UNHANDLED_CALLS
 from gong.harness.cluster.network.interface import Ability
+from gong.harness.cluster.roles import CLIENTS_ROLE
 from gong.harness.faults.control import CROWD_MIN
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.traits import Need, Traits
@@ -70,7 +71,10 @@ def why_faults_proved_nothing(options: RunOptions, stats: FaultStats) -> str | N
         return f"too quiet: no fault was injected; {advice}"
     cuts = [count for name, count in stats.effects.items() if _separates_nodes(name, stats)]
     # In namespaces, gong sees every packet, so nodes without traffic have nothing to partition.
-    if cuts and not any(cuts) and (options.network == "proxies" or options.hosts):
+    # A call between two services also shows that they use the proxies, although some links are idle.
+    has_seen_calls = any(call.caller != CLIENTS_ROLE for call in stats.calls.calls)
+    may_bypass = (options.network == "proxies" or options.hosts) and not has_seen_calls
+    if cuts and not any(cuts) and may_bypass:
         return (
             f"too quiet: no partition affected any traffic{_cause(options)}. To test without "
             "partitions, pass --faults all,-partition"

@@ -7,6 +7,8 @@ import pytest
 
 import gong
 from gong.harness.cluster.hosts import network
+from gong.harness.cluster.network.call_names import Namer
+from gong.harness.cluster.network.calls import Call
 from gong.harness.errors import InputError
 from gong.harness.faults import KINDS, FaultStats, Need, Role
 from gong.harness.faults.selection import never_injected, registry_with, requested, unavailable
@@ -95,6 +97,15 @@ def test_a_partition_that_cut_nothing_is_not_credited(place, said):
     assert said in reason if said else reason is None
     (warning,) = effect_warnings(options, stats)
     assert warning.startswith("partition-one affected no traffic")
+
+
+@pytest.mark.parametrize(("caller", "is_decided"), [("worker", True), ("clients", False)])
+def test_a_partition_of_an_idle_link_does_not_void_the_other_faults(caller, is_decided):
+    options = RunOptions(seed=1, nemesis=("all",), network="proxies")
+    effects = {"partition-one": 0, "calls": 9}
+    stats = FaultStats(dict.fromkeys(effects, 1), effects=effects, traits=KINDS)
+    stats.calls.calls[Call(caller, "api", Namer().name(b"GET /"))] += 1
+    assert (why_faults_proved_nothing(options, stats) is None) == is_decided
 
 
 def test_a_fault_must_succeed_at_least_once():
