@@ -418,9 +418,18 @@ class SystemCluster(Supervisor):
         if isinstance(self.network, HookedNetwork):
             self.network.forget()  # closing a server heals its partitions
         self._restarting.cancel()
-        if layout_of(self.system):
-            await self._wait_launches()
-        await super().stop()
+        try:
+            if layout := layout_of(self.system):
+                await self._wait_launches()
+                self.check_alive()
+                # A service would log errors if its database stopped first.
+                await self._close(
+                    node
+                    for node in self._members
+                    if layout.role_of(node) not in layout.dependencies
+                )
+        finally:
+            await super().stop()
 
 
 @asynccontextmanager

@@ -7,7 +7,7 @@ node is ready.
 
 import shutil
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from signal import Signals
@@ -268,8 +268,11 @@ class Supervisor(ABC):
     async def stop(self) -> None:
         """End the servers that gong started, and undo the faults on those that it did not."""
         self.check_alive()
+        await self._close(self._members)
+
+    async def _close(self, nodes: Iterable[int]) -> None:
         async with trio.open_nursery() as closing:
-            for member in dict.fromkeys(self._members.values()):
+            for member in dict.fromkeys(self._members[node] for node in nodes):
                 member.is_up = member.is_paused = False
                 closing.start_soon(member.server.close)
 

@@ -171,6 +171,13 @@ def test_a_replay_is_identical_even_with_a_new_template_of_postgres(run, tmp_pat
     assert run(stack, None, QUERIES, replay=first.path).result["replay"] == "identical"
 
 
+def test_a_service_can_use_its_dependencies_while_it_shuts_down(run):
+    script = "trap 'sleep 0.5; redis-cli -u {queue.url} ping; exit' TERM; sleep 1000 & wait"
+    stack = shop(last=gong.Service(["sh", "-c", script]), settle_s=1)
+    finished = run(stack, [], time_limit_s=1)
+    assert "PONG" in (finished.path / "logs" / "last.log").read_text()
+
+
 def test_the_other_dependencies_come_back_with_their_data_in_real_time(run):
     stack = shop(
         db=gong.MariaDB(),
