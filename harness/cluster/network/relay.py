@@ -121,7 +121,10 @@ class Port:
             async with trio.open_nursery() as connections:
                 while True:
                     if self._probes:
+                        # While the socket does not listen, the option would let a server take its port.
+                        self._listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 0)
                         await self._wait_target()
+                        self._listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                         self._listener.listen(_BACKLOG)
                     while not is_listening(self._listener):  # noqa: ASYNC110 - there is no event
                         await trio.sleep(_LOOK_AGAIN_S_MAX)

@@ -13,6 +13,7 @@ from typing import Final
 
 import pytest
 import trio
+import trio.testing
 
 from gong.harness.cluster.network.interface import CLIENTS, Ability, Network
 from gong.harness.cluster.network.opening import open_network
@@ -307,6 +308,17 @@ async def test_a_port_refuses_connections_while_its_target_has_no_listener() -> 
             await callers.try_connecting(way)
         async with _echo(port):
             assert await _ask(await callers.connect(way), b"again") == b"again"
+
+
+async def test_no_server_can_take_the_port_of_a_proxy_that_waits_for_its_target() -> None:
+    async with _proxies() as (network, _):
+        with socket.socket() as target, socket.socket() as server:
+            target.bind(("127.0.0.1", 0))
+            host, port = network.way(CLIENTS, 1, target.getsockname()[1]).split(":")
+            await trio.testing.wait_all_tasks_blocked()
+            server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            with pytest.raises(OSError, match="in use"):
+                server.bind((host, int(port)))
 
 
 async def test_a_port_works_again_after_it_refused_several_connections_together() -> None:
