@@ -294,25 +294,30 @@ def test_all_faults_of_the_store_are_those_that_the_supervised_process_accepts()
     assert prepare(restated(asdict(run.options), {}), plan=run.plan).plan == run.plan
 
 
+class WithThreads(small_store.System):
+    """The small store, in a process that first runs the program `threads`."""
+
+    def command(self, node):
+        python, *rest = super().command(node)
+        serve = "import runpy, sys; del sys.argv[0]; runpy.run_path(sys.argv[0], None, '__main__')"
+        return [python, "-c", self.threads + serve, *rest]
+
+
 SYNCING = """
-import os, runpy, sys, threading, time
+import os, threading, time
 def sync():
     with open("synced", "wb", buffering=0) as file:
         while file.write(b"."):
             os.fsync(file.fileno())
             time.sleep(0.01)
 threading.Thread(target=sync, daemon=True).start()
-del sys.argv[0]
-runpy.run_path(sys.argv[0], run_name="__main__")
 """
 
 
-class Syncing(small_store.System):
+class Syncing(WithThreads):
     """A server with a thread that syncs a file again and again."""
 
-    def command(self, node):
-        python, *rest = super().command(node)
-        return [python, "-c", SYNCING, *rest]
+    threads = SYNCING
 
 
 class PauseInSync(gong.Fault):
@@ -339,7 +344,7 @@ def test_a_server_that_is_paused_while_it_waits_for_its_disk_resumes(tmp_path):
 
 
 SHARING = """
-import os, runpy, sys, threading, time
+import os, threading, time
 def churn(name):
     while True:
         with open(name, "wb", buffering=0) as file:
@@ -353,17 +358,13 @@ def churn(name):
         time.sleep(0.1)
 for name in "abc":
     threading.Thread(target=churn, args=[name], daemon=True).start()
-del sys.argv[0]
-runpy.run_path(sys.argv[0], run_name="__main__")
 """
 
 
-class Sharing(small_store.System):
+class Sharing(WithThreads):
     """A server whose threads change one directory at once, and so wait for its lock."""
 
-    def command(self, node):
-        python, *rest = super().command(node)
-        return [python, "-c", SHARING, *rest]
+    threads = SHARING
 
 
 def test_a_thread_may_wait_for_a_directory_that_another_is_changing(tmp_path):
