@@ -32,6 +32,7 @@ from gong.harness.cluster.network.namespaces import Namespaces
 from gong.harness.cluster.network.ports import free_ports
 from gong.harness.cluster.network.routed import RoutedProxies
 from gong.harness.cluster.network.traffic import traffic_of
+from gong.harness.cluster.polling import Polling
 from gong.harness.cluster.roles import has_port, layout_of, start_order
 from gong.harness.cluster.run_keys import new_run_id
 from gong.harness.cluster.servers import Launch, LocalServer, Server, launch_of, prepare
@@ -358,6 +359,7 @@ class SystemCluster(Supervisor):
 
     async def wait_leader(self) -> int:
         """Wait for a node that appears to lead. If several do, return the most recent leader."""
+        polling = Polling(LOOK_AGAIN_S)
         while True:
             found = await self.leaders()
             # A paused leader keeps its place, because it is not a new leader when it resumes.
@@ -365,7 +367,7 @@ class SystemCluster(Supervisor):
             self._leaders = [n for n in found if n not in earlier] + earlier
             if found:
                 return min(found, key=self._leaders.index)
-            await trio.sleep(LOOK_AGAIN_S)
+            await polling.pause()
 
     def leads(self, node: int) -> bool:
         """Return whether the node appeared to lead at the last poll."""
@@ -378,12 +380,13 @@ class SystemCluster(Supervisor):
         """
 
         async def wait_successors() -> None:
+            polling = Polling(LOOK_AGAIN_S)
             while not self.has_leaders or len(nodes) == len(self.nodes):
                 if len(await self.healthy()) == sum(map(self.is_up, self.nodes)):
                     return
-                await trio.sleep(LOOK_AGAIN_S)
-            while set(await self.leaders()) <= set(nodes):  # noqa: ASYNC110 - must be polled
-                await trio.sleep(LOOK_AGAIN_S)
+                await polling.pause()
+            while set(await self.leaders()) <= set(nodes):
+                await polling.pause()
 
         return Leadership(wait_successors=wait_successors)
 

@@ -16,6 +16,7 @@ from typing import Final
 import trio
 
 from gong.harness.cluster.clocks import Clock
+from gong.harness.cluster.polling import Polling
 from gong.harness.cluster.servers import LocalServer, Server
 from gong.harness.errors import StartError
 from gong.harness.plurals import times
@@ -108,11 +109,12 @@ class Supervisor(ABC):
 
     async def _wait_ready(self, node: int, grace_s: float = 0.0) -> None:
         member, limit_s = self._members[node], self._start_timeout_s + grace_s
+        polling = Polling(LOOK_AGAIN_S)
         with trio.move_on_after(limit_s):
             while member.is_up and (member.is_restarted or member.server.exit_status() is None):
                 if await self._is_ready(node):
                     return
-                await trio.sleep(LOOK_AGAIN_S)
+                await polling.pause()
             raise StartError(f"{member.name} did not start: {member.server.last_words()}")
         if member.is_restarted:
             return  # another fault may keep it from starting, so only healing sets a limit

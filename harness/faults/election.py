@@ -27,6 +27,7 @@ import trio
 
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.partitions import alone, apart
+from gong.harness.cluster.polling import Polling
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Need, Role
 from gong.harness.faults.injection import ELECTION_TIMEOUT_S
@@ -95,7 +96,7 @@ class KillVoters(Fault):
 
     async def _wait_successor(self, leaders: Collection[int]) -> int | None:
         """Return the host of the next leader, before its first messages have arrived if possible."""
-        began = trio.current_time()
+        began, polling = trio.current_time(), Polling(_POLL_PAUSE_S)
         polls_s = deque[float](maxlen=_POLLS_REMEMBERED)
         await self._cluster.set_links(self._delay)
         with self._election_scope():
@@ -103,7 +104,7 @@ class KillVoters(Fault):
                 asked_at = trio.current_time()
                 if (successor := await self._poll(other_than=leaders)) is not None:
                     return successor
-                await trio.sleep(_POLL_PAUSE_S)
+                await polling.pause()
                 polls_s.append(trio.current_time() - asked_at)
                 # A node may win just after it has answered, when half of that poll is still to come.
                 to_notice_s = 1.5 * max(polls_s)

@@ -8,6 +8,7 @@ import trio
 
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.partitions import Cut, alone, apart
+from gong.harness.cluster.polling import Polling
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Need, Placement, Role
 from gong.harness.faults.injection import ELECTION_TIMEOUT_S
@@ -88,8 +89,9 @@ class ReelectLeader(Fault):
         before = {*await cluster.leaders(), *cluster.colocated(leader)}
         await partition_step(cluster, "one", [leader], cuts)
         limit_s = max(ELECTION_TIMEOUT_S / 2, cluster.length_s)
+        polling = Polling(_LOOK_AGAIN_S)
         with trio.move_on_at(min(cluster.deadline, trio.current_time() + limit_s)):
-            while not (new := {*await cluster.leaders()} - before):  # noqa: ASYNC110
-                await trio.sleep(_LOOK_AGAIN_S)
+            while not (new := {*await cluster.leaders()} - before):
+                await polling.pause()
             return cluster.host_of(min(new))
         return None
