@@ -111,6 +111,8 @@ def summary(result: RunResult) -> str:
     if result.summary:
         lines += ["", *(f"  {line}" for line in result.summary)]
     replay = [("replay", result.replay)] if result.replay and result.outcome != "passed" else []
+    if result.search and result.search.runs > 1 and result.search.operations:
+        searched.append(("all runs", _in_all(result.search)))
     ending = [*searched, ("report", f"{result.run}/report.html"), *replay]
     return "\n".join([*lines, "", *_labelled(ending)])
 
@@ -121,6 +123,12 @@ def _extent(search: Searched) -> str:
         f"{count_of(search.runs, 'run')}{undecided} in {search.seconds:,.0f} s, "
         f"starting with seed {search.first_seed}"
     )
+
+
+def _in_all(search: Searched) -> str:
+    """Say what it took to find the run that decided a search."""
+    virtual = f" in {search.virtual_seconds:,.0f} virtual seconds" * bool(search.virtual_seconds)
+    return f"{count_of(search.operations, 'operation')} and {count_of(search.faults, 'fault')}{virtual}"
 
 
 def _totals(result: RunResult, search: Searched) -> Iterator[tuple[str, str]]:

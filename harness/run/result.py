@@ -81,6 +81,9 @@ class Searched(Struct, frozen=True, kw_only=True):
     """The number of distinct names that the runs have listed under `tried`."""
     saw_leader: bool = False
     """Whether any run knew which node was the leader when it injected a fault."""
+    operations: int = 0
+    faults: int = 0
+    """The totals of all runs."""
 
 
 class RunResult(Struct, frozen=True, kw_only=True):

@@ -11,11 +11,13 @@ from msgspec.structs import replace
 from gong.harness.plurals import count_of, times
 from gong.harness.run.checks.coverage import gap_prefix
 from gong.harness.run.result import RunResult, Searched
+from gong.harness.workloads.validity import says_none_succeeded
 
 _REMEMBERED_MAX: Final = 2000
 """How many tries later runs learn about. They are passed on the command line."""
 _EMPTY_RUNS_MAX: Final = 4
-"""A search gives up if this many runs have finished, and no operation has ever succeeded."""
+"""A search gives up if its first runs are this many empty ones. In an empty run, no operation has
+succeeded, or one kind of operation never has."""
 _REMARKS_MAX: Final = 5
 
 
@@ -58,6 +60,7 @@ class Tally:
     virtual_s: float = 0.0
     tried: deque[str] = field(default_factory=lambda: deque(maxlen=_REMEMBERED_MAX))
     _sums: Counter[str] = field(default_factory=Counter)
+    _empty_runs: int = 0
     _load_s: float = 0.0
     _saw_leader: bool = False
     _latest: dict[str, RunResult] = field(default_factory=dict)
@@ -79,8 +82,7 @@ class Tally:
     @property
     def is_over(self) -> bool:
         """Whether a run has failed, or the test evidently cannot run at all."""
-        is_hopeless = self.outcomes["undecided"] == self.runs >= _EMPTY_RUNS_MAX
-        return "failed" in self._latest or (is_hopeless and not self._sums["ok"])
+        return "failed" in self._latest or self._empty_runs == self.runs >= _EMPTY_RUNS_MAX
 
     def add(self, seed: int, result: RunResult) -> list[RunResult]:
         """Count a run. Return the runs whose directories are no longer needed."""
@@ -107,6 +109,7 @@ class Tally:
         if result.outcome == "passed":
             self._add_warnings(seed, result)
             return [result]
+        self._empty_runs += not result.ok or says_none_succeeded(str(result.reason))
         self._undecided.add(seed, [str(result.reason)])
         return [earlier] if earlier else []
 
@@ -137,6 +140,8 @@ class Tally:
             virtual_seconds=round(self.virtual_s, 1),
             points_tried=len(self._points),
             saw_leader=self._saw_leader,
+            operations=self._sums["operations"],
+            faults=self.faults.total(),
         )
         if deciding is not None:
             return replace(deciding, search=searched)

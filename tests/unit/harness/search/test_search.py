@@ -69,6 +69,11 @@ def test_only_the_first_failing_run_is_kept(runs, gong):
     assert json.loads(Path("runs/latest/result.json").read_text()) == result
 
 
+def test_a_failure_says_what_all_runs_covered(runs, gong):
+    runs.fields = lambda seed: {"operations": 10, "outcome": "failed" if seed == 3 else "passed"}
+    assert "all runs     30 operations and 6 faults\n" in gong(*SEARCH, "--search=60").out
+
+
 def test_a_pass_says_what_was_covered_and_keeps_nothing(runs, gong):
     runs.fields = lambda seed: {
         "satisfied": ["an election"] * (seed == 2),
@@ -117,11 +122,15 @@ def test_most_runs_must_be_decided(runs, gong, undecided, code):
     assert "too quiet" in done.out
 
 
-def test_a_test_that_cannot_run_does_not_use_up_the_time(runs, gong):
-    runs.fields = lambda seed: {"outcome": "undecided", "reason": "n1 did not start", "ok": 0}
+@pytest.mark.parametrize(
+    ("reason", "ok"), [("n1 did not start", 0), ("too quiet: no put succeeded, of 9 attempted", 6)]
+)
+def test_a_test_that_cannot_run_does_not_use_up_the_time(runs, gong, reason, ok):
+    runs.fields = lambda seed: {"outcome": "undecided", "reason": reason, "ok": ok}
+    runs.interrupts = True
     done = gong(*SEARCH, "--search=3600")
     assert (done.code, len(runs.calls)) == (2, 4)
-    assert done.out.startswith("UNDECIDED: n1 did not start")
+    assert done.out.startswith(f"UNDECIDED: {reason}")
 
 
 def test_an_interrupted_search_is_undecided_and_leaves_nothing(runs, gong):
