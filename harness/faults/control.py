@@ -27,6 +27,8 @@ from gong.harness.workloads.steering import Burst, Steering
 
 CROWD_MIN: Final = 10
 """The number of operations that must be in flight when a leader is killed. Fewer prove little."""
+_GATHER_S: Final = 1.0
+"""If the clients take longer to gather, the next attempt has them write whatever the rate."""
 _CROWD_LOOKS: Final = 50
 """The number of turns of the event loop that released clients get to send their requests."""
 
@@ -173,8 +175,14 @@ class ClusterControl(FaultRecord):
             return  # holding clients back now would let a busy system clear its backlog
         if not self.is_alone:
             return  # the timing relative to the other fault matters more
+        gathered, is_rate_low = size + (run.clients - size) // 2, False
         for attempt in range(tries):
-            await run.barrier.gather(size + (run.clients - size) // 2, timeout_s=1.0)
+            if is_rate_low:
+                self.steering.drop_bursts()
+                self.steering.send(range(run.clients), gathered, is_read=False)
+            timeout = trio.current_time() + _GATHER_S
+            await run.barrier.gather(gathered, timeout_s=_GATHER_S)
+            is_rate_low |= trio.current_time() >= timeout
             if attempt == 0:
                 # After this delay, some requests have reached the leader, some its disk and some
                 # its followers. A very fast system has answered them all, so later attempts skip it.
