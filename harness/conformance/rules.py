@@ -484,11 +484,19 @@ class Examination:
             await self._cluster.close_stale_relays(node)
 
     async def _methods(self) -> set[str]:
-        caller = Caller(self._system, self._places[self._serving])
-        try:
-            return await caller.methods()
-        finally:
-            await caller.close()
+        """Connect to each node in turn, because a secondary may refuse."""
+        untried = len(self._places)
+        while True:
+            caller = Caller(self._system, self._places[self._serving])
+            try:
+                return await caller.methods()
+            except Exception as error:
+                untried -= 1
+                if not untried or isinstance(error, DEFECTS):
+                    raise
+            finally:
+                await caller.close()
+            self._serving = (self._serving + 1) % len(self._places)
 
     def _need_writes(self) -> None:
         if not self._write:

@@ -11,8 +11,9 @@ import trio
 
 from gong.harness.cluster.clients import Client, closing_all
 from gong.harness.cluster.final_reads import read_each_node
-from gong.harness.cluster.interface import MAIN, Node, System
+from gong.harness.cluster.interface import DEFECTS, MAIN, Node, System
 from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.cluster.polling import Polling
 from gong.harness.cluster.roles import Layout, layout_of
 from gong.harness.run.leaders import recording_leaders
 from gong.harness.run.loading import Loading
@@ -36,7 +37,7 @@ from gong.harness.workloads.write_once import VALUE_BYTES
 from gong.history import Event, Ok, Recorder, Response
 
 HEAL_TIMEOUT_S: Final = 30.0
-"""Every node must serve requests within this time after healing, or the system is stuck."""
+"""The least time that nodes get to serve requests after healing, before the system is stuck."""
 _FIRST_WRITE_S: Final = 15.0
 """A cluster that is healthy may still have to elect its first leader."""
 _READ_S: Final = 0.1
@@ -47,6 +48,11 @@ _LOOK_AGAIN_S: Final = 0.1
 def concurrency_of(options: RunOptions) -> int:
     """Return the number of clients: the regular ones, and each node's standbys and final reader."""
     return options.clients + options.replicas * (STANDBYS_PER_NODE + 1)
+
+
+def heal_limit_s(system: System) -> float:
+    """Return the time to recover. A system that is slow to start may be as slow to elect a leader."""
+    return HEAL_TIMEOUT_S if layout_of(system) else max(HEAL_TIMEOUT_S, system.start_timeout_s)
 
 
 class AdapterRun(Loading):
@@ -128,35 +134,50 @@ class AdapterRun(Loading):
             return
         self._value_bytes_max = longest
         self._context.observed.notes.append(
-            f"The run had no write-once keys, because gong could not create the key {spare_key} "
-            "and read it back before the load."
+            f"Before the load, gong tried to write the new key {spare_key} and read it back, "
+            "without success. The run therefore had no write-once keys, which look for lost "
+            "writes. This is normal if the adapter has a fixed set of keys."
             if longest is None
             else f"Values of {sizes[sizes.index(longest) + 1]:,} bytes were not tested, because "
             "gong could not write one and read it back before the load. Set the adapter's "
             "`value_bytes_max` to the length that the system supports."
         )
 
-    async def fit(self, workload: Workload | str, *, keys: int | None, node: int = 1) -> str | None:
-        """Fit the workload to the methods of a node's client. Return the reason if that fails."""
-        probe = self._client(0, self.cluster.client_places[node - 1])
-        try:
-            with trio.fail_after(self._system.start_timeout_s):
-                methods = await probe.methods()
-                self._context.observed.client = (await probe.session()).made
-            if self._context.options.consistency == "causal" and workload == "kv":
-                # The check must know which write each result came from, which these leave open.
-                methods -= {"cas", "delete", "append"}
-            self.workload = fitted(workload, methods, keys=keys)
-            self._context.observed.asked = self.workload.operations
-        except WorkloadError as error:
-            return str(error)
-        except trio.TooSlowError:
-            return f"the adapter's client() took more than {self._system.start_timeout_s:.0f} s"
-        except Exception as error:
-            return f"the adapter's client() raised {with_place(error)}"
-        finally:
-            await probe.close()
-        return None
+    async def fit(
+        self, workload: Workload | str, *, keys: int | None, nodes: Sequence[int] = ()
+    ) -> str | None:
+        """Fit the workload to the methods of a client. Return the reason if that fails.
+
+        A secondary may refuse to connect, so each of the nodes is tried, by default all.
+        """
+        problems = []
+        for node in nodes or self.cluster.nodes:
+            probe = self._client(0, self.cluster.client_places[node - 1])
+            try:
+                await self._fit_to(probe, workload, keys)
+            except WorkloadError as error:
+                return str(error)
+            except trio.TooSlowError:
+                return f"the adapter's client() took more than {self._system.start_timeout_s:.0f} s"
+            except Exception as error:
+                problems.append(f"the adapter's client() raised {with_place(error)}")
+                if isinstance(error, DEFECTS):
+                    return problems[-1]
+            else:
+                return None
+            finally:
+                await probe.close()
+        return problems[0]
+
+    async def _fit_to(self, probe: Client, workload: Workload | str, keys: int | None) -> None:
+        with trio.fail_after(self._system.start_timeout_s):
+            methods = await probe.methods()
+            self._context.observed.client = (await probe.session()).made
+        if self._context.options.consistency == "causal" and workload == "kv":
+            # The check must know which write each result came from, which these leave open.
+            methods -= {"cas", "delete", "append"}
+        self.workload = fitted(workload, methods, keys=keys)
+        self._context.observed.asked = self.workload.operations
 
     async def load(self) -> None:
         """Run the workload's load at the rate given in the options."""
@@ -181,22 +202,24 @@ class AdapterRun(Loading):
         await self.cluster.settle()
         system, layout = self._system, layout_of(self._system)
         # A service may have to wait for a lease of its previous process.
-        limit_s = HEAL_TIMEOUT_S if layout is None else system.start_timeout_s + system.settle_s
+        limit_s = system.start_timeout_s + system.settle_s if layout else heal_limit_s(system)
         healthy: list[int] = []
+        polling = Polling(_LOOK_AGAIN_S)
         with trio.move_on_after(limit_s):
             while len(healthy := await self.cluster.healthy()) < len(self.cluster.nodes):
                 if down := self._node_down():
                     return down
-                await trio.sleep(_LOOK_AGAIN_S)
+                await polling.pause()
             return None
         if layout is not None:
             return self._not_back(layout, healthy, limit_s)
         names = [place.name for place in self.cluster.places if place.number in healthy]
         said = (
-            f"not every node was healthy within {HEAL_TIMEOUT_S:.0f} s of healing the cluster; "
+            f"not every node was healthy within {limit_s:.0f} s of healing the cluster; "
             f"healthy nodes: {', '.join(names) or 'none'}"
         )
-        return "; ".join((said, *self._system.complaints()))
+        advice = "if the system needs longer, raise the adapter's start_timeout_s"
+        return "; ".join((said, *(system.complaints() or [advice])))
 
     def _not_back(self, layout: Layout, healthy: Sequence[int], limit_s: float) -> str:
         """Name a node of a stack that has not recovered. A dependency is no fault of the application."""
@@ -245,7 +268,8 @@ class AdapterRun(Loading):
         once = [key for key in self._write_once_keys(self.workload) if key in self.played.keys]
         busy = [key for key in self._keys if key not in once]
         reading = trio.CancelScope()
-        places, limit_s = self._final_places(), HEAL_TIMEOUT_S + len(self._keys) * _READ_S
+        places = self._final_places()
+        limit_s = heal_limit_s(self._system) + len(self._keys) * _READ_S
         first = concurrency_of(self._context.options) - len(places)
         clients = [self._client(first + number, place) for number, place in enumerate(places)]
         has_secondaries = len(self._served) < len(places) and not layout_of(self._system)

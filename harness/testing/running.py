@@ -216,7 +216,7 @@ class RunningSystem(ManualFaults):
         tested.played.keeps_latencies = True
         self._processes = self._processes[concurrency_of(options) :]
         running = set(filter(self.cluster.is_up, self.nodes)) - set(self._paused)
-        if problem := await tested.fit(workload, keys=keys, node=min(running, default=1)):
+        if problem := await tested.fit(workload, keys=keys, nodes=sorted(running) or [1]):
             advice = "; begin the load before the fault" * self._has_active_fault()
             raise NotJudged(f"cannot run the workload: {problem}{advice}")
         self._observed.client = observed.client

@@ -126,12 +126,20 @@ class OnlyTheSecondServes(bad.System):
         raise LookupError("not the primary")
 
 
+class OnlyTheSecondConnects(OnlyTheSecondServes):
+    def client(self, node):
+        if node.number == 1:
+            raise RuntimeError("the server is in hot standby mode")
+        return super().client(node)
+
+
 @pytest.mark.parametrize(
     ("system", "rule"),
     [
         (FindsThePrimary, "a missing answer is not definite"),
         (AdvertisesItself, "the system starts"),
         (OnlyTheSecondServes, "methods return what the model says"),
+        (OnlyTheSecondConnects, "methods return what the model says"),
     ],
 )
 async def test_a_correct_adapter_for_a_real_system_is_not_failed(tmp_path, system, rule):
