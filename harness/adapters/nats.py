@@ -135,7 +135,7 @@ class System(adapters.System):
 
     definite = (Unreachable, Declined)
     interruptible = True
-    # An election timeout lasts 4 to 9 s, and after partitions several elections may fail in a row.
+    # An election timeout lasts 4 to 9 s, and after partitions NATS 2.9 can need several elections.
     start_timeout_s = 120.0
     is_direct: ClassVar[bool] = True
     recommended: ClassVar[Mapping[str, object]] = {

@@ -357,9 +357,9 @@ class SystemCluster(Supervisor):
                 return answer
         return False
 
-    async def wait_leader(self) -> int:
+    async def wait_leader(self, poll_s: float = LOOK_AGAIN_S) -> int:
         """Wait for a node that appears to lead. If several do, return the most recent leader."""
-        polling = Polling(LOOK_AGAIN_S)
+        polling = Polling(poll_s)
         while True:
             found = await self.leaders()
             # A paused leader keeps its place, because it is not a new leader when it resumes.

@@ -19,6 +19,10 @@ from gong.harness.faults.events import LEADER, LOG, SENT, Event
 _POLL_S: Final = 0.01
 _IDLE_POLL_S: Final = 0.25
 """A new leader announces itself, so gong seldom needs to ask while it sees no traffic."""
+_PROMPT_POLLS_MAX: Final = 30
+_BUSY_POLL_S: Final = 0.05
+"""An election takes few messages. After that many polls the traffic is something else, perhaps
+caused by the polls themselves, so gong pauses between them."""
 _LOG_SILENCE_S: Final = 1.0
 _MESSAGE_S: Final = 0.03
 """The time that stands for one message on a network whose traffic gong does not see."""
@@ -80,7 +84,7 @@ class RoleChanges:
 
     async def _wait_leader(self, ignored: Collection[int]) -> Event:
         cluster, has_traffic = self._cluster, trio.Event()
-        known = await cluster.leaders()
+        known, polls = await cluster.leaders(), 0
 
         def tap(source: int, *_: object) -> None:
             if source not in ignored and source not in known:
@@ -88,6 +92,9 @@ class RoleChanges:
 
         with self._tapping(tap):
             while True:
+                polls += 1
+                if polls > _PROMPT_POLLS_MAX and self._taps is not None:
+                    await trio.sleep(_BUSY_POLL_S)
                 with trio.move_on_after(_POLL_S if self._taps is None else _IDLE_POLL_S):
                     await has_traffic.wait()
                 has_traffic, leaders = trio.Event(), await cluster.leaders()

@@ -29,9 +29,9 @@ async def recording_leaders(cluster: SystemCluster, context: RunContext) -> Asyn
 
 
 async def _watch(cluster: SystemCluster, context: RunContext) -> None:
-    before = None
+    before, is_varied = None, context.options.vary
     while True:
-        leader = await cluster.wait_leader()
+        leader = await cluster.wait_leader(_VARIED_POLL_S if is_varied else LOOK_AGAIN_S)
         if leader != before:
             if before is not None:
                 context.observed.leader_changes += 1
@@ -39,4 +39,4 @@ async def _watch(cluster: SystemCluster, context: RunContext) -> None:
             named = cluster.named(leader)
             context.progress.leader = str(named["node"])
             context.recorder.annotate("nemesis", "leader", dict(named))
-        await trio.sleep(_VARIED_POLL_S if context.options.vary else 2 * LOOK_AGAIN_S)
+        await trio.sleep(_VARIED_POLL_S if is_varied else 2 * LOOK_AGAIN_S)

@@ -2,12 +2,14 @@
 
 from functools import partial
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 import trio
 
 from gong.harness.cluster.network.traffic import Traffic
 from gong.harness.faults.late_messages import LateMessages
+from gong.harness.faults.role_changes import RoleChanges
 from gong.harness.workloads import Gate, Request, play
 from gong.harness.workloads.steering import steered
 from gong.history import Fail, Ok
@@ -141,3 +143,20 @@ async def test_kept_messages_wait_for_their_receivers_return_or_for_elections(au
             counts.append(len(arrivals))
     assert counts[:2] == [0, 0]
     assert 0 < counts[2] < counts[3] == counts[4] < 50 < counts[5]
+
+
+async def test_polls_that_cause_traffic_do_not_keep_each_other_going(autojump_clock):
+    network, polls = SimpleNamespace(taps=[]), []
+
+    async def leaders():
+        polls.append(trio.current_time())
+        await trio.sleep(0.002)
+        for tap in network.taps:
+            tap(1, 2, "")
+        return []
+
+    cluster = SimpleNamespace(network=network, has_leaders=True, leaders=leaders)
+    with trio.move_on_after(2):
+        await RoleChanges(cluster).wait((), only_leaders=True)
+    assert polls[-1] > 1.9
+    assert len(polls) < 100
