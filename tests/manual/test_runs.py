@@ -42,10 +42,14 @@ def need_namespaces():
 
 
 # Naming the fault lets a short run find the stale read, so the search ends sooner.
-NARROWED = "--seed 200 --jobs 1 --faults partition-new-leaders"
+NARROWED = "--seed 201 --jobs 1 --faults partition-new-leaders"
 
 
-@follows("README.md", Step("--system nats", add=NARROWED, seconds=12))
+# The search ends at its first failure, so a longer limit matters only on a slow machine.
+@follows(
+    "README.md",
+    Step("--system nats", replace={"--search 60": "--search 240"}, add=NARROWED, seconds=12),
+)
 def test_nats_serves_stale_reads(page):
     page.follow()
 

@@ -145,18 +145,23 @@ async def test_kept_messages_wait_for_their_receivers_return_or_for_elections(au
     assert 0 < counts[2] < counts[3] == counts[4] < 50 < counts[5]
 
 
-async def test_polls_that_cause_traffic_do_not_keep_each_other_going(autojump_clock):
+async def test_steady_traffic_does_not_cause_a_poll_for_each_message(autojump_clock, nursery):
     network, polls = SimpleNamespace(taps=[]), []
 
     async def leaders():
         polls.append(trio.current_time())
-        await trio.sleep(0.002)
-        for tap in network.taps:
-            tap(1, 2, "")
         return []
 
+    async def talk():
+        while True:
+            await trio.sleep(0.005)
+            for tap in network.taps:
+                tap(1, 2, "")
+
+    nursery.start_soon(talk)
     cluster = SimpleNamespace(network=network, has_leaders=True, leaders=leaders)
     with trio.move_on_after(2):
         await RoleChanges(cluster).wait((), only_leaders=True)
+    assert polls[1] == pytest.approx(0.005)
     assert polls[-1] > 1.9
     assert len(polls) < 100
