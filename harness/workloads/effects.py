@@ -122,8 +122,8 @@ class Effects:
             if each.f == self.effects and each.outcome is Outcome.OK and each.call > last_sent.call:
                 return each
         raise UserCodeError(
-            f"{self.__name__} needs a successful {self.effects} after the last {self.request}; add "
-            f'gong.Request("{self.effects}") to the final reads'
+            f"{self.__name__} needs a successful {self.effects} after the last {self.request}, "
+            "but the history has none"
         )
 
     def _rows(self, read: Operation) -> list[object]:
@@ -225,8 +225,8 @@ def exactly_once(
 
     Args:
         request: the client's method that sends a request.
-        effects: the client's method that returns the ID of a request for each effect. It is the
-            workload's final read, unless the workload names others.
+        effects: the client's method that returns the ID of a request for each effect. gong adds
+            it to the workload's final reads.
         id: returns the ID of a request, or None if it is unknown. By default, the ID is the
             request's value, or else its key.
     """

@@ -10,7 +10,16 @@ from typing import Any, Final, TypeAlias
 from gong.checker import Model
 from gong.harness.user_code import compared_strings
 from gong.harness.workloads.effects import Effects
-from gong.harness.workloads.load import Load, Request, Source, load_of, require_one_argument
+from gong.harness.workloads.load import (
+    Around,
+    Context,
+    Load,
+    Request,
+    Source,
+    Step,
+    load_of,
+    require_one_argument,
+)
 from gong.harness.workloads.order import all_ok
 from gong.history import History
 
@@ -37,8 +46,8 @@ class Workload:
         invariants: functions of the whole history. Each yields `(operation, message)` for a
             violation, or uses `assert`.
         final: the reads to perform on each node after healing, or a function that returns them for
-            the keys that were used. By default, they are those that `gong.exactly_once` and its
-            relatives need.
+            the keys that were used. The reads that `gong.exactly_once` and its relatives need
+            follow, unless they are among these.
         name: the name in results and run directories.
         operations: the operations that must each succeed at least once. By default, these are all
             that the load has sent.
@@ -80,14 +89,12 @@ class Workload:
             raise TypeError("a workload needs model= or invariants=, or nothing would be checked")
         if not _NAME.fullmatch(name):
             raise ValueError(f"the name {name!r} must consist of letters, digits and _ . -")
-        if final == ():
-            reads = (each.effects for each in invariants if isinstance(each, Effects))
-            final = tuple(map(Request, dict.fromkeys(reads)))
+        required = dict.fromkeys(each.effects for each in invariants if isinstance(each, Effects))
         vars(self).update(
             load=load_of(load),
             model=_model(model),
             invariants=invariants,
-            final=_final(final),
+            final=_final(final, tuple(required)),
             name=name,
             operations=tuple(operations),
             settles=settles,
@@ -113,15 +120,20 @@ def _model(model: object) -> Model | str | None:
     return model
 
 
-def _final(final: Reads | Callable[[Iterable[Any]], Reads]) -> Callable[[Iterable[Any]], Load]:
+def _final(
+    final: Reads | Callable[[Iterable[Any]], Reads], required: tuple[str, ...]
+) -> Callable[[Iterable[Any]], Load]:
     if callable(final):
         require_one_argument(final, "final= must be requests, or a function of the keys")
-    return partial(_final_load, final if callable(final) else _load_of_reads(final))
+    return partial(_final_load, final if callable(final) else _load_of_reads(final), required)
 
 
-def _final_load(final: Load | Callable[[Iterable[Any]], Reads], keys: Iterable[Any]) -> Load:
+def _final_load(
+    final: Load | Callable[[Iterable[Any]], Reads], required: tuple[str, ...], keys: Iterable[Any]
+) -> Load:
     """This is not a closure, so that a run in virtual time can pass the workload to its child."""
-    return _load_of_reads(final(keys)) if callable(final) else final
+    load = _load_of_reads(final(keys)) if callable(final) else final
+    return _WithRequiredReads(load, required) if required else load
 
 
 def _load_of_reads(reads: object) -> Load:
@@ -131,3 +143,16 @@ def _load_of_reads(reads: object) -> Load:
     if not all(isinstance(each, Request) for each in requests):
         raise TypeError(f"the final reads must be requests or a load, not {reads!r}")
     return all_ok(*requests)
+
+
+@dataclass(frozen=True, slots=True)
+class _WithRequiredReads(Around):
+    """A user's final reads, followed by those that the invariants need and that it did not send."""
+
+    missing: tuple[str, ...]
+
+    def next(self, context: Context) -> Step:
+        return Around.next(self, context) or all_ok(*map(Request, self.missing)).next(context)
+
+    def pass_on(self, request: Request, after: Load) -> Step:
+        return request, _WithRequiredReads(after, tuple(f for f in self.missing if f != request.f))

@@ -1,5 +1,6 @@
 """The ready-made invariants, and the wait that comes before them."""
 
+from dataclasses import replace
 from itertools import product
 
 import pytest
@@ -10,6 +11,8 @@ from gong.harness.errors import UserCodeError
 from gong.harness.run.checks.invariants import check_invariants
 from gong.harness.run.observations import Quiet
 from gong.harness.run.quiet import Patience, patience_for, wait_quiet
+from gong.harness.workloads.order import until_ok
+from gong.harness.workloads.simulating import simulate
 from gong.history.history import history_of
 
 EXACTLY_ONCE = gong.exactly_once("order", "charges")
@@ -51,6 +54,24 @@ def test_requests_with_one_id_are_attempts_of_one_request():
     assert isinstance(check(attempts[:2], [7]), gong.Valid)
     explanation = check(attempts, [["7"], [7]]).counterexample.explanation
     assert explanation.startswith("Duplicate effect: order 7 took effect 2 times.")
+
+
+@pytest.mark.parametrize(
+    ("final", "reads"),
+    [
+        ([], ["charges"]),
+        (gong.Request("stock"), ["stock", "charges"]),
+        (lambda keys: [gong.Request("stock")], ["stock", "charges"]),
+        (until_ok(gong.Request("stock")), ["stock", "charges"]),
+        ([gong.Request("charges"), gong.Request("stock")], ["charges", "stock"]),
+    ],
+)
+def test_the_final_reads_always_list_the_effects_once(final, reads):
+    invariants = [EXACTLY_ONCE, gong.at_most_once("order", "charges")]
+    workload = gong.Workload(gong.Request("order", value=1), invariants=invariants, final=final)
+    for each in (workload, replace(workload, name="copy")):
+        simulated = simulate(each, operations=1, system=lambda _: [1])
+        assert [request.f for request in simulated.requests] == ["order", *reads]
 
 
 def test_a_lost_effect_says_how_long_gong_waited():
