@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncIterator, Collection, Iterator, Mapping
 from contextlib import asynccontextmanager
+from functools import partial
 from random import Random, SystemRandom
 from typing import Any, ClassVar, Final
 
@@ -37,14 +38,16 @@ _NOT_IN_MAELSTROM: Final = frozenset({Need.KILL, Need.DISK, Need.CLOCK, Ability.
 """Correct Maelstrom nodes need not survive faults with these needs."""
 
 
-def _hints(run: EndedRun) -> Iterator[Finding]:
+def _hints(value_bytes_max: int, run: EndedRun) -> Iterator[Finding]:
     """A failure may have its cause in the test: in data from before the run, or in long values."""
     # gong's disks begin empty, so unknown data on them is more likely to be damaged than old.
     has_disks = any(Need.DISK in each.needs for each in run.observed.fault_stats.traits.values())
     if run.is_violated and not has_disks:
         yield from findings(Level.WARNING, [leftover_hint(run.history.operations)], IF_FAILED)
     if run.options.write_once_keys and (run.is_violated or _has_failed(run)):
-        hints = long_value_hints(run.history, has_server_failed=_has_failed(run))
+        hints = long_value_hints(
+            run.history, has_server_failed=_has_failed(run), value_bytes_max=value_bytes_max
+        )
         yield from findings(Level.NOTE, hints, IF_FAILED)
 
 
@@ -62,7 +65,7 @@ class Adapted(SystemFactory):
         super().__init__(test)
         with as_input_error(UnknownSystem, UserCodeError, where="--system"):
             self.adapter = adapter or adapter_of(test.system)
-        self.checks = (_hints,)
+        self.checks = (partial(_hints, self.adapter.value_bytes_max),)
         self.layout, self.lease_s = layout_of(self.adapter), stated_settle_s(self.adapter)
         self.operation_timeout_s = self.adapter.operation_timeout_s
         self.cluster_sizes = self.adapter.cluster_sizes

@@ -34,6 +34,8 @@ class Quiet:
     """The time at the end of the wait during which the results of the reads did not change."""
     advanced_s: float = 0.0
     """How far gong has advanced the nodes' wall clocks, because work was still missing."""
+    settle_s: float | None = None
+    """The system's `settle_s`, if it states one."""
 
 
 @dataclass(slots=True)

@@ -41,6 +41,8 @@ class Patience:
     """The time after healing at which a further change makes the run undecided."""
     advances_s: tuple[float, ...] = ()
     """The offsets that the clocks get in turn, while the invariants remain broken."""
+    settle_s: float | None = None
+    """What the system states, so that the verdict can quote it."""
 
 
 _REAL: Final = Patience(holds_s=5.0, broken_s=60.0, drain_limit_s=180.0)
@@ -63,6 +65,7 @@ def patience_for(system: System, *, is_virtual: bool) -> Patience:
         broken_s=default.broken_s if settle_s is None else settle_s,
         drain_limit_s=limit_s or max(default.drain_limit_s, 3 * (settle_s or 0)),
         advances_s=_ADVANCES_S if is_virtual and settle_s is None and layout_of(system) else (),
+        settle_s=settle_s,
     )
 
 
@@ -99,7 +102,8 @@ async def wait_quiet(
     advances_s, advanced_s = iter(patience.advances_s), 0.0
 
     def ended(how: Literal["quiet", "changing", "cut short"]) -> Quiet:
-        return Quiet(how, asked_at - began, max(0.0, asked_at - changed_at), advanced_s)
+        unchanged_s = max(0.0, asked_at - changed_at)
+        return Quiet(how, asked_at - began, unchanged_s, advanced_s, patience.settle_s)
 
     while True:
         asked_at = trio.current_time()

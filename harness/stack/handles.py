@@ -140,6 +140,8 @@ class HttpHandle(Handle):
         if status in ok or (status // 100 == 2 and status not in (*refused, *unknown)):
             return response
         said = f"{what}: {status} {raw.reason}{_quoted(response)}"
+        if "location" in response.headers and status not in (*refused, *unknown):
+            said += "; if that acknowledges the request, pass ok="
         if status in refused or (status // 100 == 4 and status not in (*_UNCERTAIN, *unknown)):
             state.may_have_effect = had_effect
             raise refusal(said, response)
@@ -182,7 +184,7 @@ def _encoded(
 def _quoted(response: HttpResponse) -> str:
     """Return what the response adds to its status. An HTML page adds nothing that is short."""
     if "location" in response.headers:
-        return f" to {response.headers['location']}; if that acknowledges the request, pass ok="
+        return f" to {response.headers['location']}"
     if "html" in response.headers.get("content-type", ""):
         return ""
     text = " ".join(response.text.split())[:_QUOTED_MAX]

@@ -111,9 +111,14 @@ class Effects:
         else:
             known = self.id(operation)
         if isinstance(known, dict) or (known is None and operation.outcome is Outcome.OK):
+            problem = (
+                f'found {show(known)}; send gong.Request("{self.request}", value=context.serial), '
+                "or pass id=FUNCTION"
+                if self.id is None
+                else f"its id= function returned {show(known)}; expected a number or a string"
+            )
             raise UserCodeError(
-                f"{self.__name__} needs an ID for each {self.request}, but found {show(known)}; "
-                f'send gong.Request("{self.request}", value=context.serial), or pass id=FUNCTION'
+                f"{self.__name__} needs an ID for each {self.request}, but {problem}"
             )
         return known
 

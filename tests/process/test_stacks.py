@@ -82,6 +82,7 @@ def test_an_effect_is_lost_only_after_the_stated_time(run):
     finished = run(shop(env={"BUG": "lost"}, settle_s=20), ["kill:worker@log:working on 9$"])
     assert "Lost effect: order 9 was acknowledged" in str(finished)
     assert "nothing changed in the last 20 s" in str(finished)
+    assert "raise the system's `settle_s`, which is 20." in str(finished)
 
 
 def test_a_job_that_is_redelivered_after_an_hour_is_late_and_not_lost(run):

@@ -39,7 +39,9 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
         or too_slow_before(operations, first, rate=rate_min)
         or why_faults_proved_nothing(options, stats)
     )
-    gaps = [*run_warnings(run.coverage, run.history), *effect_warnings(options, stats)]
+    has_served_by = "served_by" in dir(run.observed.client)
+    gaps = run_warnings(run.coverage, run.history, has_served_by=has_served_by)
+    gaps += effect_warnings(options, stats)
     yield from findings(Level.WARNING, gaps, UNLESS_FAILED)
     level = Level.INCONCLUSIVE if run.requires_stress else Level.WARNING
     if run.observed.problem is None:  # a run that was cut short had no chance
@@ -157,7 +159,9 @@ def fault_warnings(history: History) -> Iterator[str]:
             )
 
 
-def run_warnings(covered: Sequence[Coverage], history: History) -> list[str]:
+def run_warnings(
+    covered: Sequence[Coverage], history: History, *, has_served_by: bool = False
+) -> list[str]:
     """Return a warning for each kind of fault that left something untested in a run."""
     names = {operation.f.lower() for operation in history.operations}
     size = history.header.get("nodes", history.header.get("replicas"))
@@ -175,10 +179,15 @@ def run_warnings(covered: Sequence[Coverage], history: History) -> list[str]:
         if kind in unread:
             gaps.append("the server never read its wall clock while it lasted")
         if kind in unstopped:
+            mistake = (
+                "the client's `served_by` names the wrong node"
+                if has_served_by
+                else "the client uses other nodes and should set `served_by` (in a "
+                "`ProgramClient`, `chooses_node`)"
+            )
             gaps.append(
                 "its target kept answering throughout, so either the server was not stopped, or "
-                "the client uses other nodes and should set `served_by` (in a `ProgramClient`, "
-                "`chooses_node`)"
+                + mistake
             )
         if gaps:
             warnings.append(f"{gap_prefix(kind)}{times(len(faults))}: {'; '.join(gaps)}")

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from math import inf
 from typing import Final, NamedTuple
 
+from gong.harness.cluster.interface import System
 from gong.harness.report.coverage import faults_of
 from gong.harness.workloads.per_client import READS
 from gong.history import History, Operation, Outcome
@@ -16,7 +17,6 @@ _SHORT_BYTES_MAX: Final = 100
 """A server that fails for an unknown reason is not suspected of a limit below this length."""
 _UNPADDED_BYTES_MAX: Final = 16
 """Values without padding differ in length too, but no server is suspected of refusing them."""
-_ADVICE: Final = "If the system limits the length of a value, set the adapter's `value_bytes_max`."
 
 
 class _Readback(NamedTuple):
@@ -43,7 +43,9 @@ def first_loss(history: History) -> list[str]:
     ]
 
 
-def long_value_hints(history: History, *, has_server_failed: bool) -> list[str]:
+def long_value_hints(
+    history: History, *, has_server_failed: bool, value_bytes_max: int = System.value_bytes_max
+) -> list[str]:
     """Return a note if the length of the values may explain why a run failed."""
     readbacks = list(_readbacks(history))
     hint = _cut_off_value(readbacks) or _lost_long_values(readbacks)
@@ -51,7 +53,12 @@ def long_value_hints(history: History, *, has_server_failed: bool) -> list[str]:
         longest = max(map(_length, history.operations), default=0)
         if longest > _SHORT_BYTES_MAX:
             hint = f"The run wrote values of up to {longest:,} bytes."
-    return [] if hint is None else [f"{hint} {_ADVICE}"]
+    advice = (
+        "set the adapter's `value_bytes_max`"
+        if value_bytes_max == System.value_bytes_max
+        else f"lower the adapter's `value_bytes_max`, which is {value_bytes_max:,}"
+    )
+    return [] if hint is None else [f"{hint} If the system limits the length of a value, {advice}."]
 
 
 def _cut_off_value(readbacks: Sequence[_Readback]) -> str | None:

@@ -106,10 +106,12 @@ def _waited(quiet: Quiet | None) -> str:
     )
     if quiet.advanced_s:
         waited += f" It also {_advanced(quiet)}, so that timeouts on the wall clock expired."
-    return (
-        f"{waited} If work can resume later, for example after a visibility timeout, set the "
-        "system's `settle_s` to the number of seconds that gong must wait."
+    advice = (
+        "set the system's `settle_s` to the number of seconds that gong must wait"
+        if quiet.settle_s is None
+        else f"raise the system's `settle_s`, which is {quiet.settle_s:g}"
     )
+    return f"{waited} If work can resume later, for example after a visibility timeout, {advice}."
 
 
 def _advanced(quiet: Quiet) -> str:

@@ -127,6 +127,7 @@ def test_a_killed_node_that_never_stops_answering_gets_a_warning(tmp_path, down_
         recorder.annotate("nemesis", "restart", {"node": "n1", "ends": 1})
     history = load(tmp_path / "history.jsonl")
     assert ("kept answering" in str(run_warnings(coverage(history), history))) == (not down_for)
+    assert "should set" not in str(run_warnings(coverage(history), history, has_served_by=True))
 
 
 async def test_a_partition_drops_every_address_that_only_the_source_host_has(monkeypatch):

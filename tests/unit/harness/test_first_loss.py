@@ -9,7 +9,7 @@ from gong.history import Recorder, load
 
 @pytest.fixture
 def hints(tmp_path):
-    def hints(sizes, recover, *, has_server_failed=False):
+    def hints(sizes, recover, *, has_server_failed=False, **stated):
         """Write a value of each size, and then read the values that `recover` makes of them."""
         values = [value_of(number, size) for number, size in enumerate(sizes)]
         with Recorder(tmp_path / "history.jsonl") as recorder:
@@ -18,7 +18,7 @@ def hints(tmp_path):
             for number, value in enumerate(recover(values)):
                 recorder.ok(recorder.invoke(0, "get", key=f"k{number}"), value)
         history = load(tmp_path / "history.jsonl")
-        return " ".join(long_value_hints(history, has_server_failed=has_server_failed))
+        return " ".join(long_value_hints(history, has_server_failed=has_server_failed, **stated))
 
     return hints
 
@@ -28,6 +28,11 @@ def test_a_cut_off_copy_is_named(hints, padding):
     hint = hints([0, 1000], lambda values: [values[0], values[1][:200] + padding])
     assert "k1 returned a cut-off copy of its value: the first 200 of the 1,000 bytes" in hint
     assert "value_bytes_max" in hint
+
+
+def test_a_stated_limit_is_quoted(hints):
+    hint = hints([1000], lambda values: [values[0][:200]], value_bytes_max=1000)
+    assert hint.endswith("lower the adapter's `value_bytes_max`, which is 1,000.")
 
 
 def test_the_loss_of_only_long_values_is_named(hints):

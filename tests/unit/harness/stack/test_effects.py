@@ -79,8 +79,13 @@ def test_a_lost_effect_says_how_long_gong_waited():
     explanation = verdict.counterexample.explanation
     headline = "Lost effect: order 2 was acknowledged, but had no effect 70 s after healing."
     assert explanation.startswith(headline)
-    assert "`settle_s`" in explanation
+    assert "set the system's `settle_s` to" in explanation
     assert "waited 70 s after healing, and nothing changed in the last 60 s" in explanation
+
+
+def test_a_stated_settle_s_is_quoted():
+    verdict = check([(1, "ok"), (2, "ok")], [1], quiet=Quiet("quiet", 7, 5, settle_s=5))
+    assert verdict.counterexample.explanation.endswith("raise the system's `settle_s`, which is 5.")
 
 
 def test_only_a_duplicate_counts_while_the_backlog_is_draining():
@@ -103,6 +108,7 @@ def test_a_duplicate_after_the_clocks_were_advanced_is_undecided():
         ([(1, "ok")], 5, EXACTLY_ONCE, "charges returned 5, but exactly_once needs a list"),
         ([(1, "ok")], [[1, "x"]], EXACTLY_ONCE, "but none is that of any order"),
         ([({"id": 1}, "ok")], [1], EXACTLY_ONCE, "needs an ID for each order"),
+        ([(1, "ok")], [1], gong.exactly_once("order", "charges", id=lambda _: None), "returned"),
         ([(1, "ok")], [1], gong.exactly_once("oder", "charges"), "'oder', which no client sent"),
         ([(1, "ok")], [], gong.at_most_once("order", "charges"), "listed no effect at all"),
     ],
@@ -150,4 +156,5 @@ def test_a_stated_settle_s_replaces_both_defaults_even_if_it_is_the_default_of_a
     api = gong.Service("serve")
     default = Patience(45, 900, 1800, (3600, 43200))
     assert patience_for(gong.Stack(api=api), is_virtual=True) == default
-    assert patience_for(gong.Stack(api=api, settle_s=10), is_virtual=True) == Patience(10, 10, 1800)
+    stated = Patience(10, 10, 1800, settle_s=10)
+    assert patience_for(gong.Stack(api=api, settle_s=10), is_virtual=True) == stated

@@ -19,6 +19,8 @@ class Statuses(BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         if status := int(self.path[1:]):
             self.send_response(status)
+            if status == 302:
+                self.send_header("Location", "/login")
             self.end_headers()
             self.wfile.write(body)
 
@@ -98,6 +100,13 @@ async def test_an_earlier_operation_does_not_blur_a_refusal(port):
         "Fail",
         "Refused: POST /400: 400 Bad Request: no stock",
     )
+
+
+@pytest.mark.parametrize("options", [{}, {"refused": [302]}, {"unknown": [302]}])
+async def test_only_a_redirect_that_is_not_classified_gets_advice(port, options):
+    response = await perform(port, [("POST", 302, options)])
+    assert "302 Found to /login" in response.error
+    assert ("pass ok=" in response.error) == (not options)
 
 
 async def test_a_closed_port_refuses():
