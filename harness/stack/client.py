@@ -1,7 +1,7 @@
 """The base class of the client with which a test calls a stack."""
 
 from collections.abc import Mapping
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Literal
 
 from gong.harness.adapters import Node
 from gong.harness.cluster.session import TracksOperations
@@ -13,11 +13,13 @@ class StackClient(TracksOperations):
 
     A service has `get`, `post`, `put`, `patch`, `delete` and `request`. A SQL database has `query`,
     and Redis has `command`. Every role has `url` and `address`. The attributes exist already when a
-    subclass's `__init__` is called, without arguments.
+    subclass's `__init__` is called, without arguments. Operations and `close` may be `async def`.
     """
 
     definite: ClassVar[tuple[type[BaseException], ...]] = ()
     """The exceptions of your own client library that prove that an operation had no effect."""
+    async_library: ClassVar[Literal["asyncio", "trio"] | None] = None
+    """The library on which async methods run. By default, the imports of the module decide."""
 
     _handles: Mapping[str, Handle] = {}
     _state: OperationState

@@ -103,7 +103,7 @@ class Stack(WithRoles, Configurable):
         vars(self).update({name: each for name, each in durations.items() if each is not None})
         vars(self).update(
             nodes=len(self.layout.names),
-            async_library=library_of(client),
+            async_library=client.async_library or library_of(client),
             log_patterns=_patterns(log_patterns),
         )
 
@@ -139,6 +139,9 @@ class Stack(WithRoles, Configurable):
         client: object = self._client
         if not (isinstance(client, type) and issubclass(client, StackClient)):
             raise InputError(f"client is {self._client!r}; expected a subclass of gong.StackClient")
+        library: object = client.async_library
+        if library not in ("asyncio", "trio", None):
+            raise InputError(f'async_library is {library!r}; expected "asyncio" or "trio"')
         for role, part in self._parts.items():
             if role in self.layout.listening and hasattr(self._client, role):
                 raise InputError(f"{role} is both a role and a member of {self._client.__name__}")
