@@ -186,9 +186,7 @@ def _figures(result: RunResult) -> Iterator[tuple[str, str]]:
     healing = f"healing and final reads {result.healing_s:.1f} s"
     yield "phases", f"load {result.seconds:.1f} s, {healing}, checking {result.checking_s:.1f} s"
     if virtual := result.virtual_time:
-        replay = {None: "", "identical": "; the replay is identical"}.get(
-            virtual.replay, "; the replay diverged"
-        )
+        replay = f"; {virtual.comparison}" if virtual.comparison else ""
         yield "virtual time", f"{virtual.seconds:.1f} s, digest {virtual.digest}{replay}"
     if result.fail_fast and result.fail_fast.alarm:
         data = result.fail_fast.data

@@ -66,6 +66,16 @@ class VirtualTime(Struct, frozen=True, kw_only=True):
     """How a replay compares with the stored run."""
     difference: str | None = None
     """Where a replay first differed, and the likely cause."""
+    only_logs_differ: bool = False
+    """Whether a replay that diverged has the schedule, the traffic and the history of its run."""
+
+    @property
+    def comparison(self) -> str | None:
+        """How a replay compares with the stored run, as a clause."""
+        if self.replay == "identical":
+            return "the replay is identical"
+        how = "differs only in its logs" if self.only_logs_differ else "diverged"
+        return self.replay and f"the replay {how}"
 
 
 class Searched(Struct, frozen=True, kw_only=True):

@@ -160,6 +160,8 @@ def main() -> None:
     except InputError as why:
         ending = Ending(Observed(problem=f"the run cannot start in virtual time: {why}"))
     else:
+        # Servers would see the cache of a module that a client imports appear, but not in a replay.
+        sys.dont_write_bytecode = True
         ending = Ending(
             _without_live_objects(trio.run(_run, run, folder)), run.system.state_for_checks()
         )

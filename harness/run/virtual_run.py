@@ -33,7 +33,9 @@ from gong.harness.virtual.fingerprint import (
     Fingerprint,
     changed,
     fingerprint_of,
+    how_logs_differ,
     likely_causes,
+    only_logs_differ,
     where_runs_differ,
 )
 
@@ -225,9 +227,14 @@ def _describe(
     causes = [] if run.is_repetition else [_changed_options(changed(before, asdict(options)))]
     causes += likely_causes(earlier, own)
     outputs = changed(earlier.outputs, own.outputs)
-    where = where_runs_differ(run.replayed, directory.path, report, outputs)
+    if is_in_logs := only_logs_differ(earlier, own, report):
+        where = how_logs_differ(run.replayed, directory.path, outputs)
+    else:
+        where = where_runs_differ(run.replayed, directory.path, report, outputs)
     difference = f"{where}. The likely cause: {'; '.join(causes) or _UNKNOWN_CAUSE}"
-    return msgspec.structs.replace(described, replay="diverged", difference=difference)
+    return msgspec.structs.replace(
+        described, replay="diverged", difference=difference, only_logs_differ=is_in_logs
+    )
 
 
 def _changed_options(names: list[str]) -> str:

@@ -2,8 +2,10 @@
 
 import os
 import platform
-from collections.abc import Iterable, Iterator, Mapping
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from importlib.metadata import version
 from itertools import zip_longest
 from pathlib import Path
@@ -12,11 +14,14 @@ from typing import Final
 import msgspec
 from xxhash import xxh3_64, xxh3_64_hexdigest
 
+from gong.harness.virtual.python_directories import Listings, changes, listings_of
 from gong.harness.virtual.supervisor import MOUNT_POINT, Report, environment
 
 _OUTPUTS: Final = ("history.jsonl", "messages.jsonl", "logs/*.log")
 _NAMES_MAX: Final = 5
 _BLOCK_BYTES: Final = 1 << 20
+_NOT_INPUTS: Final = ("/proc/", "/sys/", str(MOUNT_POINT))
+_ADDRESS: Final = re.compile(rb"\b0x[0-9a-f]{7,12}\b")
 
 
 class Fingerprint(msgspec.Struct, frozen=True, kw_only=True):
@@ -32,6 +37,8 @@ class Fingerprint(msgspec.Struct, frozen=True, kw_only=True):
     machine: dict[str, str]
     was_cut_short: bool = False
     """Whether a signal or the supervisor ended the run, at a moment that depends on real time."""
+    directories: Listings = {}
+    """The directories with Python files in which programs ran, or from which they were started."""
 
 
 def fingerprint_of(
@@ -40,15 +47,19 @@ def fingerprint_of(
     """Describe a finished run. `sources` are further files on which it depends."""
     found = (path for pattern in _OUTPUTS for path in sorted(directory.glob(pattern)))
     outputs = {str(path.relative_to(directory)): _hash(path) for path in found}
+    named = (Path(name).absolute() for name in {*report.programs, *sources})
+    paths = sorted(path for path in named if not str(path).startswith(_NOT_INPUTS))
     files = {}
-    for path in sorted(Path(name).absolute() for name in {*report.programs, *sources}):
+    for path in paths:
         with suppress(OSError):  # most arguments are not files
-            if path.is_file() and not str(path).startswith(("/proc/", "/sys/", str(MOUNT_POINT))):
+            if path.is_file():
                 files[str(path)] = _hash(path)
     return Fingerprint(
-        digest=xxh3_64_hexdigest(msgspec.json.encode([report.digest, outputs])),
+        digest=_digest(report, outputs),
         outputs=outputs,
         files=files,
+        # The supervisor puts the working directory before each relative word of a command.
+        directories=listings_of(path.parent for path in paths),
         was_cut_short=was_interrupted or report.problem is not None,
         variables={
             name: xxh3_64_hexdigest(os.fsencode(text))[:3] for name, text in environment().items()
@@ -63,6 +74,29 @@ def fingerprint_of(
     )
 
 
+def only_logs_differ(earlier: Fingerprint, later: Fingerprint, report: Report) -> bool:
+    """Return whether two different runs have the same schedule, traffic and history.
+
+    `report` is that of the later run.
+    """
+    names = changed(earlier.outputs, later.outputs)
+    has_same_schedule = _digest(report, earlier.outputs) == earlier.digest
+    return has_same_schedule and all(name.startswith("logs/") for name in names)
+
+
+def how_logs_differ(earlier: Path, later: Path, names: Sequence[str]) -> str:
+    """Describe two runs of which only these logs differ. Other differences go before addresses."""
+    same = "the schedule, the traffic and the history are identical"
+    try:
+        if place := _first_difference(earlier, later, names, partial(_ADDRESS.sub, b"0x")):
+            return f"{same}, but {place} in more than a memory address"
+        if place := _first_difference(earlier, later, names):
+            return f"{same}, and the logs differ only in memory addresses; {place}"
+    except OSError as error:
+        return f"{same}, but gong cannot compare {error.filename}: {error.strerror}"
+    return f"{same}, but {_listed(names)} differed"
+
+
 def where_runs_differ(earlier: Path, later: Path, report: Report, names: Iterable[str]) -> str:
     """Say where a run first differed. `names` are the outputs whose hashes differ."""
     places = []
@@ -72,16 +106,22 @@ def where_runs_differ(earlier: Path, later: Path, report: Report, names: Iterabl
             f"step {found.step:,}, where {found.process} calls {found.call}"
         )
     for name in names:
-        with (
-            suppress(OSError),
-            (earlier / name).open("rb") as old,
-            (later / name).open("rb") as new,
-        ):
-            lines = enumerate(zip_longest(old, new), start=1)
-            if number := next((number for number, (a, b) in lines if a != b), None):
-                places.append(f"{name} first differs at line {number:,}")
+        with suppress(OSError):  # only one of the runs may have this log
+            if place := _first_difference(earlier, later, [name]):
+                places.append(place)
                 break
     return "; ".join(places) or "one of the runs ended earlier than the other"
+
+
+def _first_difference(
+    earlier: Path, later: Path, names: Iterable[str], masked: Callable[[bytes], bytes] = bytes
+) -> str | None:
+    for name in names:
+        with (earlier / name).open("rb") as old, (later / name).open("rb") as new:
+            lines = enumerate(zip_longest(map(masked, old), map(masked, new)), start=1)
+            if number := next((number for number, (a, b) in lines if a != b), None):
+                return f"{name} first differs at line {number:,}"
+    return None
 
 
 def likely_causes(earlier: Fingerprint, later: Fingerprint) -> Iterator[str]:
@@ -90,8 +130,13 @@ def likely_causes(earlier: Fingerprint, later: Fingerprint) -> Iterator[str]:
         yield "one of the runs was interrupted"
     # A run that has taken another course may start other programs, which is not a cause.
     shared = earlier.files.keys() & later.files.keys()
-    if files := [name for name in changed(earlier.files, later.files) if name in shared]:
-        yield f"{_listed(files)} changed"
+    files = {name: "changed" for name in changed(earlier.files, later.files) if name in shared}
+    files |= changes(earlier.directories, later.directories)
+    for how in ("changed", "appeared", "disappeared"):
+        if names := [name for name in files if files[name] == how]:
+            yield f"{_listed(names)} {how}"
+    if set(files.values()) - {"changed"}:
+        yield "Python lists the directories from which it imports, so any entry can move its objects"
     if variables := changed(earlier.variables, later.variables):
         yield f"the environment differs in {_listed(variables)}"
     for name in changed(earlier.machine, later.machine):
@@ -103,7 +148,11 @@ def changed(earlier: Mapping[str, object], later: Mapping[str, object]) -> list[
     return [name for name in {**earlier, **later} if earlier.get(name) != later.get(name)]
 
 
-def _listed(names: list[str]) -> str:
+def _digest(report: Report, outputs: Mapping[str, str]) -> str:
+    return xxh3_64_hexdigest(msgspec.json.encode([report.digest, outputs]))
+
+
+def _listed(names: Sequence[str]) -> str:
     more = len(names) - _NAMES_MAX
     return ", ".join(names[:_NAMES_MAX]) + f" and {more} more" * (more > 0)
 

@@ -121,6 +121,41 @@ def test_the_first_run_of_a_new_module_is_like_the_second(maelstrom, tmp_path):
     assert not (tmp_path / "__pycache__").exists()
 
 
+def test_a_replay_names_the_new_file_that_has_moved_a_nodes_objects(maelstrom, command, tmp_path):
+    # The file's name takes the place of a string of its length.
+    strings = "[f'{n:09}' for n in range(2000)]"
+    addresses = f"import json, sys; print([hex(id(s)) for s in {strings}], file=sys.stderr)"
+    (tmp_path / "node.py").write_text(addresses + NODE)
+    first = maelstrom("--seed=1")
+    (tmp_path / "notes.txt").touch()
+    again = command("run", f"--replay={first['run']}")
+    assert (again["replay"], again["virtual_time"]["only_logs_differ"]) == ("diverged", True)
+    (warning,) = (each for each in again["warnings"] if "the replay" in each)
+    assert warning.startswith("the replay differs only in its logs: ")
+    assert "only in memory addresses" in warning
+    assert f"The likely cause: {tmp_path}/notes.txt appeared" in warning
+
+
+LATE_IMPORT = """
+import gong
+from tests.support import small_store
+
+class System(small_store.System):
+    def client(self, node):
+        import late
+        return super().client(node)
+
+test = gong.Test(System, faults=[], virtual_time=True, time_limit_s=1, rate=10, clients=1)
+"""
+
+
+def test_a_client_does_not_fill_the_cache_while_servers_run(command, tmp_path):
+    (tmp_path / "late.py").touch()
+    (test := tmp_path / "imports_late.py").write_text(LATE_IMPORT)
+    assert command("run", test, "--out", tmp_path / "runs")["operations"]
+    assert not list(tmp_path.glob("__pycache__/late.*"))
+
+
 @pytest.mark.parametrize("family", [socket.AF_UNIX, socket.AF_INET])
 def test_a_node_that_needs_a_program_outside_the_run_is_not_blamed(maelstrom, tmp_path, family):
     with socket.socket(family) as server:

@@ -10,7 +10,7 @@ def remark_on_virtual_time(run: EndedRun) -> Iterator[Finding]:
     if not run.options.virtual_time:
         return
     if (virtual := run.observed.virtual_time) and virtual.difference is not None:
-        yield Finding(Level.WARNING, f"the replay diverged: {virtual.difference}")
+        yield Finding(Level.WARNING, f"{virtual.comparison}: {virtual.difference}")
     yield Finding(
         Level.NOTE,
         "All times are virtual, so they say nothing about performance. Threads took turns only at "

@@ -1,0 +1,81 @@
+"""A replay that differs from its run says in what, and which files may be the cause."""
+
+import os
+
+import msgspec
+import pytest
+
+from gong.harness.virtual.fingerprint import (
+    Fingerprint,
+    fingerprint_of,
+    how_logs_differ,
+    likely_causes,
+    only_logs_differ,
+)
+from gong.harness.virtual.supervisor import Report
+
+
+def write(directory, files):
+    for name, text in files.items():
+        (directory / name).parent.mkdir(parents=True, exist_ok=True)
+        (directory / name).write_text(text)
+    return directory
+
+
+def fingerprint(directory, *programs, schedule="a"):
+    report = Report(
+        digest=schedule, status=0, steps=1, elapsed_ns=1, programs=[*map(str, programs)]
+    )
+    found = fingerprint_of(directory, report, (), was_interrupted=False)
+    return msgspec.json.decode(msgspec.json.encode(found), type=Fingerprint), report
+
+
+@pytest.mark.parametrize(
+    ("name", "cause"),
+    [
+        ("notes.txt", "notes.txt appeared"),
+        (os.fsdecode(b"\xff"), "\ufffd appeared"),
+        ("__pycache__/api.pyc", "__pycache__ appeared"),
+        ("shop/__pycache__/orders.pyc", "shop/__pycache__/orders.pyc appeared"),
+        ("api.py", "api.py changed"),
+        ("shop/__init__.py", "shop/__init__.py changed"),
+        ("README", None),
+        ("runs/second/run.json", None),
+    ],
+)
+def test_the_changes_that_python_can_see_in_a_working_directory_are_named(tmp_path, name, cause):
+    files = (
+        "api.py",
+        "README",
+        "shop/__init__.py",
+        "shop/__pycache__/a.pyc",
+        "runs/first/run.json",
+    )
+    write(tmp_path, dict.fromkeys(files, ""))
+    earlier, _ = fingerprint(tmp_path, tmp_path / "uvicorn")
+    later, _ = fingerprint(write(tmp_path, {name: "new"}), tmp_path / "uvicorn")
+    assert next(likely_causes(earlier, later), None) == (cause and f"{tmp_path}/{cause}")
+
+
+@pytest.mark.parametrize(
+    ("name", "schedule", "expected"),
+    [("logs/a.log", "a", True), ("logs/a.log", "b", False), ("history.jsonl", "a", False)],
+)
+def test_another_schedule_or_history_is_more_than_other_logs(tmp_path, name, schedule, expected):
+    earlier, _ = fingerprint(write(tmp_path, {"logs/a.log": "", "history.jsonl": ""}))
+    later = fingerprint(write(tmp_path, {name: "new"}), schedule=schedule)
+    assert only_logs_differ(earlier, *later) == expected
+
+
+@pytest.mark.parametrize(
+    ("other", "words"),
+    [
+        ({"b": "sum 0x10"}, "only in memory addresses; a first differs at line 1"),
+        ({"b": "sum 0x11"}, "b first differs at line 1 in more than a memory address"),
+        ({}, "No such file or directory"),
+    ],
+)
+def test_addresses_do_not_hide_another_difference_in_the_logs(tmp_path, other, words):
+    earlier = write(tmp_path / "1", {"a": "<A at 0x7ffff4bce050>", "b": "sum 0x10"})
+    later = write(tmp_path / "2", {"a": "<A at 0x7ffff27eeb90>", **other})
+    assert how_logs_differ(earlier, later, ["a", "b"]).endswith(words)
