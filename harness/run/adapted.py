@@ -38,7 +38,7 @@ _NOT_IN_MAELSTROM: Final = frozenset({Need.KILL, Need.DISK, Need.CLOCK, Ability.
 """Correct Maelstrom nodes need not survive faults with these needs."""
 
 
-def _hints(value_bytes_max: int, run: EndedRun) -> Iterator[Finding]:
+def _hints(run: EndedRun, value_bytes_max: int = System.value_bytes_max) -> Iterator[Finding]:
     """A failure may have its cause in the test: in data from before the run, or in long values."""
     # gong's disks begin empty, so unknown data on them is more likely to be damaged than old.
     has_disks = any(Need.DISK in each.needs for each in run.observed.fault_stats.traits.values())
@@ -65,7 +65,7 @@ class Adapted(SystemFactory):
         super().__init__(test)
         with as_input_error(UnknownSystem, UserCodeError, where="--system"):
             self.adapter = adapter or adapter_of(test.system)
-        self.checks = (partial(_hints, self.adapter.value_bytes_max),)
+        self.checks = (partial(_hints, value_bytes_max=self.adapter.value_bytes_max),)
         self.layout, self.lease_s = layout_of(self.adapter), stated_settle_s(self.adapter)
         self.operation_timeout_s = self.adapter.operation_timeout_s
         self.cluster_sizes = self.adapter.cluster_sizes

@@ -136,7 +136,7 @@ def likely_causes(earlier: Fingerprint, later: Fingerprint) -> Iterator[str]:
         if names := [name for name in files if files[name] == how]:
             yield f"{_listed(names)} {how}"
     if set(files.values()) - {"changed"}:
-        yield "Python lists the directories from which it imports, so any entry can move its objects"
+        yield "Python lists its import directories, so any file there can move objects in memory"
     if variables := changed(earlier.variables, later.variables):
         yield f"the environment differs in {_listed(variables)}"
     for name in changed(earlier.machine, later.machine):
