@@ -128,7 +128,8 @@ def _extent(search: Searched) -> str:
 def _in_all(search: Searched) -> str:
     """Say what it took to find the run that decided a search."""
     virtual = f" in {search.virtual_seconds:,.0f} virtual seconds" * bool(search.virtual_seconds)
-    return f"{count_of(search.operations, 'operation')} and {count_of(search.faults, 'fault')}{virtual}"
+    operations = count_of(search.operations, "operation")
+    return f"{operations} and {count_of(search.faults, 'fault')}{virtual}"
 
 
 def _totals(result: RunResult, search: Searched) -> Iterator[tuple[str, str]]:
