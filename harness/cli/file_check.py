@@ -96,7 +96,7 @@ def check_files(
             verdict = _with_extent(
                 verdict, history, specified, engine=engine, budget=budget, started=started
             )
-        verdict = _with_faults(verdict, history)
+        verdict = _with_faults(verdict, history, model)
         evidence_s = monotonic() - started - check_s
         warnings = _warnings(history, model, verdict)
     result = {
@@ -168,12 +168,12 @@ def _with_extent(
     return verdict
 
 
-def _with_faults(verdict: Verdict, history: History) -> Verdict:
-    if not history.annotations:
+def _with_faults(verdict: Verdict, history: History, model: Model) -> Verdict:
+    if not (history.annotations or isinstance(verdict, NotLinearizable)):
         return verdict
-    from gong.harness.report.fault_context import with_faults  # noqa: PLC0415 - only with faults
+    from gong.harness.report.fault_context import with_faults  # noqa: PLC0415 - only if needed
 
-    return with_faults(verdict, history)
+    return with_faults(verdict, history, model)
 
 
 def _warnings(history: History, model: Model, verdict: Verdict) -> list[str]:

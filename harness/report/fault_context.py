@@ -1,12 +1,13 @@
-"""Add to the explanation of a violation which faults were active at the time."""
+"""Add to the explanation of a violation what the faults of its history say about it."""
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from math import inf
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
-from gong.checker import Counterexample, Verdict
+from gong.checker import Counterexample, Model, Verdict
+from gong.checker.lost_writes import Recovery, with_lost_write
 from gong.harness.plurals import count_of
 from gong.harness.report.coverage import Fault, faults_of
 from gong.history import History, Operation
@@ -18,13 +19,31 @@ LISTED_MAX: Final = 6
 """The number of faults that an explanation lists."""
 
 
-def with_faults(verdict: V, history: History) -> V:
-    """Return the verdict, with `faults_in_words` appended to the explanation of a violation."""
-    found = getattr(verdict, "counterexample", None)
-    if found is None or not (lines := faults_in_words(found, history)):
+def with_faults(verdict: V, history: History, model: Model | None = None) -> V:
+    """Return the verdict, with `faults_in_words` appended to the explanation of a violation.
+
+    Given the `model`, this also distinguishes a lost write from a stale read, which depends on
+    when the faults ended.
+    """
+    found: Any = getattr(verdict, "counterexample", None)
+    if found is None:
         return verdict
+    if model is not None:
+        found = with_lost_write(found, history, model, _recovery(history))
+    lines = faults_in_words(found, history)
     explained = replace(found, explanation="\n".join((found.explanation, *lines)))
     return replace(verdict, counterexample=explained)
+
+
+def _recovery(history: History) -> Recovery:
+    faults = faults_of(history)
+    # Only in a run do the final reads follow "heal". A test may heal whenever it likes.
+    heals = [e.time for e in history.annotations if e.f == "heal" and e.time is not None]
+    return Recovery(
+        faults=[(fault.start, fault.end) for fault in faults],
+        crashes=[fault.start for fault in faults if fault.is_crash],
+        final_reads=max(heals, default=inf) if "nemesis" in history.header else inf,
+    )
 
 
 def faults_in_words(found: Counterexample, history: History) -> list[str]:

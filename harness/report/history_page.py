@@ -5,6 +5,7 @@ from typing import Any
 
 from gong.checker import Model, check, find_model
 from gong.harness.report import write_history_report
+from gong.harness.report.fault_context import with_faults
 from gong.harness.verdict_json import as_json
 from gong.history import History
 
@@ -28,7 +29,8 @@ def write_report(
     verdict: dict[str, Any] = {"verdict": "undecided", "reason": _NOT_JUDGED}
     if model is not None:
         consistency = model.guarantee(consistency)
-        verdict = as_json(check(history, model, consistency=consistency))
+        checked = check(history, model, consistency=consistency)
+        verdict = as_json(with_faults(checked, history, model))
     write_history_report(
         path,
         history,

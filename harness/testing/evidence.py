@@ -22,7 +22,7 @@ from gong.checker import (
     check,
 )
 from gong.checker.assertion import ConsistencyError, assert_consistent, failure_text
-from gong.harness.report.fault_context import faults_in_words, with_faults
+from gong.harness.report.fault_context import with_faults
 from gong.harness.report.remarks import remarks_of
 from gong.harness.testing.errors import NotJudged, RunFailed
 from gong.harness.testing.failures import Failures, report_of, shown
@@ -200,7 +200,7 @@ class Evidence:
             except (CheckerError, HistoryError) as why:
                 said = f"\ncannot be checked against model {model.name}: {why}"
         if isinstance(verdict, NotLinearizable | Invalid):
-            said = f"\n{failure_text(with_faults(verdict, history), consistency)}"
+            said = f"\n{failure_text(with_faults(verdict, history, model), consistency)}"
         path = self._path(number)
         self.failures.keep_history(
             path, history, verdict, model=model, consistency=consistency, logs=self.logs
@@ -229,10 +229,11 @@ class Evidence:
 
 
 def _name_faults(error: ConsistencyError) -> None:
-    """Add the faults that were active during a violation to its message."""
+    """Add to the message of a violation what the faults of its history say about it."""
     if isinstance(error.history, History) and isinstance(error.verdict, NotLinearizable | Invalid):
-        faults = faults_in_words(error.verdict.counterexample, error.history)
-        error.args = ("\n".join((str(error), *faults)),)
+        explained = with_faults(error.verdict, error.history, error.model).counterexample
+        before = error.verdict.counterexample.explanation
+        error.args = (str(error).replace(before, explained.explanation, 1),)
 
 
 def _all_in(error: BaseException | None) -> Iterator[BaseException]:

@@ -111,7 +111,7 @@ class Failures:
         except (ValueError, TypeError):  # JSON cannot represent every Python value
             path = path.with_suffix(".cbor")
             save(path, history)
-        said = _NOT_JUDGED if verdict is None else as_json(with_faults(verdict, history))
+        said = _NOT_JUDGED if verdict is None else as_json(with_faults(verdict, history, model))
         write_history_report(
             report_of(path),
             replace(history, source=shown(path)),

@@ -159,7 +159,10 @@ def test_each_system_has_a_history_and_each_written_value_is_new(suite: pytest.P
     done.assert_outcomes(passed=2, failed=1)
     folder = "gong-failures/test_it.py-test_the_second_is_judged_as_well"
     done.stdout.fnmatch_lines(
-        ['not linearizable: Stale read on key "x": null was read*', f"report: {folder}/report.html"]
+        [
+            'not linearizable: Lost write on key "x": the write of 1*',
+            f"report: {folder}/report.html",
+        ]
     )
 
 

@@ -5,6 +5,7 @@ from typing import Any, Final
 
 from gong.checker import Budget, CheckerError, Invalid, Model, Undecided, Verdict, check, find_model
 from gong.checker.input.suspect_answers import placeholders_as_values
+from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.checker.user_code import place_in_user_code
 from gong.checker.values import show
 from gong.checker.verdict import NotLinearizable
@@ -67,7 +68,7 @@ def check_run(
         if by_model is None:
             verdict, guarantee = _check_with_model(workload, options, history, observed)
         else:
-            verdict = with_faults(by_model, history)
+            verdict = with_faults(by_model, history, _model_used(workload, history))
             guarantee = history.header.get("consistency") or "linearizable"
         if isinstance(found, Undecided) and not isinstance(verdict, NotLinearizable | Invalid):
             verdict = found
@@ -86,6 +87,13 @@ def check_run(
                 "method returns it."
             )
     return verdict, guarantee
+
+
+def _model_used(workload: Workload | None, history: History) -> Model | None:
+    """Return the model with which a test's history was checked, as far as it is known."""
+    if (name := history.header.get("model")) in BUILT_IN_NAMES:
+        return find_model(name)
+    return model_of(workload) if workload else None
 
 
 def _check_with_model(
@@ -120,7 +128,8 @@ def guarantees_of(
 def _check_model(model: Model, history: History, guarantee: str) -> Verdict:
     budget = Budget(time_limit_s=JUDGE_TIME_LIMIT_S)
     try:
-        return with_faults(check(history, model, budget=budget, consistency=guarantee), history)
+        verdict = check(history, model, budget=budget, consistency=guarantee)
+        return with_faults(verdict, history, model)
     except (Exception, SystemExit) as why:
         cause = (isinstance(why, CheckerError) and why.__cause__) or why
         if not type(model).__module__.startswith("gong.") and place_in_user_code(cause):
