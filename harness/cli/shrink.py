@@ -165,7 +165,8 @@ def _injected(fault: Mapping[str, Any]) -> str:
     where = f" on {', '.join(fault['nodes'])}" if fault["nodes"] else ""
     length = "" if fault["seconds"] is None else f", for {fault['seconds']:.3f} s"
     moment = f": {fault['moment']}" if fault.get("moment") else ""
-    return visible(f"{fault['fault']}{where} at {fault['start_s']:.3f} s{length}{moment}")
+    name = fault.get("action") or fault["fault"]
+    return visible(f"{name}{where} at {fault['start_s']:.3f} s{length}{moment}")
 
 
 def _fault(fault: Mapping[str, Any]) -> str:

@@ -50,6 +50,7 @@ _READ: Final = (["r"], [":r"], ["rp"], [":rp"])
 _WRITE: Final = re.compile(rb'[\[,]\["(?!:?(?:rp?|range|and|mod|[<=>]=?)")')
 """The start of a micro-operation that is not a read or a predicate, in JSON without blanks."""
 _CLIENTS: Final = "clients"
+_CALLS: Final = "calls"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,6 +72,8 @@ class Fault:
     crash_points: tuple[str, ...] = ()
     event: str = ""
     """A description of the event that the fault waited for."""
+    action: str = ""
+    """What the fault did to a call between services, if its name does not say."""
 
     @property
     def declared(self) -> Declared:
@@ -83,8 +86,9 @@ class Fault:
         return "; then ".join(self.crash_points) or self.event
 
     def __str__(self) -> str:
-        is_named = not self.nodes or self.nodes == (self.name.partition(":")[2],)
-        text = self.name if is_named else f"{self.name} on {', '.join(self.nodes)}"
+        name = self.action or self.name
+        is_named = not self.nodes or self.nodes == (name.partition(":")[2],)
+        text = name if is_named else f"{name} on {', '.join(self.nodes)}"
         return f"{text} ({self.moment})" if self.moment else text
 
 
@@ -104,6 +108,8 @@ class Coverage:
     writes: int
     """The numbers of operations that started and succeeded while the fault lasted."""
     moment: str = ""
+    action: str = ""
+    """Both are those of `Fault`."""
 
 
 def faults_of(history: History) -> list[Fault]:
@@ -132,6 +138,7 @@ def faults_of(history: History) -> list[Fault]:
             is_crash=bands[0].kind in CRASHES,
             is_pause=bands[0].kind in PAUSES,
             event=visible(max(str(band.value.get("event", "")) for band in bands)),
+            action=_action(bands[0]),
             crash_points=tuple(
                 visible(str(point)) for band in bands if (point := band.value.get("crash_point"))
             ),
@@ -139,6 +146,12 @@ def faults_of(history: History) -> list[Fault]:
         for bands in injections.values()
     ]
     return sorted(found, key=lambda fault: fault.start)
+
+
+def _action(band: Band) -> str:
+    """Return the action that the fault `calls` chose, such as `kill-caller`."""
+    is_chosen = band.fault.partition(":")[0] == _CALLS and band.kind != band.fault
+    return name_text(band.kind) if is_chosen else ""
 
 
 def _nodes(bands: Sequence[Band], size: int) -> tuple[str, ...]:
@@ -190,6 +203,7 @@ def coverage(history: History, timings: Timings | None = None) -> list[Coverage]
                 reads=reads.between(fault.in_place, fault.end),
                 writes=writes.between(fault.in_place, fault.end),
                 moment=fault.moment,
+                action=fault.action,
             )
         )
     return found
@@ -325,11 +339,21 @@ def _timed(history: History) -> Sequence[Event]:
     return [replace(event, time=next(gaps)) for event in history.annotations]
 
 
+def columns_for(faults: Sequence[Coverage]) -> dict[str, bool]:
+    """Return `COVERAGE_COLUMNS`, without those about the leader if it was never known."""
+    knows_leader = any(each.hit_leader is not None for each in faults)
+    return {
+        heading: is_number
+        for heading, is_number in COVERAGE_COLUMNS.items()
+        if knows_leader or "leader" not in heading
+    }
+
+
 def coverage_row(fault: Mapping[str, Any]) -> tuple[str, ...]:
     """Format the JSON form of a `Coverage` as the cells below `COVERAGE_COLUMNS`."""
     answers = {True: "yes", False: "no", None: "-"}
     return (
-        fault["fault"],
+        fault.get("action") or fault["fault"],
         ", ".join(fault["nodes"]).replace(", replica ", ", ") or CLUSTER,
         f"{fault['start_s']:.1f} s",
         "to the end" if fault["seconds"] is None else f"{fault['seconds']:.1f} s",

@@ -25,6 +25,8 @@ WIDTH: Final = 1300
 CHARACTER: Final = 7.3
 """The approximate width of a character in the picture's font."""
 LABEL_MAX: Final = 70
+_FAULTS_MAX: Final = 3
+"""The number of active faults that the row of an operation lists."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -136,10 +138,16 @@ def table(
             call=moment(o.call_time),
             return_="open" if o.outcome is Outcome.UNKNOWN else moment(o.return_time),
             line="" if o.line is None else str(o.line),
-            faults=_cut("; ".join(map(str, active_during(o, faults)))),
+            faults=_faults(active_during(o, faults)),
         )
         for o in sorted(operations[:LISTED_MAX], key=lambda o: o.call)
     ]
+
+
+def _faults(active: Sequence[Fault]) -> str:
+    """List the first few faults, each in full, because its end says which call it hit."""
+    more = len(active) - _FAULTS_MAX
+    return "; ".join([*map(str, active[:_FAULTS_MAX]), *[f"and {more} more"] * (more > 0)])
 
 
 def _cut(words: str) -> str:

@@ -212,9 +212,13 @@ def _detail(event: Event) -> str:
     """Describe the annotation's value, without the target."""
     value = event.value
     if isinstance(value, Mapping):
-        hidden = (*TARGETS, *_BOOKKEEPING)
+        hidden, is_ours = (*TARGETS, *_BOOKKEEPING), "starts" in value
         value = {name: each for name, each in value.items() if name not in hidden}
-        return detail_text(value)
+        # gong describes the event or the call at which a fault struck in a whole sentence.
+        event_text = detail_text(value.pop("event", None)) if is_ours else ""
+        if event_text and (ids := value.pop("ids", None)):
+            value["the call mentioned"] = ids
+        return "; ".join(filter(None, (event_text, detail_text(value))))
     return "" if event.node is None and _target(event) is not None else detail_text(value)
 
 

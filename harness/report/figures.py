@@ -40,6 +40,11 @@ class Figure:
     note: str = ""
 
 
+UNNAMED: Final = "<unnamed>"
+"""The stored name of a model that a command line cannot refer to, or of a test's invariants."""
+OWN_MODEL: Final = "defined by the test"
+"""What a page shows in place of that name."""
+
 PROMISES: Final = {
     "linearizable": ("Linearizable", "at one moment between its call and its return"),
     "sequential": ("Sequentially consistent", "at one moment, in the order of its process"),
@@ -53,6 +58,7 @@ OBJECTS: Final = {
     "fifo-queue": "one first-in-first-out queue",
     "priority-queue": "one priority queue",
     "append-list": "one list per key",
+    UNNAMED: "one instance of the test's own model",
 }
 """The object that each model describes. Other models are described by their name."""
 
@@ -83,7 +89,7 @@ def _read_verdict(judged: Mapping[str, Any], model: str, word: str, moment: str)
         )
     if name == "valid" and not reason:
         sentence = f"The history has this guarantee of the model {visible(model)}."
-        sentence = "The invariants hold." if model == "<unnamed>" else sentence
+        sentence = "The invariants hold." if model == UNNAMED else sentence
         return Verdict(name=name, word=word, mood="good", sentence=sentence)
     if name in ("not-linearizable", "invalid"):
         evidence = judged.get("counterexample")
@@ -144,9 +150,10 @@ def read_figures(
             )
         case _:
             pass
+    model = judged.get("model") or history.header.get("model")
     for name, value in (
         ("system", judged.get("system") or history.header.get("system")),
-        ("model", judged.get("model") or history.header.get("model")),
+        ("model", OWN_MODEL if model == UNNAMED else model),
         ("seed", judged.get("seed", history.header.get("seed"))),
     ):
         if value is not None:

@@ -10,11 +10,11 @@ from markupsafe import Markup
 
 from gong.harness.report.anomalies import drawings
 from gong.harness.report.assembly import asset, content_hash, data_block, script_of, template
-from gong.harness.report.coverage import COVERAGE_COLUMNS, coverage, faults_of, reads_among
+from gong.harness.report.coverage import columns_for, coverage, faults_of, reads_among
 from gong.harness.report.declared import FAMILIES
 from gong.harness.report.drawing import picture, table
 from gong.harness.report.faults import Faults, read_faults
-from gong.harness.report.figures import latency_text, read_figures, read_verdict
+from gong.harness.report.figures import OWN_MODEL, UNNAMED, latency_text, read_figures, read_verdict
 from gong.harness.report.latency import Series, latency_series, names_of
 from gong.harness.report.logs import LINES_MAX
 from gong.harness.report.outages import outages_of
@@ -27,9 +27,11 @@ from gong.history.history import History
 
 SCRIPTS: Final = (
     *("data", "view", "ink", "summary", "faults", "rows", "timeline", "charts", "details"),
-    "main",
+    *("tables", "main"),
 )
 _BLOCK_ROWS_MAX: Final = 1_000
+_SHOWN_AS: Final = {"nemesis": "faults", "nemesis_interval_s": "fault_interval_s"}
+"""The fields whose stored names differ from the terms of the manual."""
 EVENTS_LISTED_MAX: Final = 300
 EVENTS_DRAWN_MAX: Final = 2_000
 """The number of faults, of single events, of leaders and of outages that the timeline draws."""
@@ -156,7 +158,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         **_fault_tables(shown),
         latencies=[(each.name, len(each.calls), latency_text(each)) for each in shown.series],
         errors=[
-            (each, name_text(each.get("label") or each["message"]))
+            (each, name_text(" ".join((each.get("label") or each["message"]).split())))
             for each in judged.get("errors", ())
         ],
         calls=(judged.get("calls") or {}).get("calls", ()),
@@ -178,13 +180,14 @@ def _fault_tables(shown: Shown) -> dict[str, Any]:
     families = {band.family for band in shown.faults.bands}
     return {
         "families": [family for family in (*FAMILIES, "other") if family in families],
-        "coverage_columns": COVERAGE_COLUMNS | {"unavailable": True},
+        "coverage_columns": columns_for(covered) | {"unavailable": True},
         "coverage": coverage_rows(
             covered[:EVENTS_LISTED_MAX], shown.first_call, shown.outages.windows
         ),
         "fault_count": len(covered),
         "outages": shown.outages,
         "outage_in_faults_s": outage_during(covered, shown.outages.windows),
+        "has_leaders": bool(shown.faults.leaders),
         "events": events[:EVENTS_LISTED_MAX],
         "events_left_out": max(len(events) - EVENTS_LISTED_MAX, 0),
         "events_drawn_max": EVENTS_DRAWN_MAX,
@@ -289,8 +292,8 @@ def table_block(title: str, values: Mapping[str, Any]) -> dict[str, Any]:
 
 def _flat(values: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, str]]:
     for name, value in values.items():
-        dotted = f"{prefix}{name_text(str(name))}"
+        dotted = f"{prefix}{name_text(_SHOWN_AS.get(name, str(name)))}"
         if isinstance(value, Mapping) and value:
             yield from _flat(value, f"{dotted}.")
         else:
-            yield dotted, name_text(value)
+            yield dotted, OWN_MODEL if (name, value) == ("model", UNNAMED) else name_text(value)

@@ -11,6 +11,7 @@ from gong.harness.client_errors import TRACEBACKS_FILE
 from gong.harness.errors import InputError
 from gong.harness.report.assembly import ReportError, write_page
 from gong.harness.report.explained import Explained, read_explained
+from gong.harness.report.figures import UNNAMED
 from gong.harness.report.page import Subject, render, table_block
 from gong.harness.report.stored import check_command
 from gong.harness.stored_json import read_json
@@ -22,8 +23,8 @@ _T = TypeVar("_T")
 
 _FEW: Final = msgspec.Meta(max_length=100_000)
 """More remarks or errors than any run has. The page shows all of them."""
-_UNNAMED: Final = "<unnamed>"
-"""The header's name for a model that a command line cannot refer to."""
+_OF_OWN_STORE: Final = frozenset({"protocol", "shards", "coordination", "tls"})
+"""The options that every run stores, but that apply only to gong's own store."""
 _SHOWN_ELSEWHERE: Final = frozenset(
     {"counterexample", "anomalies", "check", "coverage", "errors", "calls"}
     | {"failures", "faults_skipped", "warnings", "notes"}
@@ -106,10 +107,10 @@ def write_run_report(run_dir: Path) -> Path:
         subtitle=_subtitle(history, options),
         model=model,
         command=""
-        if model == _UNNAMED
+        if model == UNNAMED
         else check_command(_from_here(place / name), model, judged.get("consistency")),
         blocks=[
-            table_block("Options, versions and machine (run.json)", options),
+            table_block("Options, versions and machine (run.json)", _applicable(options)),
             table_block("Result (result.json)", said),
         ],
         files=_files(run_dir),
@@ -168,13 +169,23 @@ def _model(history: History, options: Mapping[str, Any]) -> str:
     return "kv"
 
 
+def _applicable(stored: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the content of `run.json` without the options that do not apply to its system."""
+    options = stored.get("options")
+    if not isinstance(options, Mapping) or options.get("system", "gong") == "gong":
+        return stored
+    kept = {name: each for name, each in options.items() if name not in _OF_OWN_STORE}
+    return {**stored, "options": kept}
+
+
 def _subtitle(history: History, options: Mapping[str, Any]) -> str:
     """`gong · multipaxos · 5 replicas · 20 clients · kill-leader`, as far as it is known."""
     nested = options.get("options")
     known = {**history.header, **options, **(nested if isinstance(nested, Mapping) else {})}
     is_own = known.get("system", "gong") == "gong"
     # The options always have a protocol, but it applies only to gong's own store.
-    words = [known.get("system"), known.get("protocol") if is_own else None, known.get("workload")]
+    workload = "custom workload" if known.get("workload") == "custom" else known.get("workload")
+    words = [known.get("system"), known.get("protocol") if is_own else None, workload]
     for name, noun in (("replicas", "replica" if is_own else "node"), ("clients", "client")):
         count = known.get(name)
         if isinstance(count, int):

@@ -7,7 +7,7 @@ from math import inf
 from pathlib import Path
 from typing import Any
 
-from gong.harness.report.coverage import Coverage, Fault, coverage_row
+from gong.harness.report.coverage import COVERAGE_COLUMNS, Coverage, Fault, coverage_row
 from gong.harness.report.drawing import label, process_name
 from gong.harness.report.faults import Band, Faults
 from gong.harness.report.logs import log_lines
@@ -50,8 +50,9 @@ def coverage_rows(
     for fault in covered:
         offset = first_call + round(fault.start_s * NS_PER_S)
         cells = coverage_row(asdict(fault) | {"start_s": offset / NS_PER_S})
-        unavailable = f"{outage_during([fault], outages):.1f} s"
-        rows.append({"offset": offset, "cells": (*cells, unavailable)})
+        named = dict(zip(COVERAGE_COLUMNS, cells, strict=True))
+        named["unavailable"] = f"{outage_during([fault], outages):.1f} s"
+        rows.append({"offset": offset, "cells": named, "moment": fault.moment})
     return rows
 
 
@@ -92,7 +93,7 @@ def log_rows(
             style = "step culprit" if o is steps[0] else "step"
             timed.append((o.call_time, process_name(o), f"#{o.index} {label(o)}{node}", style))
         timed += [
-            (time, "nemesis", visible(f"{fault} {verb}"), "fault")
+            (time, "fault", visible(f"{fault} {verb}"), "fault")
             for fault in faults
             for time, verb in ((fault.start, "starts"), (fault.end, "ends"))
             if first <= time <= last

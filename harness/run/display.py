@@ -16,7 +16,7 @@ from rich.text import Text
 from gong.harness.client_errors import ErrorGroup
 from gong.harness.interrupts import discard_lost_output
 from gong.harness.plurals import count_of, times
-from gong.harness.report.coverage import COVERAGE_COLUMNS, Coverage, coverage_row
+from gong.harness.report.coverage import COVERAGE_COLUMNS, Coverage, columns_for, coverage_row
 from gong.harness.report.remarks import remarks_of
 from gong.harness.report.text import visible
 from gong.harness.run.observations import Progress
@@ -214,20 +214,21 @@ def _in_place(result: RunResult) -> list[tuple[str, str]]:
 
 
 def _coverage(faults: Sequence[Coverage]) -> list[str]:
-    """Format a table with a row for each fault."""
+    """Format a table with a row for each fault, and below it the call or event at which it struck."""
     if not faults:
         return []
-    rows = [
-        tuple(COVERAGE_COLUMNS),
-        *(coverage_row(asdict(each)) for each in faults[:FAULTS_LISTED_MAX]),
-    ]
-    knows_leader = any(each.hit_leader is not None for each in faults)
+    listed, shown = faults[:FAULTS_LISTED_MAX], columns_for(faults)
+    rows = [tuple(COVERAGE_COLUMNS), *(coverage_row(asdict(each)) for each in listed)]
     formats = {
         column: f"{'>' if is_number else '<'}{max(len(row[column]) for row in rows)}"
         for column, (heading, is_number) in enumerate(COVERAGE_COLUMNS.items())
-        if knows_leader or "leader" not in heading
+        if heading in shown
     }
-    lines = ["", *("".join(f"  {row[n]:{form}}" for n, form in formats.items()) for row in rows)]
+    lines = [""]
+    for row, moment in zip(rows, ("", *(each.moment for each in listed)), strict=True):
+        lines.append("".join(f"  {row[n]:{form}}" for n, form in formats.items()))
+        if moment:  # it is too long for a column
+            lines.append(f"    {moment}")
     if len(faults) > FAULTS_LISTED_MAX:
         lines.append(f"  The report lists {len(faults) - FAULTS_LISTED_MAX} more.")
     return lines

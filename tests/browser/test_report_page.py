@@ -141,3 +141,21 @@ def test_the_picture_of_the_counterexample_fits_a_phone(tmp_path: Path) -> None:
         assert hands.look("document.documentElement.scrollWidth") == 360
     assert len(bars) == rows > 1
     assert all(0 < left < right < 360 for left, right in bars)
+
+
+@pytest.mark.parametrize("width", [390, 800])
+def test_no_table_is_cut_off_on_a_narrow_screen(tmp_path: Path, width: int) -> None:
+    page = write_run_report(write_sample(tmp_path / "run", 200))
+    boxes = "[...document.querySelectorAll('.tablebox')]"
+    with open_hands(page, tmp_path / "profile") as hands:
+        hands.resize(width, 740)
+        hidden = hands.look(f"{boxes}.map(box => box.scrollWidth - box.clientWidth)")
+        labels = hands.look(
+            "[...document.querySelector('tr[data-op]').cells]"
+            ".map(cell => getComputedStyle(cell, '::before').content)"
+        )
+        hands.resize(1400, 740)
+        assert hands.look("document.querySelectorAll('.tablebox.stacked').length") == 0
+    assert len(hidden) >= 4
+    assert not any(hidden)
+    assert "operation" in labels[0]

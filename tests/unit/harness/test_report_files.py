@@ -10,6 +10,7 @@ from click.testing import CliRunner
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.check import command as check
 from gong.harness.cli.report import command
+from gong.harness.log_times import times_file
 from gong.harness.report import ReportError, write_history_report, write_run_report
 from gong.harness.report.run import _subtitle
 from gong.history import History, load
@@ -137,3 +138,18 @@ def test_the_protocol_is_shown_only_for_the_built_in_store(system: str, expected
         "system": system, "protocol": "multipaxos", "workload": "kv", "replicas": 1, "clients": 20
     }  # fmt: skip
     assert _subtitle(History(operations=[]), {"options": options}) == expected
+
+
+def test_a_report_uses_the_terms_of_the_manual(run: Path) -> None:
+    path = run / "history.jsonl"
+    path.write_text(path.read_text().replace('"model": "kv"', '"model": "<unnamed>"', 1))
+    options = {"system": "mine", "protocol": "multipaxos", "nemesis": [], "nemesis_interval_s": 2}
+    (run / "run.json").write_text(json.dumps({"options": options, "model": "<unnamed>"}))
+    (run / "logs" / "n1.log").write_text("ready\n")
+    arrival = {"log": "n1.log", "time": load(path).annotations[-1].time, "size": 6}
+    times_file(run / "logs").write_text(json.dumps(arrival) + "\n")
+    page = write_run_report(run).read_text().partition("<main>")[2].partition("</main>")[0]
+    assert "<dt>model</dt><dd>defined by the test" in page
+    assert "<td>fault<td>kill" in page
+    assert "options.fault_interval_s" in page
+    assert not re.search("unnamed|nemesis|multipaxos", page)

@@ -275,6 +275,30 @@ def test_an_explanation_names_the_nodes_and_the_faults(run):
     assert "partition-one on n1, during steps 2 and 3" in checked
 
 
+@pytest.mark.parametrize("name", ["calls", "calls:worker-db"])
+def test_a_fault_at_a_call_is_shown_with_its_action_and_its_call(run, name):
+    call = f"killed after worker-1 sent UPDATE {'x' * 60} to db"
+    run.put(1)
+    waiting = run.recorder.invoke(1, "get", key="x")
+    run.mark("kill-caller", starts=1, node="worker-1", nemesis=name, event=call, ids=["7"])
+    run.mark("restart", ends=1, node="worker-1")
+    run.recorder.ok(waiting, 0)
+    result, _ = result_of(run)
+    assert (result["coverage"][0]["fault"], result["coverage"][0]["action"]) == (
+        name,
+        "kill-caller",
+    )
+    assert f"- kill-caller on worker-1 ({call}), during step 3" in summary_of(result)
+    row, below = summary_of(result).partition("writes ok\n")[2].splitlines()[:2]
+    assert (row.split()[:2], below) == (["kill-caller", "worker-1"], f"    {call}")
+    page = report_of(run, result)
+    table = page.partition('id="coverage"')[2].partition("</table>")[0]
+    assert "<td>kill-caller<td>worker-1" in table
+    assert f">{call}</tr>" in table
+    assert f">kill-caller on worker-1 ({call})</tr>" in page
+    assert f"<td>{call}; the call mentioned [" in page
+
+
 def test_an_explanation_says_when_no_fault_was_active(run):
     run.put(1)
     run.get(0)
