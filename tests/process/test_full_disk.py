@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 import trio
 
-from gong.clients import Indeterminate, KvClient, NoSpace, open_client
+from gong.clients import Indeterminate, KvClient, NoSpace, Rejected, open_client
 from gong.node.types import ReplicaId
 from tests.support.processes import PATIENT, TIMEOUT_S, Running, running_cluster, wait_until
 
@@ -40,8 +40,8 @@ async def write_until_refused(store: KvClient) -> list[str]:
                 await store.put(key, VALUE)
             except NoSpace:
                 return written
-            except Indeterminate:
-                continue  # another one has begun to lead meanwhile
+            except (Indeterminate, Rejected):
+                continue  # the leader has changed, or a busy machine has used up the timeout
             written.append(key)
 
 

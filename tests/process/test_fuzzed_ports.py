@@ -40,12 +40,12 @@ async def test_garbage_bytes_do_no_harm_and_every_rejection_is_counted(tmp_path:
         fuzzer = Fuzzer(Random(7), "test", running.cluster.replicas)
         answered = load.answered
         members = running.cluster.config.replicas
-        await fuzzer.attack(
-            [member.client_address for member in members],
-            [member.peer_address for member in members],
-            FUZZ_S,
-        )
-        assert fuzzer.tally.connections > 100
+        with trio.fail_after(FUZZ_S + TIMEOUT_S):
+            await fuzzer.attack(
+                [member.client_address for member in members],
+                [member.peer_address for member in members],
+                FUZZ_S,
+            )
         assert load.answered > answered, "other clients go on"
         running.cluster.check_alive()
         assert running.cluster.unexpected_ends == []

@@ -32,6 +32,7 @@ from gong.node.wire.messages import (
 from gong.node.wire.preface import Speaker, preface
 from tests.support.codecs import PEER_CODEC
 
+CONNECTIONS_MIN: Final = 100
 HALF_OPEN_MAX: Final = 40
 """Silent connections at once; far more are the subject of the flood."""
 
@@ -85,19 +86,24 @@ class Fuzzer:
     async def attack(
         self, client_addresses: list[Address], peer_addresses: list[Address], budget_s: float
     ) -> None:
-        """One connection after another, and silent ones beside them, for `budget_s`."""
-        with trio.move_on_after(budget_s):
-            async with trio.open_nursery() as silent:
-                while True:
-                    if self._random.random() < 0.5:
-                        address, data = self._random.choice(client_addresses), self.for_client()
-                    else:
-                        at = self._random.randrange(len(peer_addresses))
-                        address, data = peer_addresses[at], self.for_peer(self._members[at])
-                    if self._random.random() < 0.05 and self._half_open.available_tokens > 0:
-                        silent.start_soon(self._hold, address, data[: len(data) // 2])
-                    else:
-                        await self._throw(address, data)
+        """Open one connection after another, and some silent ones, for at least `budget_s`.
+
+        A busy machine gets the time to open CONNECTIONS_MIN. The last one is not cancelled, because
+        a replica might then count a rejection that the tally lacks.
+        """
+        end = trio.current_time() + budget_s
+        async with trio.open_nursery() as silent:
+            while trio.current_time() < end or self.tally.connections < CONNECTIONS_MIN:
+                if self._random.random() < 0.5:
+                    address, data = self._random.choice(client_addresses), self.for_client()
+                else:
+                    at = self._random.randrange(len(peer_addresses))
+                    address, data = peer_addresses[at], self.for_peer(self._members[at])
+                if self._random.random() < 0.05 and self._half_open.available_tokens > 0:
+                    silent.start_soon(self._hold, address, data[: len(data) // 2])
+                else:
+                    await self._throw(address, data)
+            silent.cancel_scope.cancel()
 
     def for_client(self) -> bytes:
         """What a client might say, and worse."""
