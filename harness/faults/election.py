@@ -34,6 +34,8 @@ from gong.harness.faults.injection import ELECTION_TIMEOUT_S
 from gong.harness.faults.partition_steps import partition_step
 
 _POLL_PAUSE_S: Final = 0.004
+_POLL_SHARE: Final = 0.004
+"""The links' delay grows with the pause, so the pause grows only after the first second."""
 _POLLS_REMEMBERED: Final = 8
 _DELAY_MIN_S: Final = 0.02
 _DELAY_SHARE_MAX: Final = 0.15
@@ -96,7 +98,7 @@ class KillVoters(Fault):
 
     async def _wait_successor(self, leaders: Collection[int]) -> int | None:
         """Return the host of the next leader, before its first messages have arrived if possible."""
-        began, polling = trio.current_time(), Polling(_POLL_PAUSE_S)
+        began, polling = trio.current_time(), Polling(_POLL_PAUSE_S, share=_POLL_SHARE)
         polls_s = deque[float](maxlen=_POLLS_REMEMBERED)
         await self._cluster.set_links(self._delay)
         with self._election_scope():
