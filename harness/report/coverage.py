@@ -50,7 +50,6 @@ _READ: Final = (["r"], [":r"], ["rp"], [":rp"])
 _WRITE: Final = re.compile(rb'[\[,]\["(?!:?(?:rp?|range|and|mod|[<=>]=?)")')
 """The start of a micro-operation that is not a read or a predicate, in JSON without blanks."""
 _CLIENTS: Final = "clients"
-_CALLS: Final = "calls"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -149,8 +148,8 @@ def faults_of(history: History) -> list[Fault]:
 
 
 def _action(band: Band) -> str:
-    """Return the action that the fault `calls` chose, such as `kill-caller`."""
-    is_chosen = band.fault.partition(":")[0] == _CALLS and band.kind != band.fault
+    """Return the action that a fault chose at a call. Such a fault records the request's `ids`."""
+    is_chosen = "ids" in band.value and band.kind != band.fault.partition(":")[0]
     return name_text(band.kind) if is_chosen else ""
 
 
