@@ -404,7 +404,9 @@ def test_a_suite_that_does_not_use_gong_imports_nothing_of_it(pytester: pytest.P
             }
         """
     )
-    command = [sys.executable, "-m", "pytest", "-q", *PLUGIN, "-p", "no:trio", "-p", "no:xdist"]
+    # Other installed plugins, such as that of AnyIO, import Trio themselves.
+    only_ours = ("--disable-plugin-autoload", "-p", "gong.harness.simulation.pytest_plugin")
+    command = [sys.executable, "-m", "pytest", "-q", *PLUGIN, *only_ours]
     done = subprocess.run(command, cwd=pytester.path, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout
 

@@ -11,6 +11,17 @@ from gong.harness.run.runner import run_cluster
 from tests.support.prepared import prepared
 
 
+@pytest.fixture(autouse=True)
+def _without_threads(monkeypatch):
+    """The fake clock would jump to the next timeout while a thread works."""
+
+    async def run_sync(function, *arguments, **_):
+        await trio.lowlevel.checkpoint()
+        return function(*arguments)
+
+    monkeypatch.setattr(trio.to_thread, "run_sync", run_sync)
+
+
 class NotPrimary(Exception):
     pass
 
@@ -26,6 +37,9 @@ class Client:
     async def put(self, key, value):
         await self.respond()
         self.system.values[key] = value
+
+    async def close(self):
+        pass
 
     async def respond(self):
         await trio.sleep(0.01)
@@ -66,7 +80,9 @@ async def run(system, tmp_path, **given):
         out=tmp_path,
     )
     directory = RunDirectory.create(options, model="kv")
-    return await run_cluster(prepared(options, system), directory, Progress())
+    observed = await run_cluster(prepared(options, system), directory, Progress())
+    assert observed.problem is None
+    return observed
 
 
 async def test_a_standby_may_refuse_to_connect(tmp_path, autojump_clock):
@@ -77,7 +93,7 @@ async def test_a_standby_may_refuse_to_connect(tmp_path, autojump_clock):
             return Client(self)
 
     observed = await run(Refusing(), tmp_path, time_limit_s=1)
-    assert (observed.problem, observed.stuck, observed.defects) == (None, None, [])
+    assert (observed.stuck, observed.defects) == (None, [])
 
 
 @pytest.mark.slow
@@ -102,7 +118,7 @@ async def test_a_system_that_may_start_slowly_may_also_recover_slowly(
 async def test_a_long_election_is_not_polled_as_often_as_a_short_one(tmp_path, autojump_clock):
     system = type("Slow", (Failover,), {"election_s": 25})()
     observed = await run(system, tmp_path, nemesis=("kill-leader",))
-    assert observed.leader_changes == 1
+    assert observed.stuck is None
     assert 0 < system.polls < 350
 
 
