@@ -3,13 +3,13 @@
 The transactions stand in a column, in the order of the cycle. An arrow leads from each transaction
 to the next, with its reason beside it, and the last arrow returns to the top along the left margin.
 No arrows cross, whatever the length of the cycle, so no graph layout program is needed. The drawing
-is static SVG.
+is static SVG, and is laid out a second time for narrow screens.
 """
 
 import re
 import textwrap
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 import msgspec
@@ -27,8 +27,9 @@ _ARROW_X: Final = _LEFT + 36
 _LINE: Final = 19
 _CELL_HEIGHT: Final = 24
 _PADDING: Final = 8
-_CELLS_WIDTH_MAX: Final = 900
-_REASON_CHARACTERS: Final = 110
+_WIDE: Final = 900
+_NARROW: Final = 324
+"""The widths at which the two layouts wrap their cells and reasons."""
 _ELEMENTS_MAX: Final = 6
 """The number of elements shown of a list. They are its last, which identify its version."""
 _CELLS_MAX: Final = 24
@@ -139,6 +140,8 @@ class Drawing:
     arrows: list[Arrow]
     width: int
     height: int
+    narrow: "Drawing | None" = None
+    """The same example for a phone."""
 
 
 def drawings(result: Mapping[str, Any]) -> list[Drawing]:
@@ -151,10 +154,13 @@ def drawings(result: Mapping[str, Any]) -> list[Drawing]:
     first: dict[str, _Anomaly] = {}
     for anomaly in anomalies:
         first.setdefault(anomaly.name, anomaly)
-    return [_drawing(anomaly, counts.get(name)) for name, anomaly in first.items()]
+    return [
+        replace(_drawing(anomaly, counts.get(name), _WIDE), narrow=_drawing(anomaly, None, _NARROW))
+        for name, anomaly in first.items()
+    ]
 
 
-def _drawing(anomaly: _Anomaly, found: int | None) -> Drawing:
+def _drawing(anomaly: _Anomaly, found: int | None, width_max: int) -> Drawing:
     by_index = {each.operation: each for each in anomaly.transactions}
     edges = anomaly.cycle if all(edge.source in by_index for edge in anomaly.cycle) else []
     order = [by_index[edge.source] for edge in edges] or anomaly.transactions
@@ -162,10 +168,10 @@ def _drawing(anomaly: _Anomaly, found: int | None) -> Drawing:
     arrows: list[Arrow] = []
     y = _TOP if edges else _PADDING
     for place, transaction in enumerate(order):
-        boxes.append(_box(transaction, edges, y))
+        boxes.append(_box(transaction, edges, y, width_max))
         y += boxes[-1].height
         if edges:
-            arrow, y = _arrow(edges[place], y, is_last=place == len(edges) - 1)
+            arrow, y = _arrow(edges[place], y, width_max, is_last=place == len(edges) - 1)
             arrows.append(arrow)
         else:
             y += _PADDING
@@ -188,7 +194,7 @@ def _drawing(anomaly: _Anomaly, found: int | None) -> Drawing:
     )
 
 
-def _box(transaction: _Transaction, edges: list[_Edge], top: int) -> Box:
+def _box(transaction: _Transaction, edges: list[_Edge], top: int, width_max: int) -> Box:
     """Lay out a transaction, with its micro-operations in as many rows as they need."""
     accesses = [
         (edge.key, is_read)
@@ -214,7 +220,7 @@ def _box(transaction: _Transaction, edges: list[_Edge], top: int) -> Box:
     cells = []
     for text, is_marked in steps:
         width = round(len(text) * CHARACTER + 2 * _PADDING)
-        if x > start and x + width > _CELLS_WIDTH_MAX:
+        if x > start and x + width > width_max:
             x, y = start, y + _CELL_HEIGHT + 4
         cells.append(Cell(text, x, y, width, is_marked))
         right = max(right, x + width)
@@ -223,14 +229,19 @@ def _box(transaction: _Transaction, edges: list[_Edge], top: int) -> Box:
     return Box(title, note, cells, _LEFT, top, round(right + _PADDING - _LEFT), height)
 
 
-def _arrow(edge: _Edge, top: int, *, is_last: bool) -> tuple[Arrow, int]:
+def _arrow(edge: _Edge, top: int, width_max: int, *, is_last: bool) -> tuple[Arrow, int]:
     """Lay out an edge that leaves a box at `top`. Also return where the next box begins."""
     title = visible(edge.kind)
     if edge.key is not None:
         title += f" on key {name_text(edge.key)}"
+    characters = int((width_max - _ARROW_X - 16) / CHARACTER)
+    reason = textwrap.wrap(visible(edge.reason), characters)
     if edge.kind in _KINDS:
-        title += f" ({_KINDS[edge.kind][0]})"
-    reason = textwrap.wrap(visible(edge.reason), _REASON_CHARACTERS)
+        meaning = f"({_KINDS[edge.kind][0]})"
+        if len(title) + len(meaning) < characters:
+            title += f" {meaning}"
+        else:
+            reason.insert(0, meaning)
     bottom = top + (len(reason) + 1) * _LINE + 3 * _PADDING
     path, end = f"M{_ARROW_X} {top}V{bottom - 8}", bottom
     if is_last:

@@ -51,9 +51,16 @@ def test_a_cycle_is_drawn_in_order_and_each_reason_fits_between_its_transactions
     ]
 
 
+def test_the_narrow_layout_fits_a_phone_and_omits_nothing() -> None:
+    (wide,) = drawings(ring([5, 6, 7]))
+    assert wide.narrow.width <= 340 < wide.width
+    for full, wrapped in zip(wide.arrows, wide.narrow.arrows, strict=True):
+        assert " ".join([full.title, *full.reason]) == " ".join([wrapped.title, *wrapped.reason])
+
+
 def test_keys_stay_text() -> None:
     page = template("anomalies.html").render(anomalies=drawings(ring(["</svg><b>", "\u202e"])))
-    assert page.count("</svg>") == 1
+    assert page.count("</svg>") == 2  # the wide and the narrow layout
     assert "&lt;/svg&gt;" in page
     assert "\u202e" not in page
 
