@@ -16,7 +16,7 @@ from gong.harness.faults.when import When
 ALL: Final = "all"
 SWARM: Final = "swarm"
 _NOT_DRAWN: Final = "the swarm did not draw it; use another --seed, or name the fault"
-_NO_TIME: Final = "the run ended before this fault came up; raise --time-limit, or name the fault"
+_NO_TIME: Final = "no time was left in the run; raise --time-limit, or name the faults that matter"
 _NO_SUCCESS: Final = "no operation succeeded, and faults start only after the first success"
 
 

@@ -136,7 +136,8 @@ class AdapterRun(Loading):
         self._context.observed.notes.append(
             f"Before the load, gong tried to write the new key {spare_key} and read it back, "
             "without success. The run therefore had no write-once keys, which look for lost "
-            "writes. This is normal if the adapter has a fixed set of keys."
+            "writes. The adapter may have a fixed set of keys, or the server may have served a "
+            "stale read."
             if longest is None
             else f"Values of {sizes[sizes.index(longest) + 1]:,} bytes were not tested, because "
             "gong could not write one and read it back before the load. Set the adapter's "

@@ -82,7 +82,11 @@ class Tally:
     @property
     def is_over(self) -> bool:
         """Whether a run has failed, or the test evidently cannot run at all."""
-        return "failed" in self._latest or self._empty_runs == self.runs >= _EMPTY_RUNS_MAX
+        return "failed" in self._latest or self._is_hopeless
+
+    @property
+    def _is_hopeless(self) -> bool:
+        return self._empty_runs == self.runs >= _EMPTY_RUNS_MAX
 
     def add(self, seed: int, result: RunResult) -> list[RunResult]:
         """Count a run. Return the runs whose directories are no longer needed."""
@@ -144,7 +148,9 @@ class Tally:
             faults=self.faults.total(),
         )
         if deciding is not None:
-            return replace(deciding, search=searched)
+            gave_up = f"The search gave up, because its first {self.runs} runs tested nothing."
+            notes = [*deciding.notes, *[gave_up] * self._is_hopeless]
+            return replace(deciding, search=searched, notes=notes)
         passed = self._latest.get("passed") or RunResult(outcome="undecided")
         return RunResult(
             outcome="undecided" if self.problem else passed.outcome,

@@ -131,6 +131,7 @@ def test_a_test_that_cannot_run_does_not_use_up_the_time(runs, gong, reason, ok)
     done = gong(*SEARCH, "--search=3600")
     assert (done.code, len(runs.calls)) == (2, 4)
     assert done.out.startswith(f"UNDECIDED: {reason}")
+    assert "The search gave up" in done.out
 
 
 def test_an_interrupted_search_is_undecided_and_leaves_nothing(runs, gong):
