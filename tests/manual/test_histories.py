@@ -80,9 +80,8 @@ def test_a_phantom_is_explained(page):
 def test_write_skew_is_explained_drawn_and_verified(page):
     page.save("skew.jsonl", *page.blocks("jsonl"))
     page.follow()
-    assert (page.folder / "skew.html").read_text().count(
-        '<g class="edge rw">'
-    ) == 2 * 2  # two layouts
+    wide, narrow = (page.folder / "skew.html").read_text().split('<svg class="narrow"')
+    assert wide.count('<g class="edge rw">') == narrow.count('<g class="edge rw">') == 2
 
 
 @follows("histories/weaker-guarantees.md", Step("gong check", status=1, prints="Wrong echo"))
