@@ -28,7 +28,7 @@ from gong.harness.workloads.steering import Burst, Steering
 CROWD_MIN: Final = 10
 """The number of operations that must be in flight when a leader is killed. Fewer prove little."""
 _GATHER_S: Final = 1.0
-"""If the clients take longer to gather, the next attempt has them write whatever the rate."""
+"""How long clients are held back. If too few arrive, the rate is low, and later attempts add writes."""
 _CROWD_LOOKS: Final = 50
 """The number of turns of the event loop that released clients get to send their requests."""
 

@@ -20,9 +20,9 @@ _POLL_S: Final = 0.01
 _IDLE_POLL_S: Final = 0.25
 """A new leader announces itself, so gong seldom needs to ask while it sees no traffic."""
 _PROMPT_POLLS_MAX: Final = 30
+"""An election takes fewer messages than this. Further traffic has another cause, perhaps the polls."""
 _BUSY_POLL_S: Final = 0.05
-"""An election takes few messages. After that many polls the traffic is something else, perhaps
-caused by the polls themselves, so gong pauses between them."""
+"""The pause before each later poll."""
 _LOG_SILENCE_S: Final = 1.0
 _MESSAGE_S: Final = 0.03
 """The time that stands for one message on a network whose traffic gong does not see."""

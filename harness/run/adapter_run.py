@@ -51,7 +51,11 @@ def concurrency_of(options: RunOptions) -> int:
 
 
 def heal_limit_s(system: System) -> float:
-    """Return the time to recover. A system that is slow to start may be as slow to elect a leader."""
+    """Return how long the system may take to serve again after healing.
+
+    A system that is slow to start may be as slow to elect a leader. A stack needs no more time for
+    its final reads, because `wait_serving` has already given it its `start_timeout_s`.
+    """
     return HEAL_TIMEOUT_S if layout_of(system) else max(HEAL_TIMEOUT_S, system.start_timeout_s)
 
 

@@ -16,8 +16,8 @@ from gong.harness.workloads.validity import says_none_succeeded
 _REMEMBERED_MAX: Final = 2000
 """How many tries later runs learn about. They are passed on the command line."""
 _EMPTY_RUNS_MAX: Final = 4
-"""A search gives up if its first runs are this many empty ones. In an empty run, no operation has
-succeeded, or one kind of operation never has."""
+"""A search gives up after this many runs if all of them were empty. A run is empty if it is undecided,
+and at least one kind of operation never succeeded in it."""
 _REMARKS_MAX: Final = 5
 
 
@@ -148,7 +148,7 @@ class Tally:
             faults=self.faults.total(),
         )
         if deciding is not None:
-            gave_up = f"The search gave up, because its first {self.runs} runs tested nothing."
+            gave_up = f"The search gave up, because its first {self.runs} runs were all undecided."
             notes = [*deciding.notes, *[gave_up] * self._is_hopeless]
             return replace(deciding, search=searched, notes=notes)
         passed = self._latest.get("passed") or RunResult(outcome="undecided")
