@@ -21,8 +21,7 @@ Action on_unsupported(World&, Thread& thread) {
   throw Refusal{thread.describe() + " calls " + std::string(thread.call.type->name) + ", which virtual time lacks"};
 }
 
-#define CALL(name, ...) {SYS_##name, #name, __VA_ARGS__}
-const std::vector<CallType> kCallTypes = {
+const std::vector<CallType> kGeneralCalls = {
     CALL(futex, on_futex, Cost::kCall),
     CALL(sched_yield, on_ignored, Cost::kSpin),
     CALL(nanosleep, on_sleep, Cost::kCall),
@@ -51,12 +50,6 @@ const std::vector<CallType> kCallTypes = {
     CALL(splice, on_splice, Cost::kCall),
     CALL(fsync, on_sync, Cost::kSync),
     CALL(fdatasync, on_sync, Cost::kSync),
-
-    CALL(bind, on_bind, Cost::kCall),
-    CALL(listen, on_listen, Cost::kCall),
-    CALL(connect, on_connect, Cost::kCall),
-    CALL(getpeername, on_getpeername, Cost::kFree),
-    CALL(setsockopt, on_setsockopt, Cost::kFree, {6 /* IPPROTO_TCP */}),
 
     CALL(pause, on_signal_wait, Cost::kCall),
     CALL(rt_sigsuspend, on_signal_wait, Cost::kCall),
@@ -108,7 +101,12 @@ const std::vector<CallType> kCallTypes = {
     CALL(sched_getaffinity, on_sched_getaffinity, Cost::kFree),
     CALL(sched_setaffinity, on_ignored, Cost::kFree),
 };
-#undef CALL
+
+const std::vector<CallType> kCallTypes = [] {
+  std::vector<CallType> all = kGeneralCalls;
+  for (const CallType& type : network_calls()) all.push_back(type);
+  return all;
+}();
 
 // These calls fail with ENOSYS, as on an older kernel, and programs then use others. Asynchronous I/O completes in real
 // time, and restartable sequences reveal the core and the kernel's preemptions.

@@ -1,6 +1,8 @@
 // The system calls at which threads stop, and what the supervisor can do with such a call.
 #pragma once
 
+#include <sys/uio.h>
+
 #include <ctime>
 
 #include "world.hpp"
@@ -64,6 +66,8 @@ struct CallType {
   std::vector<uint32_t> commands{};  // if there are any, the thread stops only if its second argument is one of them
 };
 
+#define CALL(name, ...) {SYS_##name, #name, __VA_ARGS__}
+
 // calls.cpp
 const CallType* find_call_type(long number);
 // Makes this process and its descendants stop at the calls of the table.
@@ -95,10 +99,16 @@ bool is_any_ready(const Thread& thread);
 Action block_and_retry(const World& world, const Call& call);
 Handler on_sleep, on_epoll_wait, on_poll, on_select, on_signal_wait, on_child_wait, on_lock_wait;
 
-// transfers.cpp
+// files.cpp
 // Sets `Call::file` and `Call::may_block`. Returns whether the descriptor is a file, for which no thread waits.
 bool inspect_descriptor(World& world, Thread& thread);
-Handler on_receive, on_send, on_splice, on_sync;
+Handler on_file_read, on_file_write, on_sync;
+
+// transfers.cpp
+int flags_of(const Call& call);
+// Returns the rest of the buffer in which a transfer continues, which is empty at the end of the last one.
+iovec next_buffer(const Thread& thread);
+Handler on_receive, on_send, on_splice;
 
 // futexes.cpp
 Handler on_futex;
@@ -111,7 +121,8 @@ Handler on_alarm, on_setitimer, on_getitimer, on_timer_create, on_timer_settime,
 Handler on_kill;
 
 // network.cpp
-Handler on_bind, on_listen, on_connect, on_getpeername, on_setsockopt;
+// Returns the rows of the table for the calls that set up sockets.
+std::vector<CallType> network_calls();
 
 // machine.cpp
 long fill_with_random_bytes(const Thread& thread, uint64_t address, size_t size);

@@ -62,8 +62,8 @@ std::string describe_run(const World& world, const std::string& problem, int sta
     report.add("difference", place.object());
   }
   for (const std::string& path : world.programs) programs.add(quoted(path));
-  for (const auto& [port, caller] : world.ports_called) {
-    if (!world.ports_bound.contains(port)) ports.add(std::to_string(port), quoted(caller));
+  for (const auto& [port, caller] : world.network.ports_called) {
+    if (!world.network.ports_bound.contains(port)) ports.add(std::to_string(port), quoted(caller));
   }
   for (const auto& [name, count] : world.call_counts) calls.add(name, std::to_string(count));
   report.add("programs", programs.array());

@@ -5,6 +5,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/ioctl.h>
+#include <sys/syscall.h>
 #include <sys/un.h>
 
 #include <algorithm>
@@ -113,10 +114,10 @@ struct Address {
 // Binds a socket to the next free port, where the kernel would choose one at random. Returns the result of `bind`.
 long bind_next_port(World& world, const Descriptor& socket, Address address) {
   for (int tries = 0; tries < kPortCount; ++tries) {
-    world.last_port = (world.last_port + 1) % kPortCount;
-    address.v4.sin_port = htons(kFirstPort + world.last_port);
+    world.network.last_port = (world.network.last_port + 1) % kPortCount;
+    address.v4.sin_port = htons(kFirstPort + world.network.last_port);
     if (bind(*socket, &address.any, address.size) == 0) {
-      world.ports_bound.insert(address.port());
+      world.network.ports_bound.insert(address.port());
       return 0;
     }
     if (errno != EADDRINUSE) break;
@@ -179,7 +180,7 @@ Action on_bind(World& world, Thread& thread) {
   if (address.port() == 0) {
     return respond(bind_next_port(world, thread.process->copy_descriptor(thread.call.integer(0)), address));
   }
-  world.ports_bound.insert(address.port());
+  world.network.ports_bound.insert(address.port());
   return proceed();
 }
 
@@ -204,9 +205,9 @@ Action on_connect(World& world, Thread& thread) {
   if (!address.is_internet() || !prepare_socket(world, thread)) return attempt();
   const int port = address.port(), proxy = proxy_for(thread, port);
   if (!address.is_loopback()) throw outside_connection(thread, address.host() + " port " + std::to_string(port));
-  if (!world.ports_called.contains(port)) world.ports_called[port] = thread.describe();
+  if (!world.network.ports_called.contains(port)) world.network.ports_called[port] = thread.describe();
   if (proxy == 0) return attempt();
-  world.proxied_ports[proxy] = port;
+  world.network.proxied_ports[proxy] = port;
   set_port(thread, thread.call[1], proxy);
   return attempt({}, [&thread, port](long result) {
     set_port(thread, thread.call[1], port);
@@ -219,8 +220,8 @@ Action on_getpeername(World& world, Thread& thread) {
   return attempt({}, [&world, &thread](long result) {
     const auto peer = thread.read<sockaddr_in>(thread.call[1]);
     if (result != 0 || !peer || (peer->sin_family != AF_INET && peer->sin_family != AF_INET6)) return result;
-    const auto proxied = world.proxied_ports.find(ntohs(peer->sin_port));
-    if (proxied != world.proxied_ports.end()) set_port(thread, thread.call[1], proxied->second);
+    const auto proxied = world.network.proxied_ports.find(ntohs(peer->sin_port));
+    if (proxied != world.network.proxied_ports.end()) set_port(thread, thread.call[1], proxied->second);
     return result;
   });
 }
@@ -235,6 +236,16 @@ Action on_setsockopt(World&, Thread& thread) {
     case TCP_CONGESTION: return respond(0);
     default: return proceed();
   }
+}
+
+std::vector<CallType> network_calls() {
+  return {
+      CALL(bind, on_bind, Cost::kCall),
+      CALL(listen, on_listen, Cost::kCall),
+      CALL(connect, on_connect, Cost::kCall),
+      CALL(getpeername, on_getpeername, Cost::kFree),
+      CALL(setsockopt, on_setsockopt, Cost::kFree, {6 /* IPPROTO_TCP */}),
+  };
 }
 
 }  // namespace gong

@@ -8,6 +8,7 @@
 #include <map>
 #include <set>
 
+#include "network.hpp"
 #include "thread.hpp"
 #include "trace.hpp"
 
@@ -52,8 +53,7 @@ struct World {
   std::vector<std::unique_ptr<Thread>> threads;  // in the order of their creation
   std::vector<Timer> timers;
   uint64_t last_id = 0;  // numbers futex waits and timer descriptors
-  uint16_t last_port = 0;
-  std::map<int, int> proxied_ports;  // the port for which each proxy stands
+  Network network;
   std::vector<Device> devices;
   Time unexplained_sleep = 0;  // the real time for which the running thread has waited for a lock or a page
 
@@ -62,8 +62,6 @@ struct World {
 
   // These are only reported.
   std::set<std::string> programs;
-  std::map<int, std::string> ports_called;  // each with the first process that connected to it
-  std::set<int> ports_bound;
   std::map<std::string_view, uint64_t> call_counts;
 
   Time now() const { return time; }
