@@ -88,7 +88,7 @@ std::optional<std::string> steady_contents(const World& world, const Thread& thr
   if (path == "/proc/sys/kernel/random/boot_id") return "00000000-0000-4000-8000-000000000001\n";
   if (path == "/proc/stat") {
     const std::string times = " 0 0 0 " + std::to_string(world.now() / kClockTick) + " 0 0 0 0 0 0\n";
-    return "cpu " + times + "cpu0" + times + "ctxt 0\nbtime " + std::to_string((kEpoch - kStart) / kSecond) + "\n";
+    return "cpu " + times + "cpu0" + times + "ctxt 0\nbtime " + std::to_string((world.epoch - kStart) / kSecond) + "\n";
   }
   if (name == "stat") return steady_process_status(read_all(file));
   if (name == "mountinfo" || name == "mounts") return steady_mounts(read_all(file), name == "mountinfo");

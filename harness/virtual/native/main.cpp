@@ -3,6 +3,7 @@
 //     gong-supervisor [--OPTION=VALUE]... -- COMMAND...
 //
 //     --seed=N          decides the schedule and all random bytes
+//     --date=N          the wall clock at the start, in seconds since 1970; the default is the next midnight in UTC
 //     --report=FILE     receives a JSON object with the digest, the command's exit status and any problem
 //     --trace=FILE      receives the trace, with which a later run can be compared
 //     --compare=FILE    the trace of an earlier run
@@ -17,6 +18,7 @@
 
 #include <cinttypes>
 #include <cstdio>
+#include <ctime>
 
 #include "world.hpp"
 
@@ -89,18 +91,27 @@ char** parse(char** words, std::map<std::string, std::string>& options) {
   throw Refusal{"usage: gong-supervisor [--OPTION=VALUE]... -- COMMAND..."};
 }
 
+// A certificate that was made today is valid at this time, and all runs of one day agree on it.
+std::string next_midnight() {
+  constexpr time_t kDay = 24 * 60 * 60;
+  return std::to_string((std::time(nullptr) / kDay + 1) * kDay);
+}
+
 int supervise(char** words) {
   World world;
   Descriptor report;
   std::string problem;
   int status = kRefused;
   try {
-    std::map<std::string, std::string> options{
-        {"--seed", "0"},       {"--report", ""}, {"--trace", ""},      {"--compare", ""},  {"--directory", ""},
-        {"--mount-point", ""}, {"--log", ""},    {"--patience", "20"}, {"--branches", ""}, {"--stop-at", ""}};
+    std::map<std::string, std::string> options{{"--seed", "0"}, {"--date", next_midnight()}, {"--patience", "20"}};
+    for (const char* name :
+         {"--report", "--trace", "--compare", "--log", "--directory", "--mount-point", "--branches", "--stop-at"}) {
+      options[name] = "";
+    }
     char** command = parse(words, options);
     report = create(options["--report"]);
     world.random = Random(std::strtoull(options["--seed"].c_str(), nullptr, 10));
+    world.epoch = std::atoll(options["--date"].c_str()) * kSecond;
     world.patience = std::atoi(options["--patience"].c_str()) * kSecond;
     for (const std::string& branch : split(options["--branches"] + ",", ',')) {
       uint64_t time, seed;

@@ -14,8 +14,7 @@
 
 namespace gong {
 
-constexpr Time kStart = 1000 * kSecond;           // the monotonic clock at the start
-constexpr Time kEpoch = 1'798'761'600 * kSecond;  // the wall clock at the start: 2027-01-01 00:00:00 UTC
+constexpr Time kStart = 1000 * kSecond;  // the monotonic clock at the start
 
 // An interval timer, a POSIX timer or a timer descriptor.
 struct Timer {
@@ -45,6 +44,7 @@ struct World {
   Time stop_at = kNever;
   Time patience = 0;  // the real time for which one thread may keep the others from running
 
+  Time epoch = 0;      // the wall clock at the start
   Time time = kStart;  // the monotonic clock at the start of the current turn
   ClockPage* clock = nullptr;
   int vdso_segment = -1;
@@ -66,7 +66,7 @@ struct World {
 
   Time now() const { return time; }
   Time wall_offset(const Process& process) const {
-    return kEpoch - kStart + (process.clock ? process.clock->offset : 0);
+    return epoch - kStart + (process.clock ? process.clock->offset : 0);
   }
   // Returns the time on the monotonic clock at which a deadline passes, unless the wall clock is set before.
   Time when(const Deadline& deadline, const Process& process) const {
