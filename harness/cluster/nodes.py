@@ -39,6 +39,7 @@ from gong.harness.cluster.servers import Launch, LocalServer, Server, launch_of,
 from gong.harness.cluster.session import Session
 from gong.harness.cluster.supervisor import LOOK_AGAIN_S, ChangeRefused, Member, Supervisor
 from gong.harness.errors import StartError
+from gong.harness.waiting import note_disturbance, notify
 from gong.node.runtime.nursery import bare_errors
 
 _ANSWER_TIMEOUT_S: Final = 3.0
@@ -290,6 +291,7 @@ class SystemCluster(Supervisor):
             self.network.renew()
         for member in self._members.values():
             await member.server.settle()
+        note_disturbance()
 
     async def healthy(self) -> list[int]:
         """Return the nodes that are up and that the adapter reports as healthy."""
@@ -365,6 +367,7 @@ class SystemCluster(Supervisor):
             # A paused leader keeps its place, because it is not a new leader when it resumes.
             earlier = [n for n in self._leaders if n in found or self._members[n].is_paused]
             self._leaders = [n for n in found if n not in earlier] + earlier
+            notify()
             if found:
                 return min(found, key=self._leaders.index)
             await polling.pause()

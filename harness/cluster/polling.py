@@ -1,9 +1,22 @@
-"""Pace a loop that asks an adapter about its servers until something has changed."""
+"""Pace a loop that asks an adapter about its servers until something has changed.
 
+Servers do not tell gong that they have become healthy or have been elected, and each question costs
+them CPU time. gong therefore asks promptly after a sign of a change, and seldom otherwise. The signs
+are a write to a log and `gong.harness.waiting.note_disturbance`.
+"""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
 from typing import Final
 
 import trio
 
+from gong.harness.file_watch import FileWatch, watching_files
+from gong.harness.waiting import disturbances, move_on_when
+
+QUIET_S: Final = 0.25
+_BACKOFF: Final = 3
 _PAUSE_MAX_S: Final = 0.5
 
 
@@ -22,3 +35,34 @@ class Polling:
         """Sleep until the next poll is due."""
         waited_s = trio.current_time() - self._began
         await trio.sleep(max(self._shortest_s, min(self._share * waited_s, _PAUSE_MAX_S)))
+
+
+class _AfterSigns(Polling):
+    def __init__(self, logs: FileWatch, shortest_s: float, share: float, quiet_s: float) -> None:
+        super().__init__(shortest_s, share=share)
+        self._logs, self._quiet_s = logs, quiet_s
+        self._disturbances = disturbances()
+        self._patience_s = shortest_s
+        """How long to wait for a sign. It starts low, because a sign may precede its change."""
+
+    async def pause(self) -> None:
+        deadline = trio.current_time() + self._patience_s
+        await super().pause()
+        with (
+            trio.move_on_at(deadline) as quiet,
+            move_on_when(lambda: disturbances() != self._disturbances),
+        ):
+            await self._logs.wait()
+        had_sign = not quiet.cancelled_caught or disturbances() != self._disturbances
+        self._disturbances = disturbances()
+        before_s = self._shortest_s if had_sign else self._patience_s
+        self._patience_s = min(_BACKOFF * before_s, self._quiet_s)
+
+
+@contextmanager
+def polling(
+    logs: Path, shortest_s: float, *, share: float = 0.02, quiet_s: float = QUIET_S
+) -> Iterator[Polling]:
+    """Return pauses that grow to `quiet_s` without a sign. `logs` is the directory of the logs."""
+    with watching_files(logs) as watch:
+        yield _AfterSigns(watch, shortest_s, share, quiet_s)

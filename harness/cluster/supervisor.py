@@ -20,6 +20,7 @@ from gong.harness.cluster.polling import Polling
 from gong.harness.cluster.servers import LocalServer, Server
 from gong.harness.errors import StartError
 from gong.harness.plurals import times
+from gong.harness.waiting import note_disturbance
 from gong.node.runtime.nursery import bare_errors
 
 LOOK_AGAIN_S: Final = 0.05
@@ -106,6 +107,7 @@ class Supervisor(ABC):
         assert not member.is_up, f"{member.name} is already running"
         await member.server.launch(is_first=not member.was_launched)
         member.is_up = member.was_launched = True
+        note_disturbance()
 
     async def _wait_ready(self, node: int, grace_s: float = 0.0) -> None:
         member, limit_s = self._members[node], self._start_timeout_s + grace_s
@@ -160,6 +162,7 @@ class Supervisor(ABC):
             member.server.kill()
         elif member.is_paused:
             member.server.pause()
+        note_disturbance()
 
     async def _wait_launches(self) -> None:
         """Wait until no server is being launched."""
@@ -195,6 +198,7 @@ class Supervisor(ABC):
         self._check_alive(member)
         member.is_up = member.is_paused = False
         member.ends += 1
+        note_disturbance()
         return member.server
 
     def pause(self, node: int) -> None:
@@ -203,6 +207,7 @@ class Supervisor(ABC):
         assert member.is_up, f"{member.name} is not running"
         member.server.pause()
         member.is_paused = True
+        note_disturbance()
 
     def resume(self, node: int) -> None:
         """Let the node continue, if it is paused."""
@@ -210,6 +215,7 @@ class Supervisor(ABC):
         if member.is_paused:
             member.server.resume()
             member.is_paused = False
+            note_disturbance()
 
     def use_clock(self, node: int, clock: Clock) -> None:
         """Start the node's server with this wall clock from now on."""

@@ -12,12 +12,15 @@ from gong.harness.faults.interface import ClientBarrier
 from gong.harness.run.changes import filtering_requests
 from gong.harness.run.references import PYTEST
 from gong.harness.run.system_under_test import RunContext
+from gong.harness.waiting import note_disturbance
 from gong.harness.workloads import Gate, Load, Played, Request, Worker, Workload, play, stagger
 from gong.harness.workloads.per_client import READS
 from gong.harness.workloads.steering import steered
 from gong.harness.workloads.write_once import VALUE_BYTES, positions, with_writes, writes_of
 from gong.history import MISMATCH, Fail, Info, Ok, Response
 
+_STALL_S: Final = 0.3
+"""A request that takes longer may have waited for an election."""
 _FAR_KEY: Final = 10**8
 """A load with appends keeps moving on to new keys, but does not get this far."""
 
@@ -122,14 +125,20 @@ class Loading:
             file.write(f"{line}\n")
 
     def _counted(self, worker: Worker) -> Worker:
+        was_ok = True
+
         async def perform(request: Request) -> Response:
+            nonlocal was_ok
+            began = trio.current_time()
             response = await worker(request)
             is_mismatch = isinstance(response, Fail) and response.error == MISMATCH
+            is_ok = isinstance(response, Ok) or is_mismatch
             self._context.progress.count(
-                isinstance(response, Ok) or is_mismatch,
-                isinstance(response, Info),
-                is_read=request.f in READS or is_mismatch,
+                is_ok, isinstance(response, Info), is_read=request.f in READS or is_mismatch
             )
+            if is_ok != was_ok or (is_ok and trio.current_time() - began > _STALL_S):
+                note_disturbance()
+            was_ok = is_ok
             return response
 
         return perform

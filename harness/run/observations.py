@@ -7,6 +7,7 @@ from typing import Final, Literal
 from gong.harness.client_errors import Tracebacks
 from gong.harness.faults.interface import FaultStats
 from gong.harness.run.result import VirtualTime
+from gong.harness.waiting import notify
 
 DRAINING: Final = "draining"
 """The phase in which gong waits until the system is quiet, which may take minutes."""
@@ -63,6 +64,7 @@ class Progress:
             self.unknown += 1
         else:
             self.failed += 1
+        notify()
 
 
 @dataclass(slots=True)

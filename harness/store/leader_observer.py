@@ -11,6 +11,7 @@ import trio
 
 from gong.clients.connection import CannotConnect
 from gong.clients.conversation import converse
+from gong.harness.waiting import note_disturbance
 from gong.node.config import ClusterConfig, ReplicaConfig
 from gong.node.core.ballot import NO_BALLOT, Ballot
 from gong.node.types import ReplicaId
@@ -143,5 +144,6 @@ class Observer:
             seen.leader = status.replica
             seen.ballot = ballot
             self._on_leader(status.replica, ballot)
+            note_disturbance()
         self._changed.set()
         self._changed = trio.Event()

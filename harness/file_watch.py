@@ -1,0 +1,77 @@
+"""Wait until a file in a directory has changed, with Linux's inotify.
+
+Libraries such as watchdog and watchfiles run threads that wake up periodically, which is expensive in
+virtual time. Where inotify is missing or has reached its limits, a watch falls back to polling.
+"""
+
+import ctypes
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from functools import cache
+from pathlib import Path
+from typing import Final
+
+import trio
+
+_IN_MODIFY, _IN_MOVED_TO, _IN_CREATE = 0x2, 0x80, 0x100
+_READ_BYTES: Final = 1 << 16
+_FALLBACK_S: Final = 0.02
+
+_spare: Final[list[int]] = []
+"""The inotify instances that are not in use. Closing one would block for many milliseconds."""
+if sys.platform == "linux":
+    os.register_at_fork(after_in_child=_spare.clear)
+
+
+class FileWatch:
+    """The changes in one directory, for one task or thread. Created by `watching_files`."""
+
+    def __init__(self, descriptor: int | None) -> None:
+        self.descriptor: Final = descriptor
+        """It is readable while there are changes. None means that the files must be polled."""
+
+    async def wait(self) -> None:
+        """Wait until a file may have changed since the last `wait` or `clear`."""
+        if self.descriptor is None:
+            await trio.sleep(_FALLBACK_S)
+        else:
+            await trio.lowlevel.wait_readable(self.descriptor)
+            self.clear()
+
+    def clear(self) -> None:
+        """Forget the changes so far."""
+        if self.descriptor is not None:
+            with suppress(BlockingIOError):
+                while len(os.read(self.descriptor, _READ_BYTES)) > _READ_BYTES // 2:
+                    pass
+
+
+@contextmanager
+def watching_files(directory: Path, *, only_new: bool = False) -> Iterator[FileWatch]:
+    """Watch for new files in an existing directory and, unless `only_new`, for writes to any."""
+    if (descriptor := _instance()) < 0:
+        yield FileWatch(None)
+        return
+    mask = _IN_CREATE | _IN_MOVED_TO | (0 if only_new else _IN_MODIFY)
+    number = _libc().inotify_add_watch(descriptor, os.fsencode(directory), mask)
+    watch = FileWatch(descriptor if number >= 0 else None)
+    try:
+        yield watch
+    finally:
+        _libc().inotify_rm_watch(descriptor, number)
+        watch.clear()
+        _spare.append(descriptor)
+
+
+def _instance() -> int:
+    """Return an inotify instance, or -1."""
+    with suppress(IndexError):
+        return _spare.pop()
+    return _libc().inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC) if sys.platform == "linux" else -1
+
+
+@cache
+def _libc() -> ctypes.CDLL:
+    return ctypes.CDLL(None)
