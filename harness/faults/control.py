@@ -18,13 +18,15 @@ from gong.harness.cluster.network.partitions import apart, cut_links
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.roles import layout_of
 from gong.harness.cluster.session import Session
-from gong.harness.faults.events import Events
 from gong.harness.faults.interface import ActiveFault, Target
+from gong.harness.faults.moments.events import Events
 from gong.harness.faults.record import FaultRecord
 from gong.harness.faults.traits import Traits
 from gong.harness.user_code import user_code
 from gong.harness.workloads.steering import Burst, Steering
 
+ELECTION_TIMEOUT_S: Final = 10.0
+"""How long a fault waits for a leader to appear."""
 CROWD_MIN: Final = 10
 """The number of operations that must be in flight when a leader is killed. Fewer prove little."""
 _GATHER_S: Final = 1.0

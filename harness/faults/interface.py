@@ -14,11 +14,11 @@ from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.interface import Node, System
 from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.network.interface import Network
-from gong.harness.faults.call_coverage import CallCoverage
-from gong.harness.faults.crash_coverage import CrashCoverage
-from gong.harness.faults.event_coverage import EventCoverage
+from gong.harness.faults.coverage.calls import CallCoverage
+from gong.harness.faults.coverage.crashes import CrashCoverage
+from gong.harness.faults.coverage.events import EventCoverage
+from gong.harness.faults.coverage.points import PointCoverage
 from gong.harness.faults.plan import CallFault, Crash, FaultTimes, PlannedFault
-from gong.harness.faults.point_coverage import PointCoverage
 from gong.harness.faults.traits import Traits
 from gong.harness.workloads.steering import Steering
 from gong.history import Recorder

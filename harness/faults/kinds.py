@@ -2,20 +2,16 @@
 
 from typing import Final
 
-from gong.harness.faults import (
+from gong.harness.faults.actions import clock, disk, links, maintenance, process
+from gong.harness.faults.fault import Fault
+from gong.harness.faults.strategies import (
     at_call,
     at_event,
-    clock,
     crash_points,
-    disk,
     election,
-    links,
-    maintenance,
     new_leaders,
-    process,
     sequences,
 )
-from gong.harness.faults.fault import Fault
 
 _FAULTS: Final[tuple[type[Fault], ...]] = (
     process.KillLeader,

@@ -5,8 +5,8 @@ from typing import Final
 
 from msgspec import to_builtins
 
-from gong.harness.faults.events import Event
 from gong.harness.faults.interface import ActiveFault, Target
+from gong.harness.faults.moments.events import Event
 from gong.harness.faults.traits import Traits
 
 _RECORDED: Final = ("family", "is_confined", "tests_failover", "excuses_crashes")

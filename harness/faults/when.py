@@ -8,9 +8,9 @@ from typing import Any, Final
 
 from gong.harness.errors import InputError
 from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.events import LEADER, LOG, RECEIVED, SENT, SOURCES, Event
 from gong.harness.faults.fault import Fault, Kind, Need, Role
 from gong.harness.faults.kinds import AT_POINTS, KINDS
+from gong.harness.faults.moments.events import LEADER, LOG, RECEIVED, SENT, SOURCES, Event
 from gong.harness.faults.plan import Plan, PlannedFault
 
 _POINT: Final = "point"

@@ -16,9 +16,9 @@ from gong.harness.faults.aimed import kinds_of_stack, refuse_aimed
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan
-from gong.harness.faults.planning import Settings, make_plan
 from gong.harness.faults.selection import ALL, SWARM
-from gong.harness.faults.stack_planning import LEASE_S, plan_for_stack
+from gong.harness.faults.strategies.planning import Settings, make_plan
+from gong.harness.faults.strategies.stack_planning import LEASE_S, plan_for_stack
 from gong.harness.faults.traits import why_not as why_not_kind
 from gong.harness.faults.when import standing_plan, with_parsed
 from gong.harness.run.options import RunOptions

@@ -23,9 +23,9 @@ from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.errors import StartError, UserCodeError
 from gong.harness.faults import Target
 from gong.harness.faults.aimed import confined_needs
+from gong.harness.faults.execution.progress import ProgressWait
+from gong.harness.faults.execution.schedule import Schedule
 from gong.harness.faults.plan import Plan
-from gong.harness.faults.progress import ProgressWait
-from gong.harness.faults.schedule import Schedule
 from gong.harness.faults.selection import never_injected
 from gong.harness.interrupts import until_signal
 from gong.harness.log_times import timing_logs

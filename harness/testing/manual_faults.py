@@ -24,12 +24,12 @@ from gong.harness.cluster.network.partitions import apart, cut_links
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.errors import InputError
 from gong.harness.faults import KINDS, ClusterControl, Fault, Need, Target
-from gong.harness.faults.clock import ClockDrift, ClockJump, ClockStrobe, SkewedClock
-from gong.harness.faults.disk import Corrupt, DiskErrors, DiskFull, DiskSlow, PowerCut
+from gong.harness.faults.actions.clock import ClockDrift, ClockJump, ClockStrobe, SkewedClock
+from gong.harness.faults.actions.disk import Corrupt, DiskErrors, DiskFull, DiskSlow, PowerCut
+from gong.harness.faults.actions.process import KillOne, PauseOne
+from gong.harness.faults.execution.injection import Injection
 from gong.harness.faults.fault import Kind
-from gong.harness.faults.injection import Injection
 from gong.harness.faults.interface import ActiveFault
-from gong.harness.faults.process import KillOne, PauseOne
 from gong.harness.faults.record import FaultRecord
 from gong.harness.run.fault_selection import select_faults
 from gong.harness.testing.errors import Misuse, NotJudged

@@ -202,7 +202,7 @@ _RENAMED: Final = {
         "refuted": "checker.engines.interface:refuted",
     },
     "harness.store.bench.runner": {"FIRST_LEADER_PATIENCE_S": "FIRST_LEADER_TIMEOUT_S"},
-    "harness.faults.process": {"ELECTION_PATIENCE_S": "ELECTION_TIMEOUT_S"},
+    "harness.faults.actions.process": {"ELECTION_PATIENCE_S": "ELECTION_TIMEOUT_S"},
     "harness.faults": {
         "Toll": "FaultStats",
         **{

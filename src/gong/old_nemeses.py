@@ -5,12 +5,12 @@ from typing import ClassVar, Final
 
 import trio
 
-from gong.harness.faults import links
+from gong.harness.faults.actions import links
+from gong.harness.faults.actions.process import DOWN_MIN_S
+from gong.harness.faults.execution.injection import Injection
 from gong.harness.faults.fault import Fault, Need, Role
-from gong.harness.faults.injection import Injection
 from gong.harness.faults.interface import Target
 from gong.harness.faults.kinds import KINDS
-from gong.harness.faults.process import DOWN_MIN_S
 
 
 class _Nemesis:

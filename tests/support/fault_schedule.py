@@ -8,8 +8,8 @@ import trio
 from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.network.direct import Direct
 from gong.harness.faults import KINDS, FaultStats, Target
+from gong.harness.faults.execution.schedule import Schedule
 from gong.harness.faults.plan import PlannedFault
-from gong.harness.faults.schedule import Schedule
 from gong.harness.workloads.gate import Gate
 from gong.history import Recorder
 

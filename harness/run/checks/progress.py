@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from math import inf
 
-from gong.harness.faults.progress import BOUND_DEFAULT_S, PATIENCE_S
+from gong.harness.faults.execution.progress import BOUND_DEFAULT_S, PATIENCE_S
 from gong.harness.plurals import count_of
 from gong.harness.report.coverage import (
     Fault,

@@ -15,8 +15,8 @@ from typing import Any, Final
 import trio
 
 from gong.harness.cluster.network.partitions import apart
+from gong.harness.faults.actions.partition_steps import partition_step
 from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.partition_steps import partition_step
 from gong.harness.run.maelstrom.clients import Client
 from gong.harness.run.observations import Progress
 from gong.harness.workloads import Request

@@ -9,7 +9,7 @@ import pytest
 
 from gong.harness.cluster.network.call_names import Name, Namer, ids_in
 from gong.harness.cluster.network.calls import CALLS_MAX, Call, Calls
-from gong.harness.faults.call_coverage import LONG_PAUSE, CallCoverage, point_of
+from gong.harness.faults.coverage.calls import LONG_PAUSE, CallCoverage, point_of
 from gong.harness.faults.plan import ACTIONS
 
 

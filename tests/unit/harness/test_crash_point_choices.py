@@ -6,7 +6,7 @@ from random import Random
 from gong.harness.cluster.disk.fuse import Request
 from gong.harness.cluster.disk.inodes import Inode
 from gong.harness.cluster.disk.tripwire import Tripwire
-from gong.harness.faults.crash_coverage import CrashCoverage
+from gong.harness.faults.coverage.crashes import CrashCoverage
 
 
 def holds(tripwire, operation, *arguments):

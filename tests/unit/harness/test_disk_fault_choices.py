@@ -4,7 +4,7 @@ from random import Random
 from unittest.mock import AsyncMock, MagicMock
 
 from gong.harness.cluster.disk.volume import Loss
-from gong.harness.faults.disk import DiskErrors, PowerCut
+from gong.harness.faults.actions.disk import DiskErrors, PowerCut
 from gong.harness.faults.kinds import KINDS
 
 

@@ -2,7 +2,7 @@
 
 import trio
 
-from gong.harness.faults.downtime import Downtime
+from gong.harness.faults.execution.downtime import Downtime
 
 
 async def test_an_overdrawn_budget_admits_only_faults_without_an_outage(autojump_clock):

@@ -9,7 +9,7 @@ import trio
 import gong
 from gong.harness.cluster.network.traffic import Traffic
 from gong.harness.faults import KINDS, Need
-from gong.harness.faults.events import Event
+from gong.harness.faults.moments.events import Event
 from gong.harness.faults.when import standing_plan, with_parsed
 from tests.support.fault_schedule import Cluster, Run, fault
 

@@ -15,8 +15,8 @@ import gong
 from gong.harness.faults import KINDS, Ability, ClusterControl, Need, Placement, Role
 from gong.harness.faults.interface import FaultStats, Target
 from gong.harness.faults.plan import ACTIONS as CALL_ACTIONS
-from gong.harness.faults.planning import Settings, make_plan
 from gong.harness.faults.selection import requested
+from gong.harness.faults.strategies.planning import Settings, make_plan
 from gong.harness.faults.traits import Family, Traits
 from gong.harness.report.coverage import faults_of
 from gong.harness.report.declared import FAMILIES, declared_by
@@ -48,7 +48,7 @@ MAY_NAME_ACTIONS = (
 )
 HOMONYMS = {
     "faults/plan.py": {*CALL_ACTIONS},
-    "faults/call_coverage.py": {"pause-caller", "calls"},
+    "faults/coverage/calls.py": {"pause-caller", "calls"},
     "report/page.py": {"calls"},
     "report/run.py": {"calls"},
 }
@@ -92,7 +92,10 @@ def test_nothing_outside_a_fault_knows_its_name_or_its_class(folder):
     modules, found = {module.__name__ for module in OF_FAULTS}, []
     for path in (ROOT / "harness" / folder).rglob("*.py"):
         place = path.relative_to(ROOT / "harness").as_posix()
-        if place.startswith(MAY_NAME_FAULTS) or f"gong.harness.{folder}.{path.stem}" in modules:
+        if (
+            place.startswith(MAY_NAME_FAULTS)
+            or f"gong.harness.{place[:-3].replace('/', '.')}" in modules
+        ):
             continue
         names = {*KINDS, "clock-"} - (ACTIONS if place in MAY_NAME_ACTIONS else set())
         names -= HOMONYMS.get(place, set())
@@ -118,7 +121,7 @@ def test_faults_with_the_same_attributes_get_the_same_plan(mix, nodes):
         seed=1, nodes=nodes, time_limit_s=300, timeout_s=5, shuffles=True, overlaps=True,
         is_dense=mix == "swarm",
     )  # fmt: skip
-    plan = make_plan(requested([mix], KINDS), settings)
+    plan = make_plan(requested([mix], KINDS), settings, KINDS)
     assert make_plan(requested([mix], mine), settings, mine) == tuple(
         replace(each, kind=names[each.kind]) for each in plan
     )

@@ -11,7 +11,7 @@ from trio.testing import MockClock
 
 from gong.harness.cluster.network.direct import Direct
 from gong.harness.faults import FaultStats, Target
-from gong.harness.faults.process import DOWN_MIN_S, ELECTION_TIMEOUT_S
+from gong.harness.faults.actions.process import DOWN_MIN_S, ELECTION_TIMEOUT_S
 from gong.harness.store.cluster import LocalCluster
 from gong.harness.store.fault_targets import Replicas
 from gong.harness.store.leader_observer import Observer

@@ -8,8 +8,8 @@ import pytest
 import trio
 
 from gong.harness.cluster.network.traffic import Traffic
-from gong.harness.faults.late_messages import LateMessages
-from gong.harness.faults.role_changes import RoleChanges
+from gong.harness.faults.strategies.late_messages import LateMessages
+from gong.harness.faults.strategies.role_changes import RoleChanges
 from gong.harness.workloads import Gate, Request, play
 from gong.harness.workloads.steering import steered
 from gong.history import Fail, Ok

@@ -7,7 +7,7 @@ import trio
 from trio.testing import MockClock
 
 from gong import load
-from gong.harness.faults.progress import ProgressWait
+from gong.harness.faults.execution.progress import ProgressWait
 from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.progress import check_progress
 from gong.harness.run.options import RunOptions

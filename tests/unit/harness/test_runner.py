@@ -14,8 +14,8 @@ from trio.testing import MockClock, memory_stream_one_way_pair
 from gong.clients import Client, open_client
 from gong.harness.errors import StartError
 from gong.harness.faults import Fault
+from gong.harness.faults.actions.process import CROWD_TRIES
 from gong.harness.faults.kinds import KINDS
-from gong.harness.faults.process import CROWD_TRIES
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fail_fast import Watch
 from gong.harness.run.observations import Observed, Progress

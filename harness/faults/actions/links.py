@@ -13,9 +13,9 @@ from gong.harness.cluster.hooks import HookedNetwork
 from gong.harness.cluster.network.interface import CLIENTS, Ability, Network, hits_of
 from gong.harness.cluster.network.partitions import SHAPES, Cut, cut_links
 from gong.harness.cluster.roles import layout_of
+from gong.harness.faults.actions.partition_steps import describe_cuts
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Family, Fault, Need, Placement, Role
-from gong.harness.faults.partition_steps import describe_cuts
 
 SLOW_S: Final = 0.15
 """Half the election timeout of gong's replicas, and about a third of etcd's. Messages still arrive,

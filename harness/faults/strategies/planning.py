@@ -17,10 +17,9 @@ from typing import Final, TypeVar
 from msgspec.structs import replace
 
 from gong.harness.cluster.network.interface import Ability
+from gong.harness.faults.actions.process import DOWN_MIN_S
 from gong.harness.faults.fault import Kind, Need, Placement, Role
-from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import WAIT_S, Aim, Plan, PlannedFault
-from gong.harness.faults.process import DOWN_MIN_S
 
 FAILOVER_S: Final = 2.0
 """The failover time that a plan assumes. The run lengthens the plan for a slower system."""
@@ -69,9 +68,7 @@ class Settings:
     """Whether all kinds get equal turns with short gaps, as in a swarm."""
 
 
-def make_plan(
-    kinds: Sequence[str], settings: Settings, registry: Mapping[str, Kind] = KINDS
-) -> Plan:
+def make_plan(kinds: Sequence[str], settings: Settings, registry: Mapping[str, Kind]) -> Plan:
     """Return the plan for these kinds of fault. Equal arguments give equal plans."""
     if not kinds:
         return ()

@@ -14,7 +14,7 @@ import trio
 
 from gong.harness.cluster.network.traffic import Tap, taps_of, traffic_of
 from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.events import LEADER, LOG, SENT, Event
+from gong.harness.faults.moments.events import LEADER, LOG, SENT, Event
 
 _POLL_S: Final = 0.01
 _IDLE_POLL_S: Final = 0.25

@@ -16,8 +16,8 @@ import trio
 from msgspec import UNSET, UnsetType
 
 from gong.harness.cluster.disk.tripwire import follows_metadata
+from gong.harness.faults.actions.disk import NO_MATCH, PowerCut
 from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.disk import NO_MATCH, PowerCut
 from gong.harness.faults.fault import Fault, Need, Placement
 from gong.harness.faults.plan import REPLAY_WAIT_S, WAIT_S, Crash
 

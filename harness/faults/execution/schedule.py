@@ -25,14 +25,14 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.harness.cluster.network.traffic import traffic_of
-from gong.harness.faults.downtime import Downtime
+from gong.harness.faults.execution.downtime import Downtime
+from gong.harness.faults.execution.injection import Injection
+from gong.harness.faults.execution.progress import ProgressWait
+from gong.harness.faults.execution.triggers import Triggers
 from gong.harness.faults.fault import Kind, Need, Role
-from gong.harness.faults.injection import Injection
 from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import FaultTimes, Plan, PlannedFault
-from gong.harness.faults.progress import ProgressWait
-from gong.harness.faults.triggers import Triggers
 from gong.harness.faults.when import When
 
 _FAILOVER_SHARE: Final = 0.75

@@ -9,11 +9,10 @@ import trio
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.partitions import Cut, alone, apart
 from gong.harness.cluster.polling import Polling
-from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.actions.partition_steps import partition_step
+from gong.harness.faults.actions.process import NodeFault
+from gong.harness.faults.control import ELECTION_TIMEOUT_S, ClusterControl
 from gong.harness.faults.fault import Fault, Need, Placement, Role
-from gong.harness.faults.injection import ELECTION_TIMEOUT_S
-from gong.harness.faults.partition_steps import partition_step
-from gong.harness.faults.process import NodeFault
 
 _RECOVERY_SHARES: Final = (0.5, 1.2)
 """When the second kill comes, relative to the length of a restart. A program first has to load, and

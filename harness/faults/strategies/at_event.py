@@ -12,10 +12,10 @@ import trio
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.partitions import alone
 from gong.harness.errors import InputError
+from gong.harness.faults.actions.partition_steps import partition_step
 from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.events import LEADER, LOG, SENT, Event
 from gong.harness.faults.fault import Fault, Need, Placement
-from gong.harness.faults.partition_steps import partition_step
+from gong.harness.faults.moments.events import LEADER, LOG, SENT, Event
 
 _WAIT_S: Final = 4.0
 """How long a fault waits for its event. The first node is out for half of this time."""

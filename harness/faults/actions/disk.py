@@ -15,9 +15,9 @@ import trio
 
 from gong.harness.cluster.disk.failures import DiskFault
 from gong.harness.errors import StartError
+from gong.harness.faults.actions.process import KillAll, KillOne, NodeFault
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Need, Needs, Role
-from gong.harness.faults.process import KillAll, KillOne, NodeFault
 
 _SYNC_DELAYS_S: Final = (0.02, 0.05, 0.15, 0.5)
 _TRANSIENT_SHARE: Final = 0.6

@@ -8,9 +8,9 @@ import trio
 
 from gong.harness.cluster.supervisor import ChangeRefused
 from gong.harness.errors import UserCodeError
+from gong.harness.faults.actions.process import NodeFault
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Need
-from gong.harness.faults.process import NodeFault
 
 CHANGE_TIMEOUT_S: Final = 30.0
 """How long a refused change is retried. etcd refuses changes for 5 s after a member has connected."""

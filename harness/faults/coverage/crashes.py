@@ -5,7 +5,7 @@ from random import Random
 from typing import Any, Final
 
 from gong.harness.cluster.disk.tripwire import IN_RECOVERY, follows_metadata, uneventful
-from gong.harness.faults.point_coverage import PointCoverage
+from gong.harness.faults.coverage.points import PointCoverage
 from gong.harness.plurals import count_of
 
 _CHOICES_MIN: Final = 4

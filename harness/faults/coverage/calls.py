@@ -10,8 +10,8 @@ from typing import Any, Final
 
 from gong.harness.cluster.network.call_names import BINARY, ENCRYPTED, Name
 from gong.harness.cluster.network.calls import CALLS_MAX, Call
+from gong.harness.faults.coverage.points import PointCoverage
 from gong.harness.faults.plan import ACTIONS, Action
-from gong.harness.faults.point_coverage import PointCoverage
 from gong.harness.plurals import count_of
 
 _HARMLESS: Final = re.compile(

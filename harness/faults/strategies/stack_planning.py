@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.faults.plan import WAIT_S, Plan, PlannedFault
-from gong.harness.faults.planning import Settings
+from gong.harness.faults.strategies.planning import Settings
 
 LEASE_S: Final = 30.0
 """The lease that a long fault outlasts, unless the stack states its `settle_s`."""

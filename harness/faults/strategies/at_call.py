@@ -16,8 +16,9 @@ from gong.harness.cluster.network.calls import Call, Request, Side, Stop
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.roles import layout_of, stated_settle_s
-from gong.harness.faults.call_coverage import LONG_PAUSE, is_minor, point_of
 from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.coverage.calls import LONG_PAUSE, is_minor, point_of
+from gong.harness.faults.coverage.points import DELAY_MAX_S
 from gong.harness.faults.fault import Fault, Kind, Need, Needs, Placement
 from gong.harness.faults.plan import (
     ACTIONS,
@@ -27,7 +28,6 @@ from gong.harness.faults.plan import (
     Action,
     CallFault,
 )
-from gong.harness.faults.point_coverage import DELAY_MAX_S
 from gong.harness.virtual.supervisor import is_supervised
 
 _HASTE: Final = 3.0

@@ -23,13 +23,12 @@ from msgspec import UNSET
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.partitions import Cut, cut_links
 from gong.harness.cluster.network.traffic import traffic_of
-from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.events import LEADER, Event
+from gong.harness.faults.actions.partition_steps import describe_cuts
+from gong.harness.faults.control import ELECTION_TIMEOUT_S, ClusterControl
 from gong.harness.faults.fault import Family, Fault, Need, Needs, Placement
-from gong.harness.faults.injection import ELECTION_TIMEOUT_S
-from gong.harness.faults.late_messages import LateMessages
-from gong.harness.faults.partition_steps import describe_cuts
-from gong.harness.faults.role_changes import RoleChanges
+from gong.harness.faults.moments.events import LEADER, Event
+from gong.harness.faults.strategies.late_messages import LateMessages
+from gong.harness.faults.strategies.role_changes import RoleChanges
 
 _LATENCIES_S: Final = (0.005, 0.01, 0.02, 0.02, 0.06)
 """The least delay of the links, which gives gong the time to act while a message is on its way. With

@@ -28,10 +28,9 @@ import trio
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.partitions import alone, apart
 from gong.harness.cluster.polling import Polling
-from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.actions.partition_steps import partition_step
+from gong.harness.faults.control import ELECTION_TIMEOUT_S, ClusterControl
 from gong.harness.faults.fault import Fault, Need, Role
-from gong.harness.faults.injection import ELECTION_TIMEOUT_S
-from gong.harness.faults.partition_steps import partition_step
 
 _POLL_PAUSE_S: Final = 0.004
 _POLL_SHARE: Final = 0.004

@@ -10,9 +10,8 @@ from typing import Final
 
 import trio
 
-from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.control import ELECTION_TIMEOUT_S, ClusterControl
 from gong.harness.faults.fault import Family, Fault, Need, Needs, Placement, Role
-from gong.harness.faults.injection import ELECTION_TIMEOUT_S
 from gong.harness.faults.interface import Kill
 
 CROWD_TRIES: Final = 20

@@ -8,10 +8,10 @@ from typing import Final
 
 import trio
 
-from gong.harness.faults.events import Event, Events
+from gong.harness.faults.execution.injection import Injection
 from gong.harness.faults.fault import Kind, Need, Role
-from gong.harness.faults.injection import Injection
 from gong.harness.faults.interface import Target
+from gong.harness.faults.moments.events import Event, Events
 from gong.harness.faults.plan import PlannedFault
 from gong.harness.faults.when import When
 

@@ -4,7 +4,6 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
 from math import inf
-from typing import Final
 
 import trio
 
@@ -13,17 +12,14 @@ from gong.harness.cluster.calling import ask_with
 from gong.harness.cluster.disk.mount import DiskError
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.errors import StartError, UserCodeError
-from gong.harness.faults.control import ClusterControl, NodeClient
-from gong.harness.faults.events import Event
+from gong.harness.faults.control import ELECTION_TIMEOUT_S, ClusterControl, NodeClient
+from gong.harness.faults.execution.missing_await import missing_await
 from gong.harness.faults.fault import Fault, Kind, Role
 from gong.harness.faults.interface import ActiveFault, Target
-from gong.harness.faults.missing_await import missing_await
+from gong.harness.faults.moments.events import Event
 from gong.harness.faults.plan import Aim
 from gong.harness.user_code import with_place
 from gong.node.runtime.nursery import bare_errors
-
-ELECTION_TIMEOUT_S: Final = 10.0
-"""How long a fault waits for a leader to appear."""
 
 
 class Injection:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Any, Final
 
-from gong.harness.faults.point_coverage import PointCoverage
+from gong.harness.faults.coverage.points import PointCoverage
 from gong.harness.plurals import count_of
 
 _WANTED_SHARE: Final = 1 / 3

@@ -1,0 +1,1 @@
+"""What a step does to processes, links, disks, clocks and calls."""

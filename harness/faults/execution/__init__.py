@@ -1,0 +1,1 @@
+"""Perform and record the steps of a plan."""

@@ -1,0 +1,1 @@
+"""When a step happens: the sources of events, behind one interface."""
