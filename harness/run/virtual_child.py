@@ -8,6 +8,7 @@ that differs between a run and its replay.
 import pickle  # noqa: TID251 - it passes objects between a parent and its child, and is never kept
 import sys
 from dataclasses import asdict, dataclass, replace
+from datetime import date
 from pathlib import Path
 from typing import Any, Final
 
@@ -42,7 +43,14 @@ ENDING: Final = "ending.pickle"
 _PROGRESS_EVERY_S: Final = 0.5
 
 
-class Inputs(msgspec.Struct, frozen=True, kw_only=True):
+class Dated(msgspec.Struct, frozen=True, kw_only=True):
+    """The part of `Inputs` that a replay keeps even if it has other options."""
+
+    day: date = date(2027, 1, 1)
+    """The day on which the wall clock starts. Earlier versions always used the default."""
+
+
+class Inputs(Dated, frozen=True, kw_only=True):
     """What decides the course of a run, apart from programs, files and the environment."""
 
     options: RunOptions

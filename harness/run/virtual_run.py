@@ -10,6 +10,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import asdict, replace
+from datetime import date
 from pathlib import Path
 from typing import BinaryIO, Final
 
@@ -34,8 +35,8 @@ from gong.harness.virtual.fingerprint import (
     changed,
     fingerprint_of,
     how_logs_differ,
-    likely_causes,
     only_logs_differ,
+    what_is_known,
     where_runs_differ,
 )
 
@@ -50,11 +51,6 @@ _TRACE, _REPORT, _OUTPUT, _FINGERPRINT = "trace", "report.json", "output.txt", "
 _LOOK_AGAIN_S: Final = 0.05
 _STOP_TIMEOUT_S: Final = 60.0
 """The real time that an interrupted run has for stopping its servers."""
-_UNKNOWN_CAUSE: Final = (
-    "the programs, the options and the environment are unchanged, so a program has read something "
-    "else that differs, such as a library, a file or a file's time; "
-    "see docs/running/virtual-time.md"
-)
 
 
 def pickled_test(run: PreparedRun) -> bytes | None:
@@ -102,6 +98,8 @@ async def run_virtually(
     if report is not None:
         if observed.problem or observed.stuck or observed.unexpected_ends:
             observed.add_problems(list(_outside_connections(report)))
+        if report.why_unrepeatable:
+            observed.warnings.append(report.why_unrepeatable)
         observed.virtual_time = _describe(run, directory, report, was_interrupted=bool(signals))
     return observed
 
@@ -113,11 +111,19 @@ def _inputs(run: PreparedRun) -> bytes:
     has_own_code = run.options.test is not None
     inputs = child.Inputs(
         options=replace(run.options, out=supervisor.MOUNT_POINT),
+        day=_day_of(run.replayed),
         plan=run.plan,
         kinds=tuple(run.kinds),
         import_path=tuple(dict.fromkeys(str(Path(p).absolute()) for p in sys.path if has_own_code)),
     )
     return msgspec.json.encode(inputs, enc_hook=str)
+
+
+def _day_of(run: Path | None) -> date:
+    """Return the day on which a stored run in virtual time started, or else that of a new run."""
+    if run is None or not (inputs := RunDirectory(run).virtual_inputs).exists():
+        return supervisor.next_date()
+    return read_json(inputs, child.Dated, expected="a run directory as gong writes it").day
 
 
 async def _supervise(run: PreparedRun, folder: Path, progress: Progress) -> list[int]:
@@ -129,6 +135,7 @@ async def _supervise(run: PreparedRun, folder: Path, progress: Progress) -> list
         process = supervisor.start(
             supervisor.python_command(_PROGRAM, name="runner, with the clients and the adapter"),
             seed=run.options.seed,
+            day=_day_of(folder.parent),
             output=output.fileno(),
             branches=[(each.at, each.seed) for each in read_changes(folder.parent).branches],
             stop_at=run.stop_at,
@@ -223,19 +230,25 @@ def _describe(
     earlier = read_json(stored, Fingerprint, expected="a run directory as gong writes it")
     if earlier.digest == own.digest:
         return msgspec.structs.replace(described, replay="identical")
-    before = asdict(replace(RunDirectory(run.replayed).read_options(), out=options.out))
-    causes = [] if run.is_repetition else [_changed_options(changed(before, asdict(options)))]
-    causes += likely_causes(earlier, own)
     outputs = changed(earlier.outputs, own.outputs)
     if is_in_logs := only_logs_differ(earlier, own, report):
         where = how_logs_differ(run.replayed, directory.path, outputs)
     else:
         where = where_runs_differ(run.replayed, directory.path, report, outputs)
-    difference = f"{where}. The likely cause: {'; '.join(causes) or _UNKNOWN_CAUSE}"
+    difference = f"{where}. {what_is_known(earlier, own, list(_changed_inputs(run)))}"
     return msgspec.structs.replace(
         described, replay="diverged", difference=difference, only_logs_differ=is_in_logs
     )
 
 
-def _changed_options(names: list[str]) -> str:
-    return f"the options differ in {', '.join(names)}" if names else "the plan of faults differs"
+def _changed_inputs(run: PreparedRun) -> Iterator[str]:
+    if run.is_repetition or run.replayed is None:
+        return
+    stored = RunDirectory(run.replayed)
+    before = asdict(replace(stored.read_options(), out=run.options.out))
+    if names := changed(before, asdict(run.options)):
+        yield f"the options differ in {', '.join(names)}"
+    elif stored.virtual_inputs.exists():
+        inputs = read_json(stored.virtual_inputs, child.Inputs, expected="the inputs of a run")
+        if inputs.plan != run.plan:
+            yield "the plan of faults differs"

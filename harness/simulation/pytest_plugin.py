@@ -21,7 +21,10 @@ releases that run on Python 3.11.
 """
 
 import sys
+from argparse import ArgumentTypeError
 from collections.abc import Awaitable, Callable, Generator, Iterator
+from contextlib import suppress
+from datetime import date
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
@@ -56,6 +59,12 @@ def pytest_addoption(parser: "pytest.Parser") -> None:
     parser.getgroup("gong").addoption(
         "--gong-seed", type=int, help="seed for the requests of the fixture `system`"
     )
+    parser.getgroup("gong").addoption(
+        "--gong-date",
+        type=_day,
+        metavar="YYYY-MM-DD",
+        help="day on which tests in virtual time start (default: tomorrow in UTC)",
+    )
     parser.addini(
         "gong_system",
         "the system that `system()` starts by default, written as for `gong run --system`",
@@ -66,6 +75,13 @@ def pytest_addoption(parser: "pytest.Parser") -> None:
         "folder for the histories and seeds of failed tests, relative to the root directory",
         default="gong-failures",
     )
+
+
+def _day(text: str) -> date:
+    with suppress(ValueError):
+        if (day := date.fromisoformat(text)).year in range(1971, 2101):
+            return day
+    raise ArgumentTypeError(f"expected YYYY-MM-DD in the years 1971 to 2100, but got {text!r}")
 
 
 def pytest_configure(config: "pytest.Config") -> None:

@@ -4,9 +4,11 @@ The whole test runs there, with its fixtures, so that its own calls and sleeps a
 In the first pytest, a `SupervisedTest` takes its place and repeats its outcome.
 """
 
+import os
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
+from datetime import date
 from pathlib import Path
 from random import SystemRandom
 from subprocess import TimeoutExpired
@@ -31,6 +33,7 @@ class _Request(msgspec.Struct, frozen=True):
     test: str
     arguments: list[str]
     import_path: list[str]
+    day: date
 
 
 class _Phase(msgspec.Struct, frozen=True, kw_only=True):
@@ -66,21 +69,27 @@ class SupervisedTest(pytest.Item):
             pytest.fail(f"gong_virtual_time: {problem}", pytrace=False)
         seed = self.config.getoption("--gong-seed")
         seed = SystemRandom().randrange(1_000_000) if seed is None else seed
+        day = self.config.getoption("--gong-date") or supervisor.next_date()
+        again = f"--gong-seed={seed} --gong-date={day}"
         # Only fixtures have public access to the factory of temporary directories.
         directory: Path = vars(self.config)["_tmp_path_factory"].mktemp("virtual")
-        (directory / _REQUEST).write_bytes(msgspec.json.encode(self._request(seed)))
-        _supervise(directory, seed, self.config.invocation_params.dir)
+        (directory / _REQUEST).write_bytes(msgspec.json.encode(self._request(seed, day)))
+        _supervise(directory, seed, day, self.config.invocation_params.dir)
 
         report = supervisor.read_report(directory / _REPORT)
         if report is None or report.problem or not (directory / _PHASES).exists():
             reason = _why_unfinished(report, directory)
-            pytest.fail(f"{reason}\nrerun with --gong-seed={seed}", pytrace=False)
+            pytest.fail(f"{reason}\nrerun with {again}", pytrace=False)
         stored = (directory / _PHASES).read_text().replace(str(MOUNT_POINT), str(directory))
         phases = msgspec.json.decode(stored, type=list[_Phase])
         self.relayed_sections = list(dict.fromkeys(s for each in phases for s in each.sections))
         self.user_properties += [("gong_seed", seed), ("gong_digest", report.digest)]
+        self.user_properties.append(("gong_date", str(day)))
+        if doubt := report.why_unrepeatable:
+            self.warn(pytest.PytestWarning(f"gong_virtual_time: {doubt}"))
         if failures := [each.text for each in phases if each.outcome == "failed"]:
-            failures.append(f"virtual time: --gong-seed={seed} repeats this run ({report.digest})")
+            advice = f"rerun with {again}, but {doubt}" if doubt else f"{again} repeats this run"
+            failures.append(f"virtual time: {advice} ({report.digest})")
             pytest.fail("\n\n".join(failures), pytrace=False)
         for phase in phases:
             if phase.outcome == "xfailed":
@@ -88,7 +97,7 @@ class SupervisedTest(pytest.Item):
             if phase.outcome == "skipped":
                 pytest.skip(phase.text)
 
-    def _request(self, seed: int) -> _Request:
+    def _request(self, seed: int, day: date) -> _Request:
         """Repeat the options of this pytest. Where an option is given twice, the last one counts."""
         arguments = [*map(str, self.config.invocation_params.args), f"--gong-seed={seed}"]
         arguments += [f"--rootdir={self.config.rootpath}", f"--basetemp={MOUNT_POINT / 'tmp'}"]
@@ -98,7 +107,7 @@ class SupervisedTest(pytest.Item):
         if hasattr(self.config.option, "numprocesses"):  # pytest-xdist
             arguments.append("--numprocesses=0")
         test = f"{self.fspath}::{self.nodeid.partition('::')[2]}"
-        return _Request(test, arguments, sys.path)
+        return _Request(test, arguments, sys.path, day)
 
 
 def stand_in_for(test: pytest.Item) -> pytest.Item:
@@ -109,11 +118,12 @@ def stand_in_for(test: pytest.Item) -> pytest.Item:
     return SupervisedTest.from_parent(test.parent, name=test.name, original=test)
 
 
-def _supervise(directory: Path, seed: int, start: Path) -> None:
+def _supervise(directory: Path, seed: int, day: date, start: Path) -> None:
     with (directory / _OUTPUT).open("wb") as output:
         process = supervisor.start(
             supervisor.python_command(_PROGRAM, name="pytest process, with the test"),
             seed=seed,
+            day=day,
             output=output.fileno(),
             cwd=start,
             directory=directory,
@@ -164,4 +174,5 @@ def main() -> None:
     """Run the test that the first pytest has asked for."""
     request = msgspec.json.decode((MOUNT_POINT / _REQUEST).read_bytes(), type=_Request)
     sys.path[:] = request.import_path
+    os.environ[supervisor.DATE_VARIABLE] = str(request.day)
     sys.exit(pytest.main(request.arguments, plugins=[_Relay(request.test)]))

@@ -1,5 +1,6 @@
 """Give each system of a pytest test the verdict, the run directory and the report of `gong run`."""
 
+import os
 import shlex
 import shutil
 from collections.abc import Callable, Collection, Mapping
@@ -25,7 +26,7 @@ from gong.harness.run.references import PYTEST, UNNAMED, model_name
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.verdicts import judge
 from gong.harness.testing.recording import SharedRecording
-from gong.harness.virtual.supervisor import is_supervised
+from gong.harness.virtual.supervisor import DATE_VARIABLE, is_supervised
 from gong.harness.workloads import Workload
 from gong.harness.workloads.workload import Invariant
 from gong.history import History, Recorder
@@ -132,6 +133,8 @@ class ManualRun:
         run, directory = replace(self.prepared, test=test, options=options), self.context.directory
         result = judge(run, directory, observed, history=self._store_history(), by_model=verdict)
         replay = shlex.join(["pytest", name, f"--gong-seed={options.seed}"])
+        if day := os.environ.get(DATE_VARIABLE):
+            replay += f" --gong-date={day}"
         self.finished = save(
             directory, msgspec.structs.replace(result, replay=replay), keeps_data=True
         )

@@ -39,6 +39,9 @@ class Fingerprint(msgspec.Struct, frozen=True, kw_only=True):
     """Whether a signal or the supervisor ended the run, at a moment that depends on real time."""
     directories: Listings = {}
     """The directories with Python files in which programs ran, or from which they were started."""
+    traps_cpuid: bool = True
+    preempted: list[str] = []
+    """These two are from the supervisor's report."""
 
 
 def fingerprint_of(
@@ -61,6 +64,8 @@ def fingerprint_of(
         # The supervisor puts the working directory before each relative word of a command.
         directories=listings_of(path.parent for path in paths),
         was_cut_short=was_interrupted or report.problem is not None,
+        traps_cpuid=report.traps_cpuid,
+        preempted=report.preempted,
         variables={
             name: xxh3_64_hexdigest(os.fsencode(text))[:3] for name, text in environment().items()
         },
@@ -122,6 +127,27 @@ def _first_difference(
             if number := next((number for number, (a, b) in lines if a != b), None):
                 return f"{name} first differs at line {number:,}"
     return None
+
+
+def what_is_known(earlier: Fingerprint, later: Fingerprint, intended: Sequence[str] = ()) -> str:
+    """State the facts that bear on a divergence, without claiming that one of them has caused it.
+
+    `intended` are the changes that the user has asked for.
+    """
+    if found := [*intended, *likely_causes(earlier, later)]:
+        facts = [f"Known differences: {'; '.join(found)}"]
+    else:
+        facts = ["The programs, the options and the environment are unchanged"]
+    if preempted := earlier.preempted or later.preempted:
+        facts.append(f"Real time decided when gong preempted a thread of {_listed(preempted)}")
+    elif not found:
+        facts[0] += ", and gong does not know the cause (see docs/running/virtual-time.md)"
+    if not intended and not (earlier.traps_cpuid and later.traps_cpuid):
+        facts.append(
+            "The processor cannot trap cpuid, so gong cannot tell whether a program has taken real "
+            "random numbers from rdrand or rdseed"
+        )
+    return ". ".join(facts)
 
 
 def likely_causes(earlier: Fingerprint, later: Fingerprint) -> Iterator[str]:

@@ -6,6 +6,7 @@ import re
 import subprocess
 import sys
 from collections.abc import Sequence
+from datetime import UTC, date, datetime, time, timedelta
 from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
@@ -19,14 +20,31 @@ MOUNT_POINT: Final = Path("/dev/shm/gong-run")  # noqa: S108 - the run has its o
 START: Final = 1000 * 10**9
 """The monotonic clock at the start of a run, in nanoseconds. Histories use this clock."""
 
+DATE_VARIABLE: Final = "GONG_DATE"
+"""Holds the day on which a pytest test in virtual time has started."""
+
 _MARK: Final = "GONG_VIRTUAL_TIME"
 _OF_THE_SESSION: Final = re.compile(
     r"_|PWD|OLDPWD|SHLVL|LINES|COLUMNS|WINDOWID|STY|DISPLAY|LS_COLORS|COLORTERM|INVOCATION_ID"
     r"|JOURNAL_STREAM|MAKEFLAGS|MAKELEVEL|MFLAGS|GPG_TTY|PS1|PYTHONHASHSEED"
-    r"|(TERM|TMUX|SSH_|XDG_SESSION|DBUS_|VSCODE_|PYTEST_|GITHUB_|RUNNER_|CI_).*"
+    r"|TERM|TERM_(PROGRAM|PROGRAM_VERSION|SESSION_ID)|TERMCAP|TERMINAL_EMULATOR|TMUX|TMUX_PANE"
+    r"|TERMINATOR_(UUID|DBUS_NAME|DBUS_PATH)|SSH_(AGENT_PID|AUTH_SOCK|CLIENT|CONNECTION|TTY)"
+    r"|XDG_SESSION_(CLASS|DESKTOP|ID|PATH|TYPE)|DBUS_SESSION_BUS_ADDRESS|VSCODE_.*"
+    r"|PYTEST_(ADDOPTS|CURRENT_TEST|DEBUG_TEMPROOT|VERSION|XDIST_.*)"
 )
-"""Variables that differ between terminals, tests or CI jobs. Even the length of the environment
-moves a program's objects in memory, and can change the order in which it visits them."""
+"""Variables that differ between terminals or tests. Even the length of the environment moves a
+program's objects in memory, and can change the order in which it visits them. A shorter prefix would
+also match an application's own variables, such as TERMINATION_GRACE_S or SSH_HOST."""
+_OF_A_JOB: Final = {
+    "GITHUB_ACTIONS": re.compile(
+        r"GITHUB_(ACTIONS?|ACTOR|EVENT|REF|REPOSITORY|RUN|WORKFLOW)(_.*)?"
+        r"|GITHUB_((API|GRAPHQL|SERVER)_URL|(BASE|HEAD)_REF|ENV|JOB|OUTPUT|PATH|RETENTION_DAYS|SHA"
+        r"|STATE|STEP_SUMMARY|TRIGGERING_ACTOR|WORKSPACE)"
+        r"|RUNNER_(ARCH|DEBUG|ENVIRONMENT|NAME|OS|PERFLOG|TEMP|TOOL_CACHE|TRACKING_ID|USER|WORKSPACE)"
+    ),
+    "CI": re.compile(r"CI_.*"),
+}
+"""The variables that a CI service sets, each by the variable with which it marks its jobs."""
 _PYTHON_PROCESS: Final = re.compile(r"process (\d+) \([^()]* -P -c  # (gong's [^#]+) #.*?\.\.\.\)")
 """How the supervisor describes a process of `python_command`. It cuts the command short."""
 
@@ -57,6 +75,26 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
     """The ports that no process ever bound, each with a process that connected to it."""
     calls: dict[str, int] = {}
     """How often threads have stopped at each system call."""
+    traps_cpuid: bool = True
+    """Whether the supervisor could hide the processor's own random numbers from programs."""
+    preempted: list[str] = []
+    """The processes in which a spinning thread was preempted, at a moment that real time decided."""
+
+    @property
+    def why_unrepeatable(self) -> str | None:
+        """A warning that the run may not repeat, if there is a known reason."""
+        if not self.preempted:
+            return None
+        others = len(self.preempted) - 1
+        return (
+            f"this run may not repeat: a thread of {self.preempted[0]} kept running without a system "
+            "call, so gong preempted it at a moment that depends on real time"
+        ) + f"; the same happened in {others} more of the run's processes" * bool(others)
+
+
+def next_date() -> date:
+    """Return the day on which a new run starts, so that today's certificates are valid in it."""
+    return datetime.now(UTC).date() + timedelta(days=1)
 
 
 def is_supervised() -> bool:
@@ -96,7 +134,8 @@ def why_not() -> str:
 
 def environment() -> dict[str, str]:
     """Return the environment of a supervised command."""
-    kept = {name: text for name, text in os.environ.items() if not _OF_THE_SESSION.fullmatch(name)}
+    removed = [_OF_THE_SESSION, *(names for mark, names in _OF_A_JOB.items() if mark in os.environ)]
+    kept = {n: text for n, text in os.environ.items() if not any(r.fullmatch(n) for r in removed)}
     # Without cached bytecode, compiling gong's own modules would take most of a short run.
     kept.pop("PYTHONDONTWRITEBYTECODE", None)
     return dict(sorted((kept | {_MARK: "1"}).items()))
@@ -112,6 +151,7 @@ def start(
     *,
     seed: int,
     output: int,
+    day: date | None = None,
     cwd: Path | None = None,
     branches: Sequence[tuple[int, int]] = (),
     stop_at: int | None = None,
@@ -123,6 +163,7 @@ def start(
         command: the program and its arguments.
         seed: decides the schedule and all random bytes.
         output: the descriptor of a file, for the standard output and error of the command.
+        day: the wall clock starts at midnight UTC of this day, by default of the next one.
         cwd: the working directory of the command, if it is not that of this process.
         branches: times of the monotonic clock, each with the seed that decides from then on.
         stop_at: the time at which all processes are killed, except those of gong's disks.
@@ -130,6 +171,8 @@ def start(
     """
     options = [f"--{name}={path}" for name, path in files.items() if path is not None]
     options += [f"--seed={seed % 2**64}", f"--mount-point={MOUNT_POINT}"]
+    if day is not None:
+        options.append(f"--date={datetime.combine(day, time(), UTC).timestamp():.0f}")
     if branches:
         options.append(f"--branches={','.join(f'{at}:{new}' for at, new in branches)}")
     if stop_at is not None:

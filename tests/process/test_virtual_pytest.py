@@ -23,13 +23,13 @@ def started():
     return time.time()
 
 def test_real(started):
-    assert started != pytest.approx(1798761600, abs=60)
+    assert started != pytest.approx(978307200, abs=60)
 
 @pytest.mark.gong_virtual_time
 class TestVirtual:
     @pytest.mark.parametrize("days", ["3::0"])
     def test_passes(self, started, days):
-        assert started == pytest.approx(1798761600, abs=60)
+        assert started == pytest.approx(978307200, abs=60)
         time.sleep(30 * 86400)
 
     def test_fails(self):
@@ -72,11 +72,14 @@ def _needs_the_supervisor():
 
 def test_each_outcome_reaches_the_pytest_that_was_started(pytester):
     pytester.makepyfile(test_outcomes=OUTCOMES, test_other="def test_after(): pass")
-    result = pytester.runpytest_subprocess("-rsx", "--strict-markers", "test_outcomes.py", ".")
+    result = pytester.runpytest_subprocess(
+        "-rsx", "--gong-date=2001-01-01", "--strict-markers", "test_outcomes.py", "."
+    )
     result.assert_outcomes(passed=3, failed=3, xfailed=1, skipped=1)
     printed = result.stdout.str()
     for part in ("assert (1 + 1) == 3", "printed by the test", "it is known", "it has no server"):
         assert part in printed
+    assert "--gong-date=2001-01-01 repeats this run" in printed
     assert "every thread waits without a timeout" in printed
     assert "pytest did not finish the test in virtual time" in printed
 
@@ -92,12 +95,15 @@ def test_a_seed_repeats_the_violation_of_a_system(pytester):
     pytester.makepyfile(test_stale=STALE)
     histories = []
     for selection in ((), ("-v", "test_stale.py::test_store")):
-        result = pytester.runpytest_subprocess("--gong-seed=1", *selection)
+        result = pytester.runpytest_subprocess(
+            "--gong-seed=1", "--gong-date=2030-01-01", *selection
+        )
         result.assert_outcomes(failed=1)
         printed = result.stdout.str()
         assert "Stale read" in printed
         assert str(MOUNT_POINT) not in printed
         run = Path(re.search(r"run directory: (.*)", printed)[1])
         assert "All times are virtual" in (run / "report.html").read_text()
+        assert "--gong-date=2030-01-01" in (run / "result.json").read_text()
         histories.append((run / "history.jsonl").read_bytes())
     assert histories[0] == histories[1]

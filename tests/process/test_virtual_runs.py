@@ -10,6 +10,7 @@ import sys
 import tempfile
 import time
 from dataclasses import asdict, replace
+from datetime import date
 from pathlib import Path
 
 import pytest
@@ -100,7 +101,23 @@ def test_a_replay_says_whether_it_is_identical_or_else_where_and_why(maelstrom, 
     assert other["replay_command"] == f"gong run --replay {other['run']}"
     (warning,) = (each for each in other["warnings"] if "diverged" in each)
     assert "the schedule first differs after 0." in warning
-    assert warning.endswith(f"The likely cause: {tmp_path}/node.py changed")
+    assert f"Known differences: {tmp_path}/node.py changed" in warning
+
+
+def test_a_run_starts_tomorrow_and_its_replays_on_the_same_day(maelstrom, command, monkeypatch):
+    def start_of(result):
+        return float(Path(result["run"], "logs/n0.log").read_text().split()[0]) // 60 * 60
+
+    before, first = time.time_ns() / 1e9, maelstrom()
+    assert before < start_of(first) <= time.time_ns() / 1e9 + 86400
+    monkeypatch.setattr("gong.harness.virtual.supervisor.next_date", lambda: date(2099, 1, 1))
+    assert start_of(command("run", f"--replay={first['run']}", "--time-limit=1")) == start_of(first)
+
+    inputs = Path(first["run"], "virtual-time/inputs.json")
+    of_an_earlier_version = json.loads(inputs.read_text())
+    del of_an_earlier_version["day"]
+    inputs.write_text(json.dumps(of_an_earlier_version))
+    assert start_of(command("run", f"--replay={first['run']}")) == 1798761600
 
 
 def test_a_run_that_compiles_its_modules_is_repeated_from_their_cache(
@@ -133,7 +150,7 @@ def test_a_replay_names_the_new_file_that_has_moved_a_nodes_objects(maelstrom, c
     (warning,) = (each for each in again["warnings"] if "the replay" in each)
     assert warning.startswith("the replay differs only in its logs: ")
     assert "only in memory addresses" in warning
-    assert f"The likely cause: {tmp_path}/notes.txt appeared" in warning
+    assert f"Known differences: {tmp_path}/notes.txt appeared" in warning
 
 
 LATE_IMPORT = """
@@ -258,7 +275,8 @@ def test_clock_faults_reach_a_go_program(command, tmp_path):
     result = command("run", "--virtual-time", *options.split(), *faults, f"--out={tmp_path}")
     assert result["outcome"] == "passed", result["reason"]
     assert result["faults"]["clock-jump"] > 0
-    assert "not read" not in str(result["warnings"])
+    values = [each.value for each in gong.load(Path(result["run"], "history.jsonl")).annotations]
+    assert any(isinstance(value, dict) and value.get("clock_was_read") for value in values)
 
 
 def test_a_power_cut_loses_the_same_writes_in_a_replay(command, tmp_path):

@@ -11,8 +11,9 @@ from gong.harness.virtual.fingerprint import (
     how_logs_differ,
     likely_causes,
     only_logs_differ,
+    what_is_known,
 )
-from gong.harness.virtual.supervisor import Report
+from gong.harness.virtual.supervisor import Report, environment
 
 
 def write(directory, files):
@@ -79,3 +80,29 @@ def test_addresses_do_not_hide_another_difference_in_the_logs(tmp_path, other, w
     earlier = write(tmp_path / "1", {"a": "<A at 0x7ffff4bce050>", "b": "sum 0x10"})
     later = write(tmp_path / "2", {"a": "<A at 0x7ffff27eeb90>", **other})
     assert how_logs_differ(earlier, later, ["a", "b"]).endswith(words)
+
+
+@pytest.mark.parametrize(
+    ("facts", "expected"),
+    [
+        ({}, ["does not know"]),
+        ({"traps_cpuid": False}, ["does not know", "rdrand"]),
+        ({"preempted": ["process 7 (java)"]}, ["process 7 (java)"]),
+    ],
+)
+def test_a_divergence_is_explained_only_by_what_was_observed(tmp_path, facts, expected):
+    later, report = fingerprint(tmp_path)
+    report = msgspec.structs.replace(report, **facts)
+    text = what_is_known(fingerprint_of(tmp_path, report, (), was_interrupted=False), later)
+    candidates = ("does not know", "rdrand", "process 7 (java)", "file")
+    assert [each for each in candidates if each in text] == expected
+    assert ("may not repeat" in str(report.why_unrepeatable)) == ("preempted" in facts)
+
+
+def test_the_variables_of_an_application_stay_even_if_they_resemble_those_of_a_job(monkeypatch):
+    own = {"TERMINATION_GRACE_S", "SSH_HOST", "GITHUB_TOKEN", "RUNNER_THREADS", "CI_ENVIRONMENT"}
+    others = {"TERM", "SSH_TTY", "GITHUB_ACTIONS", "GITHUB_RUN_ID", "RUNNER_NAME"}
+    monkeypatch.delenv("CI", raising=False)
+    for name in own | others:
+        monkeypatch.setenv(name, "1")
+    assert environment().keys() & (own | others) == own
