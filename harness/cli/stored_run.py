@@ -1,14 +1,14 @@
 """Add to the verdict of `gong check` what a run found and its history cannot show."""
 
+from contextlib import suppress
 from pathlib import Path
 from textwrap import indent
 from typing import Any, Final
 
+from msgspec import ValidationError
+
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.files import FileReport, InRunDirectory
-
-_BROKEN: Final = "broken invariant "
-"""The start of the anomaly's name when one of the test's own invariants is broken."""
 
 _VIOLATION: Final = ("verdict", "consistency", "counterexample", "anomalies", "summary")
 """The fields of a stored result that describe a broken invariant."""
@@ -52,11 +52,15 @@ def with_run_result(report: FileReport, file: str) -> FileReport:
 
 
 def _broken_invariant(stored: dict[str, Any]) -> str | None:
-    match stored.get("counterexample"):
-        case {"anomaly": str(name), "explanation": str(text)} if name.startswith(_BROKEN):
-            return text
-        case _:
-            return None
+    from gong.harness.run.result import FindingKind, RunResult  # noqa: PLC0415 - only for a run
+
+    with suppress(ValidationError):  # the caller reports what it can read of a damaged result
+        result = RunResult.of(stored)
+        if result.counterexample and FindingKind.BROKEN_INVARIANT in (
+            f.kind for f in result.findings
+        ):
+            return result.counterexample.explanation
+    return None
 
 
 def _violated(stored: dict[str, Any]) -> object:

@@ -5,8 +5,9 @@ and the start of the first crash report.
 """
 
 import re
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from gong.harness.cluster.crash_signs import SIGNS, report_at
 
@@ -24,6 +25,28 @@ _FIRST_TROUBLES: Final = 3
 _LAST_TROUBLES: Final = 5
 _LAST_LINES: Final = 3
 WIDTH_MAX: Final = 400
+
+
+class Exit(NamedTuple):
+    """An unexpected exit of a server, and its description."""
+
+    status: int
+    text: str
+
+
+@dataclass(slots=True)
+class LastWords:
+    """What the messages about a cluster's servers have reported, so that no check repeats it."""
+
+    exits: list[Exit] = field(default_factory=list)
+    lines: dict[str, set[str]] = field(default_factory=dict)
+    """The stripped lines of the excerpts, by the name of their log."""
+
+    def quote(self, node: str, words: str) -> str:
+        """Note that a message has this excerpt of a node's log, and return it."""
+        lines = self.lines.setdefault(f"{node.replace(' ', '-')}.log", set())
+        lines.update(map(str.strip, words.splitlines()))
+        return words
 
 
 def excerpt(log: Path, since: int = 0) -> str:

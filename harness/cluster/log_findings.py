@@ -28,6 +28,9 @@ _BLOCK_BYTES: Final = 1 << 20
 _CONTEXT_BYTES: Final = 1 << 15
 _REPORTS_MAX: Final = 1000
 """The number of reports with one sign that are read in each log. Later ones are only counted."""
+_EXCEPTION: Final = re.compile(
+    r'(?m)(?:^|^Exception in thread ".*" )([\w.]+(?:Error|Exception))\b| panicked at (\S+:\d+)'
+)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -46,6 +49,12 @@ class LogFinding:
     count: int = 0
     is_dead_thread: bool = False
     """Whether the lines show that a thread has died, and nothing excuses that."""
+
+    @property
+    def exception(self) -> str:
+        """The class of the exception or the place of the panic, or "" if the quote shows neither."""
+        found = _EXCEPTION.findall("\n".join(self.quote))
+        return "".join(found[-1]) if found else ""
 
     def __str__(self) -> str:
         often = f" {times(self.count)}, first" if self.count > 1 else ""

@@ -16,6 +16,7 @@ from typing import Final
 import trio
 
 from gong.harness.cluster.clocks import Clock
+from gong.harness.cluster.log_excerpt import Exit, LastWords
 from gong.harness.cluster.polling import Polling
 from gong.harness.cluster.servers import LocalServer, Server
 from gong.harness.errors import StartError
@@ -65,6 +66,7 @@ class Supervisor(ABC):
         self._launching = trio.Lock()
         self.unexpected_ends: list[str] = []
         """Descriptions of servers that exited without being told to."""
+        self.reported = LastWords()
         self._exits: dict[str, list[int]] = {}
         """The exit statuses after which `restart_after_exits` has restarted each node."""
 
@@ -117,13 +119,12 @@ class Supervisor(ABC):
                 if await self._is_ready(node):
                     return
                 await polling.pause()
-            raise StartError(f"{member.name} did not start: {member.server.last_words()}")
+            raise StartError(f"{member.name} did not start: {self._quote(member)}")
         if member.is_restarted:
             return  # another fault may keep it from starting, so only healing sets a limit
         why = f" ({reason})" if (reason := await self._why_not_ready(node)) else ""
         raise StartError(
-            f"{member.name} was not healthy within {limit_s:.0f} s{why}: "
-            f"{member.server.last_words()}"
+            f"{member.name} was not healthy within {limit_s:.0f} s{why}: {self._quote(member)}"
         )
 
     @abstractmethod
@@ -179,7 +180,10 @@ class Supervisor(ABC):
 
     def last_words(self, node: int) -> str:
         """Return what the node has logged about its problems since it was last launched."""
-        return self._members[node].server.last_words()
+        return self._quote(self._members[node])
+
+    def _quote(self, member: Member) -> str:
+        return self.reported.quote(member.name, member.server.last_words())
 
     def kill(self, node: int) -> None:
         """End all processes of the node, as a crash would."""
@@ -270,8 +274,9 @@ class Supervisor(ABC):
             if not member.may_exit and not (member.is_removed and status not in _CRASHES):
                 self.unexpected_ends.append(
                     f"{member.name} exited unexpectedly with status {status}"
-                    f"{_SIGNALS.get(status, '')}: {member.server.last_words()}"
+                    f"{_SIGNALS.get(status, '')}: {self._quote(member)}"
                 )
+                self.reported.exits.append(Exit(status, self.unexpected_ends[-1]))
 
     async def stop(self) -> None:
         """End the servers that gong started, and undo the faults on those that it did not."""

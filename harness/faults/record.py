@@ -9,7 +9,7 @@ from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.moments.events import Event
 from gong.harness.faults.traits import Traits
 
-_RECORDED: Final = ("family", "is_confined", "tests_failover", "excuses_crashes")
+_RECORDED: Final = ("family", "is_confined", "tests_failover", "excuses_crashes", "stops_gradually")
 """The traits that are needed to interpret a history. `gong.harness.report.declared` reads them."""
 
 

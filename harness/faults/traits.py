@@ -126,6 +126,10 @@ class Traits:
     """Whether a run warns if the fault never caused a failover."""
     excuses_crashes: bool = False
     """Whether a panic in a target's log is a correct response to the fault."""
+    stops_gradually: bool = False
+    """Whether a target or its children keep running while it stops, so that threads may die."""
+    counts_traffic: bool = False
+    """Whether the effects that the fault counts are the traffic on the links that it has changed."""
     affects: str = "activity"
     """What the fault counts with `cluster.count_effect`, for messages."""
     family: Family = ""

@@ -69,6 +69,7 @@ class When(Fault):
         of_role = (Need.LEADER,) if kind.role is Role.LEADER else ()
         self.needs, self.nodes_min = (*kind.needs, *of_role, *_NEEDS[self.source]), kind.nodes_min
         self.is_confined, self.excuses_crashes = kind.is_confined, kind.excuses_crashes
+        self.stops_gradually, self.counts_traffic = kind.stops_gradually, kind.counts_traffic
         self.affects, self.family = kind.affects, kind.family
 
     def inject(self, cluster: ClusterControl, random: Random) -> None:

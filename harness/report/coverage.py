@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from gong.harness.report.declared import CRASHES, PAUSES, Declared, declared_by
+from gong.harness.report.declared import Declared, declared_by, is_crash, is_pause
 from gong.harness.report.faults import CLUSTER, Band, Leader, read_faults
 from gong.harness.report.latency import names_of
 from gong.harness.report.text import name_text, visible
@@ -134,8 +134,8 @@ def faults_of(history: History) -> list[Fault]:
             in_place=in_place.get(bands[0].start, bands[0].start),
             end=max(inf if band.end is None else band.end for band in bands),
             value=bands[0].value,
-            is_crash=bands[0].kind in CRASHES,
-            is_pause=bands[0].kind in PAUSES,
+            is_crash=is_crash(bands[0].kind, bands[0].value),
+            is_pause=is_pause(bands[0].kind, bands[0].value),
             event=visible(max(str(band.value.get("event", "")) for band in bands)),
             action=_action(bands[0]),
             crash_points=tuple(

@@ -20,7 +20,7 @@ FAMILIES: Final = {
     | {"flaky", "clog", "packet"},
 }
 """The faults that share a colour, by the words in their names. The first match applies."""
-GRADUAL_STOPS: Final = ("kill-main", "membership", "terminate", "upgrade")
+_GRADUAL_STOPS: Final = ("kill-main", "membership", "terminate", "upgrade")
 """The faults that stop a server, but leave it or its children the time to log exceptions."""
 _CONFINED: Final = ("kill", "kill-leader", "kill-main", "power-cut", "pause", "pause-leader")
 _WITHOUT_FAILOVER: Final = ("lag", "partition-clients", "crash-points", "kill-recovering")
@@ -34,25 +34,43 @@ class Declared(NamedTuple):
     is_confined: bool
     tests_failover: bool
     excuses_crashes: bool
+    stops_gradually: bool
 
 
 def declared_by(name: str, value: Mapping[str, Any]) -> Declared:
     """Return the traits of a fault, given its name and the value of the annotation of its start."""
+    kind, has_event, _ = name.partition("@")
     if isinstance(declares := value.get("declares"), Mapping):
         return Declared(
             family=next((each for each in FAMILIES if each == declares.get("family")), ""),
             is_confined=bool(declares.get("is_confined")),
             tests_failover=bool(declares.get("tests_failover", True)),
             excuses_crashes=bool(declares.get("excuses_crashes")),
+            stops_gradually=bool(declares.get("stops_gradually", kind in _GRADUAL_STOPS)),
         )
-    kind, has_event, _ = name.partition("@")
     is_partition = kind.startswith("partition") and isinstance(value.get("cut"), list)
     return Declared(
         family="",
         is_confined=kind in _CONFINED or is_partition,
         tests_failover=name not in _WITHOUT_FAILOVER and not has_event,
         excuses_crashes=name in _EXCUSING_CRASHES,
+        stops_gradually=kind in _GRADUAL_STOPS,
     )
+
+
+def is_crash(f: str, value: Mapping[str, Any]) -> bool:
+    """Return whether the annotation that starts a fault stands for the end of its targets."""
+    return _is_of("crash", f, value)
+
+
+def is_pause(f: str, value: Mapping[str, Any]) -> bool:
+    """Return whether the annotation that starts a fault stands for a pause of its targets."""
+    return _is_of("pause", f, value)
+
+
+def _is_of(family: str, f: str, value: Mapping[str, Any]) -> bool:
+    is_action = "declares" not in value or f != value.get("nemesis")
+    return f in FAMILIES[family] if is_action else declared_by(f, value).family == family
 
 
 def family_of(name: str) -> str:

@@ -84,6 +84,7 @@ class AdapterRun(Loading):
         """How the final reads of a stack failed before the load, if they did."""
         self._served = set() if served is None else served
         """The nodes whose clients had a request served before the first fault."""
+        context.observed.last_words = cluster.reported
         context.observed.log_patterns = self._system.log_patterns
 
     async def start(self) -> None:

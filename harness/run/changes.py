@@ -25,7 +25,7 @@ from gong.harness.run.observations import Progress
 from gong.harness.stored_json import read_json
 from gong.harness.workloads import Played, Request, Worker
 from gong.harness.workloads.per_client import READS
-from gong.harness.workloads.steering import SERVED_BEFORE
+from gong.harness.workloads.steering import ServedBefore
 from gong.history import MISMATCH, Fail, Ok, Response
 from gong.history.analysis import NS_PER_S
 
@@ -148,7 +148,7 @@ def filtering_requests(
         if original is None or original.outcome not in {"read", "wrote"}:
             return Fail(process=client, f=request.f, error="removed by gong shrink")
         progress.count(is_ok=True, is_unknown=False, is_read=original.outcome == "read")
-        return Fail(process=client, f=request.f, error=SERVED_BEFORE)
+        return ServedBefore(process=client, f=request.f, error="removed by gong shrink")
 
     try:
         yield [partial(perform, client) for client in range(len(workers))]

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from typing import Final, Literal
 
 from gong.harness.client_errors import Tracebacks
+from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.faults.interface import FaultStats
 from gong.harness.run.result import VirtualTime
 from gong.harness.waiting import notify
@@ -90,6 +91,9 @@ class Observed:
     """How gong waited for the system to finish its work, if it did."""
     unexpected_ends: list[str] = field(default_factory=list)
     """A message for each server that exited unexpectedly."""
+    last_words: LastWords = field(default_factory=LastWords)
+    has_broken_invariant: bool = False
+    """Whether the violation is that of an invariant, which the model alone would not find again."""
     client: object = None
     """One of the adapter's clients, whose code may explain a violation."""
     asked: tuple[str, ...] = ("get", "put", "cas")

@@ -1,6 +1,7 @@
 """The result of a run: what `result.json` stores and `gong run --json` prints."""
 
 from collections.abc import Mapping
+from enum import StrEnum
 from typing import Any, Final, Literal, Self, TypeAlias
 
 import msgspec
@@ -19,9 +20,49 @@ CODES: Final[Mapping[Outcome, ExitCode]] = {
     "passed": ExitCode.VALID,
 }
 """The exit status of each outcome, from the worst to the best."""
-_NAMED_FAILURES: Final = frozenset(
-    {"stuck", "log pattern", "dead thread", "broken assertion", "unavailable", "no progress"}
-)
+
+
+class FindingKind(StrEnum):
+    """What a finding is about. Results store these names, and `run-results.md` lists the subjects."""
+
+    VIOLATION = "violation"
+    BROKEN_INVARIANT = "broken invariant"
+    BROKEN_ASSERTION = "broken assertion"
+    DEAD_THREAD = "dead thread"
+    LOG_PATTERN = "log pattern"
+    SERVER_EXITED = "server exited"
+    STUCK = "stuck"
+    UNAVAILABLE = "unavailable"
+    NO_PROGRESS = "no progress"
+    NO_RECOVERY = "no recovery"
+    OUTSIDE_CONNECTION = "outside connection"
+    CUT_SHORT = "cut short"
+    NOT_CHECKED = "not checked"
+    MISTAKE = "mistake in the test"
+    NO_SUCCESS = "no success"
+    TOO_QUIET = "too quiet"
+    FAULT_GAP = "gap in a fault"
+    UNUSED_ROLE = "unused role"
+    UNTRIED_CALLS = "untried calls"
+    LOGGED_ERROR = "logged error"
+    REPLAY_DIVERGED = "replay diverged"
+    REMARK = "remark"
+
+
+class Found(Struct, frozen=True, kw_only=True):
+    """A finding as a result stores it. Programs decide by its kind and subject, never by its text."""
+
+    level: str
+    kind: str
+    """A `FindingKind`, or one that a later version has added."""
+    subject: str = ""
+    """What distinguishes findings of one kind. It is the same in all runs that show the same bug."""
+    text: str = ""
+
+
+def same_subject(first: str, second: str) -> bool:
+    """Return whether two failures of one kind may be the same bug. An empty subject is unknown."""
+    return first == second or not (first and second)
 
 
 class Latency(Struct, frozen=True):
@@ -139,6 +180,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     fail_fast: FailFast | None = None
     healing_s: float = 0.0
     checking_s: float = 0.0
+    findings: list[Found] = []
+    """All that the result shows, with the most serious first. That one has decided the outcome."""
     failures: list[str] = []
     faults_skipped: dict[str, str] = {}
     warnings: list[str] = []
@@ -170,6 +213,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
             name: stored[name] for name in stored if name not in cls.__struct_encode_fields__
         }
         outcome = stored.get("outcome") or _outcome_in_first_version(stored)
+        if "findings" not in stored and outcome == "failed":
+            stored = {**stored, "findings": [_failure_in_early_versions(stored)]}
         return msgspec.convert({**stored, "outcome": outcome, "details": details}, cls)
 
     def as_json(self) -> dict[str, Any]:
@@ -190,8 +235,23 @@ class RunResult(Struct, frozen=True, kw_only=True):
             return self.counterexample.anomaly or "not linearizable"
         if self.outcome != "failed":
             return None
-        kind = str(self.reason).partition(":")[0]
-        return kind if kind in _NAMED_FAILURES else "server exited"
+        return self.findings[0].kind if self.findings else "failed"
+
+    @property
+    def subject(self) -> str:
+        """What tells failures with one `anomaly` apart, such as the message of an assertion."""
+        return self.findings[0].subject if self.findings and self.outcome == "failed" else ""
+
+
+def _failure_in_early_versions(stored: Mapping[str, Any]) -> dict[str, str]:
+    """Recover the kind of a failure from the wording of the versions that stored no findings."""
+    if isinstance(found := stored.get("counterexample"), Mapping):
+        is_own = str(found.get("anomaly")).startswith("broken invariant ")
+        return {"level": "violation", "kind": "broken invariant" if is_own else "violation"}
+    reason = str(stored.get("reason") or "")
+    kind = reason.partition(":")[0]
+    kind = kind if kind in tuple(FindingKind) else FindingKind.SERVER_EXITED.value
+    return {"level": "failure", "kind": kind, "text": reason}
 
 
 def _outcome_in_first_version(stored: Mapping[str, Any]) -> Outcome:

@@ -85,7 +85,8 @@ def judge(
 
 def _conclusion(verdict: Verdict, found: list[Finding]) -> RunResult:
     """Return the part of the result that the findings determine."""
-    worst = min(found, key=lambda finding: finding.level, default=Finding(Level.NOTE, ""))
+    found = sorted(found, key=lambda finding: finding.level)
+    worst = found[0] if found else Finding(Level.NOTE, "")
     outcome = worst.level.outcome
     reason = None if outcome == "passed" else worst.reason or worst.text or None
 
@@ -97,6 +98,7 @@ def _conclusion(verdict: Verdict, found: list[Finding]) -> RunResult:
         outcome=outcome,
         verdict="undecided" if outcome == "undecided" else verdict.kind.value,
         reason=reason,
+        findings=[each.stored() for each in found if outcome in each.outcomes],
         failures=shown(Level.FAILURE),
         warnings=[text for text in shown(Level.WARNING) if text != reason],
         notes=shown(Level.NOTE),

@@ -2,16 +2,14 @@
 
 import re
 from collections import Counter, deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Final
 
 from msgspec.structs import replace
 
 from gong.harness.plurals import count_of, times
-from gong.harness.run.checks.coverage import gap_prefix
-from gong.harness.run.result import RunResult, Searched
-from gong.harness.workloads.validity import says_none_succeeded
+from gong.harness.run.result import FindingKind, Found, RunResult, Searched
 
 _REMEMBERED_MAX: Final = 2000
 """How many tries later runs learn about. They are passed on the command line."""
@@ -19,6 +17,10 @@ _EMPTY_RUNS_MAX: Final = 4
 """A search gives up after this many runs if all of them were empty. A run is empty if it is undecided,
 and at least one kind of operation never succeeded in it."""
 _REMARKS_MAX: Final = 5
+
+
+def _shape(line: str) -> str:
+    return re.sub(r"[\d.,]*\d", "0", line)
 
 
 @dataclass(slots=True)
@@ -30,14 +32,14 @@ class _Remarks:
 
     def add(self, seed: int, messages: list[str]) -> None:
         lines = [message.partition("\n")[0] for message in messages]
-        for shape, line in {re.sub(r"[\d.,]*\d", "0", line): line for line in lines}.items():
+        for shape, line in {_shape(line): line for line in lines}.items():
             self.counts[shape] += 1
             self.examples.setdefault(shape, (seed, line))
 
-    def forget(self, starts: tuple[str, ...]) -> None:
-        for shape, (_, line) in list(self.examples.items()):
-            if line.startswith(starts):
-                del self.counts[shape], self.examples[shape]
+    def forget(self, messages: Iterable[str]) -> None:
+        for shape in map(_shape, messages):
+            del self.counts[shape]
+            self.examples.pop(shape, None)
 
     def most_common(self, what: str) -> Iterator[str]:
         for shape, number in self.counts.most_common(_REMARKS_MAX):
@@ -68,6 +70,7 @@ class Tally:
     _points: set[str] = field(default_factory=set)
     _fully_tested: set[str] = field(default_factory=set)
     """The kinds of fault that some run has injected without leaving anything untested."""
+    _gaps: set[Found] = field(default_factory=set)
     _skipped: dict[str, str] = field(default_factory=dict)
     _assertions: dict[str, bool] = field(default_factory=dict)
     """For each assertion that must sometimes hold, whether it did in any run."""
@@ -113,19 +116,19 @@ class Tally:
         if result.outcome == "passed":
             self._add_warnings(seed, result)
             return [result]
-        self._empty_runs += not result.ok or says_none_succeeded(str(result.reason))
+        self._empty_runs += not result.ok or any(
+            each.kind == FindingKind.NO_SUCCESS for each in result.findings
+        )
         self._undecided.add(seed, [str(result.reason)])
         return [earlier] if earlier else []
 
     def _add_warnings(self, seed: int, result: RunResult) -> None:
         """Keep a warning about what a kind of fault did not test only until another run tests it."""
-        self._fully_tested.update(
-            kind
-            for kind in result.faults
-            if not any(each.startswith(gap_prefix(kind)) for each in result.warnings)
-        )
+        gaps = {each for each in result.findings if each.kind == FindingKind.FAULT_GAP}
+        self._fully_tested |= result.faults.keys() - {each.subject for each in gaps}
+        self._gaps |= gaps
         self._warnings.add(seed, result.warnings)
-        self._warnings.forget(tuple(map(gap_prefix, self._fully_tested)))
+        self._warnings.forget(gap.text for gap in self._gaps if gap.subject in self._fully_tested)
 
     def deciding_run(self) -> RunResult | None:
         """Return the run that failed, or an undecided run if most runs were undecided."""

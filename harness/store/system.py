@@ -161,6 +161,7 @@ class _Own(Loading):
     def __init__(self, cluster: LocalCluster, context: RunContext, network: Network | None) -> None:
         super().__init__(context)
         self._local = cluster
+        context.observed.last_words = cluster.reported
         self._options = options = context.options
         custom = context.test.own_workload
         methods = METHODS if custom else ("get", "put", "cas")

@@ -254,6 +254,7 @@ class RunningSystem(ManualFaults):
         self.cluster.check_alive()
         ends = [*self.cluster.unexpected_ends, *self.cluster.system.complaints()]
         self._observed.unexpected_ends = ends
+        self._observed.last_words = self.cluster.reported
 
     def _refuse_ends(self, tested: AdapterRun, observed: Observed) -> None:
         self._refuse_lost_hosts()

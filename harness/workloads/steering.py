@@ -26,11 +26,16 @@ from gong.harness.workloads.pace import Paced
 from gong.harness.workloads.per_client import READS
 from gong.history import MISMATCH, Fail, Ok
 
-SERVED_BEFORE: Final = "removed by gong shrink, but served in the original run"
-"""The error of a request that was not sent. A fault that waits for it goes on as it did before."""
 _DRAWS_MAX: Final = 12
 """The number of requests that are generated in search of one that suits a burst."""
 _LOOK_AGAIN_S: Final = 1.0
+
+
+class ServedBefore(Fail, frozen=True, kw_only=True):
+    """The response to a request that `gong shrink` has removed, but that the original run served.
+
+    A fault that waits for the request goes on as it did there.
+    """
 
 
 @dataclass(slots=True, eq=False)
@@ -131,8 +136,8 @@ class _Steered(Around):
             self.steering.in_flight.pop(answered.request.client, None),
             answered.response,
         )
-        is_served = isinstance(response, Fail) and response.error in (MISMATCH, SERVED_BEFORE)
-        if burst and (isinstance(response, Ok) or is_served):
+        is_mismatch = isinstance(response, Fail) and response.error == MISMATCH
+        if burst and (isinstance(response, Ok | ServedBefore) or is_mismatch):
             burst.is_served.set()
         elif burst and burst.retries and not burst.is_served.is_set():
             burst.retries, burst.unsent = burst.retries - 1, burst.unsent + 1

@@ -3,7 +3,6 @@
 A history in which little happened is linearizable, but says nothing about the system.
 """
 
-import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
@@ -25,11 +24,6 @@ def too_few_successes(
                 reason += f"; {mismatches} found another value, so try more keys or fewer clients"
             return reason
     return None
-
-
-def says_none_succeeded(reason: str) -> bool:
-    """Return whether the reason for an undecided run is that some operation never succeeded."""
-    return re.match(r"too quiet: no \S+ succeeded", reason) is not None
 
 
 def _has_succeeded(operation: Operation) -> bool:

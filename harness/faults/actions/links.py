@@ -36,7 +36,7 @@ class Links(Fault):
     """The base class of network faults. By default, they change all links between nodes alike."""
 
     role, nodes_min = Role.BACKGROUND, 2
-    affects = "traffic"
+    affects, counts_traffic = "traffic", True
     family: Family = "network"
     marks_start = acts_on_links = True
     ability: ClassVar[Ability]

@@ -21,6 +21,7 @@ class Membership(NodeFault):
     """Removes a node from the cluster, and later adds it again without its data."""
 
     needs = (Need.MEMBERSHIP,)
+    stops_gradually = True
     nodes_min = 3
     _is_removed = False
 
@@ -57,6 +58,7 @@ class Terminate(NodeFault):
     """Shuts a node down cleanly, and restarts it. Many servers take a snapshot on the way out."""
 
     needs = (Need.TERMINATE,)
+    stops_gradually = True
     in_all, is_confined, family = False, True, "crash"
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
@@ -69,6 +71,7 @@ class Upgrade(NodeFault):
     """Restarts one node with the new version, so that later faults meet a mix of versions."""
 
     needs = (Need.VERSIONS,)
+    stops_gradually = True
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Upgrade the target or else another node, unless all nodes have the new version."""

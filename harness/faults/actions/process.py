@@ -49,6 +49,7 @@ class KillMain(KillOne):
     """Kills only the main process of a node. Its children live on, as after a real crash."""
 
     needs, placement = (Need.KILL, Need.CHILDREN), ()
+    stops_gradually = True
 
 
 class KillLeader(NodeFault):

@@ -84,6 +84,7 @@ class PartitionNewLeaders(Fault):
     """Isolates each new leader just after its election, with writes that only it has received."""
 
     nodes_min, variant_of, affects = 3, "partition", "traffic"
+    counts_traffic = True
     family: Family = "partition"
     needs: Needs = (Ability.CUT, Ability.SLOW)
     placement = (Placement.EVERY_OTHER_ROUND, Placement.ALONE, Placement.AT_ROLE_CHANGES)

@@ -9,6 +9,7 @@ from gong.harness.cluster.log_excerpt import WIDTH_MAX
 from gong.harness.plurals import count_of
 from gong.harness.report.coverage import Fault, faults_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.result import FindingKind
 from gong.history.analysis import NS_PER_S
 
 _LISTED_MAX: Final = 5
@@ -28,15 +29,23 @@ def check_assertions(run: EndedRun) -> Iterator[Finding]:
                 "each its own file; see docs/running/assertions.md",
             )
     faults = faults_of(run.history) if broken else []
-    for reports in broken.values():
+    for message, reports in broken.items():
         excuses = {each: _excuse(each, run.options.known_failure, faults) for each in reports}
         if failed := [each for each in reports if excuses[each] is None]:
             yield Finding(
-                Level.FAILURE, f"broken assertion: {_describe(failed, run.timings.calls)}"
+                Level.FAILURE,
+                f"broken assertion: {_describe(failed, run.timings.calls)}",
+                kind=FindingKind.BROKEN_ASSERTION,
+                subject=message,
             )
         else:
             text = _describe(reports, run.timings.calls)
-            yield Finding(Level.WARNING, f"{excuses[reports[0]]}: {text}")
+            yield Finding(
+                Level.WARNING,
+                f"{excuses[reports[0]]}: {text}",
+                kind=FindingKind.BROKEN_ASSERTION,
+                subject=message,
+            )
     if messages := {each.message for each in run.assertions if each.result != "unreadable"}:
         yield Finding(Level.NOTE, _coverage(len(messages), run.assertions), UNLESS_FAILED)
 

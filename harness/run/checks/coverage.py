@@ -17,6 +17,7 @@ from gong.harness.report.coverage import Coverage, coverage, faults_of, reads_am
 from gong.harness.report.faults import read_faults
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.options import RunOptions
+from gong.harness.run.result import FindingKind
 from gong.harness.workloads.transactions import too_little_contention
 from gong.harness.workloads.validity import too_few_successes, too_slow_before
 from gong.history import History, Outcome
@@ -30,7 +31,9 @@ _BYPASS: Final = (
 def check_coverage(run: EndedRun) -> Iterator[Finding]:
     """The load and the faults must have tested what the options ask for."""
     options, stats, operations = run.options, run.observed.fault_stats, run.history.operations
-    yield from findings(Level.INCONCLUSIVE, [too_few_successes(operations, run.observed.asked)])
+    for f in run.observed.asked:
+        if why := too_few_successes(operations, [f]):
+            yield Finding(Level.INCONCLUSIVE, why, kind=FindingKind.NO_SUCCESS, subject=f)
     first = min((band.start for band in read_faults(run.history.annotations).bands), default=None)
     # A varied run may draw a rate at which only a few requests precede the first fault.
     rate_min = 0.0 if options.vary else min(1.0, (options.rate or inf) / 2)
@@ -41,11 +44,12 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     )
     has_served_by = "served_by" in dir(run.observed.client)
     gaps = run_warnings(run.coverage, run.history, has_served_by=has_served_by)
-    gaps += effect_warnings(options, stats)
-    yield from findings(Level.WARNING, gaps, UNLESS_FAILED)
+    for fault, gap in gaps.items():
+        yield Finding(Level.WARNING, gap, UNLESS_FAILED, kind=FindingKind.FAULT_GAP, subject=fault)
+    yield from findings(Level.WARNING, effect_warnings(options, stats), UNLESS_FAILED)
     level = Level.INCONCLUSIVE if run.requires_stress else Level.WARNING
     if run.observed.problem is None:  # a run that was cut short had no chance
-        yield from findings(level, [too_light], UNLESS_FAILED)
+        yield from findings(level, [too_light], UNLESS_FAILED, kind=FindingKind.TOO_QUIET)
     if run.requires_stress and not (options.nemesis or run.coverage):
         yield Finding(
             Level.WARNING,
@@ -131,7 +135,7 @@ def _separates_nodes(name: str, stats: FaultStats) -> bool:
     """Return whether the effect of a fault is the traffic between nodes that its cuts have met."""
     traits = stats.traits.get(name, Traits)
     cuts_nodes = Ability.CUT in traits.needs and Need.CLIENT_LINKS not in traits.needs
-    return cuts_nodes and traits.affects == "traffic"
+    return cuts_nodes and traits.counts_traffic
 
 
 def _cause(options: RunOptions) -> str:
@@ -161,13 +165,13 @@ def fault_warnings(history: History) -> Iterator[str]:
 
 def run_warnings(
     covered: Sequence[Coverage], history: History, *, has_served_by: bool = False
-) -> list[str]:
+) -> dict[str, str]:
     """Return a warning for each kind of fault that left something untested in a run."""
     names = {operation.f.lower() for operation in history.operations}
     size = history.header.get("nodes", history.header.get("replicas"))
     unread, unstopped = _unread_clocks(history), _unstopped(history)
     of_failovers = {fault.name for fault in faults_of(history) if fault.declared.tests_failover}
-    warnings = []
+    warnings = {}
     for kind, faults in _by_kind(covered).items():
         gaps = []
         # Nothing can succeed while all nodes are down. Such a fault tests the recovery.
@@ -190,13 +194,8 @@ def run_warnings(
                 + mistake
             )
         if gaps:
-            warnings.append(f"{gap_prefix(kind)}{times(len(faults))}: {'; '.join(gaps)}")
+            warnings[kind] = f"{kind} was injected {times(len(faults))}: {'; '.join(gaps)}"
     return warnings
-
-
-def gap_prefix(kind: str) -> str:
-    """Return the first words of a warning about what a kind of fault left untested."""
-    return f"{kind} was injected "
 
 
 def _unread_clocks(history: History) -> set[str]:

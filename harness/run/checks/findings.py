@@ -1,7 +1,7 @@
 """What a check receives and returns. A check is a function from an ended run to its findings."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 from enum import IntEnum, auto
 from typing import Final, TypeAlias
 
@@ -12,7 +12,7 @@ from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed
 from gong.harness.run.options import RunOptions
-from gong.harness.run.result import CODES, Outcome
+from gong.harness.run.result import CODES, FindingKind, Found, Outcome
 from gong.history import History
 from gong.history.analysis import Timings, Unavailability
 
@@ -76,6 +76,19 @@ class Finding:
     """The outcomes with which a warning or a note is shown."""
     reason: str | None = None
     """The run's reason if this finding decides its outcome. By default, it is the text."""
+    _: KW_ONLY
+    kind: FindingKind = FindingKind.REMARK
+    subject: str = ""
+    """See `Found`. It contains no node, time or count, because those differ between runs."""
+
+    def __post_init__(self) -> None:
+        is_remark = self.kind is FindingKind.REMARK
+        assert self.level >= Level.WARNING or not is_remark, "what decides a run needs a kind"
+
+    def stored(self) -> Found:
+        """Return the form that a result has."""
+        level = self.level.name.lower()
+        return Found(level=level, kind=self.kind.value, subject=self.subject, text=self.text)
 
 
 Check: TypeAlias = Callable[[EndedRun], Iterable[Finding]]
@@ -86,7 +99,11 @@ IF_FAILED: Final[tuple[Outcome, ...]] = ("failed",)
 
 
 def findings(
-    level: Level, texts: Iterable[str | None], outcomes: Collection[Outcome] = tuple(CODES)
+    level: Level,
+    texts: Iterable[str | None],
+    outcomes: Collection[Outcome] = tuple(CODES),
+    *,
+    kind: FindingKind = FindingKind.REMARK,
 ) -> Iterator[Finding]:
     """Return a finding for each text that is not empty or None."""
-    return (Finding(level, text, outcomes) for text in texts if text)
+    return (Finding(level, text, outcomes, kind=kind) for text in texts if text)

@@ -19,6 +19,7 @@ from gong.harness.run.checks.mistakes import UPDATES, find_mistake
 from gong.harness.run.definition import Test
 from gong.harness.run.observations import Observed
 from gong.harness.run.options import RunOptions
+from gong.harness.run.result import FindingKind
 from gong.harness.user_code import compared_strings, with_place
 from gong.harness.workloads import Workload
 from gong.harness.workloads.custom import model_of
@@ -32,7 +33,9 @@ JUDGE_TIME_LIMIT_S: Final = 300.0
 def check_history(run: EndedRun) -> Iterator[Finding]:
     """The history must have the guarantee of its model, and satisfy the invariants."""
     if run.is_violated:
-        yield Finding(Level.VIOLATION, "")  # the counterexample explains it
+        is_own = run.observed.has_broken_invariant
+        kind = FindingKind.BROKEN_INVARIANT if is_own else FindingKind.VIOLATION
+        yield Finding(Level.VIOLATION, "", kind=kind)  # the counterexample explains it
         yield from findings(
             Level.NOTE, first_loss(run.history) if run.options.write_once_keys else ()
         )
@@ -43,8 +46,9 @@ def check_history(run: EndedRun) -> Iterator[Finding]:
             Level.INCOMPLETE,
             f"the run stopped at an alarm ({alarm}) that the full check did not confirm: "
             f"{why or 'it found no violation'}",
+            kind=FindingKind.CUT_SHORT,
         )
-    yield from findings(Level.INCONCLUSIVE, [why])
+    yield from findings(Level.INCONCLUSIVE, [why], kind=FindingKind.NOT_CHECKED)
     yield from findings(Level.WARNING, [late_work(run.observed.quiet)], ["passed"])
 
 
@@ -62,6 +66,7 @@ def check_run(
     workload = test.own_workload
     model, invariants = (workload.model, workload.invariants) if workload else (None, ())
     found = _check_invariants(invariants, history, observed) if invariants else None
+    observed.has_broken_invariant = isinstance(found, Invalid)
     if found is not None and (isinstance(found, Invalid) or (model is None and by_model is None)):
         verdict, guarantee = found, guarantee_of(invariants)
     else:

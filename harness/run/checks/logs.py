@@ -3,7 +3,6 @@
 import re
 from bisect import bisect_right
 from collections.abc import Iterator, Mapping, Sequence
-from functools import partial
 from math import inf
 from pathlib import Path
 
@@ -12,8 +11,9 @@ from gong.harness.cluster.log_findings import LogFinding, scan_logs
 from gong.harness.log_times import read_arrivals
 from gong.harness.plurals import times
 from gong.harness.report.coverage import Fault, faults_of
-from gong.harness.report.declared import GRADUAL_STOPS
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
+from gong.harness.run.result import FindingKind
+from gong.harness.stack.wiring import MIGRATE
 from gong.history import History
 
 
@@ -30,27 +30,36 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
         known=run.options.known_failure,
         final_sizes=observed.final_log_sizes,
     )
-    matches = [f"log pattern: {found}" for found in logged if found.fails]
-    yield from findings(Level.FAILURE, matches)
-    problem = None if run.is_violated else observed.problem
-    shown = [*filter(None, (problem, observed.stuck)), *observed.unexpected_ends, *matches]
-    if "roles" in run.history.header and run.coverage:
-        yield from findings(
-            Level.NOTE, [_during_faults([each for each in logged if not each.fails])]
-        )
-        return
-    for found in logged:
-        is_quoted = any(
-            all(part in text for part in (found.log, *found.quote[:3])) for text in shown
-        )
-        if found.during:
-            yield Finding(Level.NOTE, str(found))
-        elif found.fails or is_quoted:
+    is_stack = "roles" in run.history.header
+    for found in sorted(logged, key=lambda each: not each.fails):
+        if found.fails:
+            kind, pattern = FindingKind.LOG_PATTERN, found.what[1:-1]
+            yield Finding(Level.FAILURE, f"log pattern: {found}", kind=kind, subject=pattern)
+        elif found.during:
+            if not is_stack:
+                yield Finding(Level.NOTE, str(found), kind=FindingKind.LOGGED_ERROR)
+        elif _is_quoted(found, run):
             continue
         elif found.is_dead_thread and run.options.vary:
-            yield Finding(Level.FAILURE, f"dead thread: {found}")
+            text, kind = f"dead thread: {found}", FindingKind.DEAD_THREAD
+            yield Finding(Level.FAILURE, text, kind=kind, subject=found.exception)
         else:
-            yield Finding(Level.WARNING, str(found))
+            kind = FindingKind.LOGGED_ERROR
+            yield Finding(Level.WARNING, str(found), kind=kind, subject=found.exception)
+    if is_stack:
+        summary = _during_faults([each for each in logged if each.during])
+        yield from findings(Level.NOTE, [summary], kind=FindingKind.LOGGED_ERROR)
+
+
+def _is_quoted(found: LogFinding, run: EndedRun) -> bool:
+    """Return whether the result already shows these lines, as the last words of a server."""
+    observed = run.observed
+    problem = None if run.is_violated else observed.problem
+    if problem and found.log == f"{MIGRATE}.log" and not run.history.operations:
+        return True
+    quoted = observed.last_words.lines.get(found.log, set())
+    is_shown = problem or observed.stuck or observed.unexpected_ends
+    return bool(is_shown) and quoted.issuperset(filter(None, map(str.strip, found.quote[:3])))
 
 
 def _during_faults(logged: Sequence[LogFinding]) -> str:
@@ -76,21 +85,31 @@ def log_findings(
     """Return what the logs in this directory show, given the faults of the run's history.
 
     A dead thread does not count if its report matches `known`, or if gong was stopping its server.
+    In a stack, a fault may cause errors in any service and much later, but none before it.
     """
     faults = faults_of(history)
     excusing = [fault for fault in faults if fault.declared.excuses_crashes]
-    stopping = [fault for fault in faults if fault.name.partition("@")[0] in GRADUAL_STOPS]
-    arrivals = read_arrivals(logs) if excusing or stopping else {}
+    stopping = [fault for fault in faults if fault.declared.stops_gradually]
+    first = faults[0] if faults and "roles" in history.header else None
+    arrivals = read_arrivals(logs) if excusing or stopping or first else {}
 
-    def active(faults: Sequence[Fault], log: Path, offset: int) -> str | None:
+    def time_of(log: Path, offset: int) -> float:
         sizes = arrivals.get(log.name, [])
         index = bisect_right(sizes, offset, key=lambda arrival: arrival.size)
-        if index < len(sizes):
-            for fault in faults:
-                is_target = log.stem in (node.replace(" ", "-") for node in fault.nodes)
-                if is_target and fault.start <= sizes[index].time <= fault.end:
-                    return fault.name
+        return sizes[index].time if index < len(sizes) else inf
+
+    def active(faults: Sequence[Fault], log: Path, offset: int) -> str | None:
+        time = time_of(log, offset)
+        for fault in faults if time < inf else ():
+            is_target = log.stem in (node.replace(" ", "-") for node in fault.nodes)
+            if is_target and fault.start <= time <= fault.end:
+                return fault.name
         return None
+
+    def excuse(log: Path, offset: int) -> str | None:
+        if first and time_of(log, offset) >= first.start:
+            return first.name
+        return active(excusing, log, offset)
 
     def counts(log: Path, offset: int, report: str) -> bool:
         is_stopping = offset >= (final_sizes or {}).get(log.name, inf)
@@ -98,4 +117,4 @@ def log_findings(
             is_stopping or active(stopping, log, offset) or (known and re.search(known, report))
         )
 
-    return scan_logs(logs, patterns, partial(active, excusing), counts)
+    return scan_logs(logs, patterns, excuse, counts)

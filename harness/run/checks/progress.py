@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 from math import inf
+from typing import Final
 
 from gong.harness.faults.execution.progress import BOUND_DEFAULT_S, PATIENCE_S
 from gong.harness.plurals import count_of
@@ -22,8 +23,11 @@ from gong.harness.report.coverage import (
     successes,
 )
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.result import FindingKind
 from gong.history import History, Outcome
 from gong.history.analysis import NS_PER_S, Timings
+
+_KIND: Final = FindingKind.NO_PROGRESS
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,8 +66,10 @@ def check_progress(run: EndedRun) -> list[Finding]:
                 )
                 if promised_s is None:
                     advice = "if the system promises to serve then, declare progress_within_s"
-                    return [Finding(Level.WARNING, f"{stall}; {advice}", UNLESS_FAILED)]
-                return [Finding(Level.FAILURE, f"{stall}; the promise is {bound_s:g} s")]
+                    return [Finding(Level.WARNING, f"{stall}; {advice}", UNLESS_FAILED, kind=_KIND)]
+                return [
+                    Finding(Level.FAILURE, f"{stall}; the promise is {bound_s:g} s", kind=_KIND)
+                ]
         if writes and writes.between(period.start, period.end):
             served.update(fault.start for fault in period.faults)
     if promised_s is None:

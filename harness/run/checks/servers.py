@@ -3,21 +3,34 @@
 from collections.abc import Iterator
 
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
+from gong.harness.run.result import FindingKind
 
 
 def check_completion(run: EndedRun) -> Iterator[Finding]:
     """The run must have reached its end, with a working adapter."""
-    yield from findings(Level.INCOMPLETE, [run.observed.problem])
+    yield from findings(Level.INCOMPLETE, [run.observed.problem], kind=FindingKind.CUT_SHORT)
     if defects := run.observed.defects:
-        yield Finding(Level.INCOMPLETE, f"the adapter has a bug: {'; '.join(defects)}")
+        yield Finding(
+            Level.INCOMPLETE,
+            f"the adapter has a bug: {'; '.join(defects)}",
+            kind=FindingKind.MISTAKE,
+        )
 
 
 def check_servers(run: EndedRun) -> Iterator[Finding]:
     """The system must recover after healing, and no server may exit unexpectedly."""
     if run.observed.stuck is not None:
-        yield Finding(Level.FAILURE, f"stuck: {run.observed.stuck}")
+        yield Finding(Level.FAILURE, f"stuck: {run.observed.stuck}", kind=FindingKind.STUCK)
     exits = dict.fromkeys(run.observed.unexpected_ends)
-    yield from (Finding(Level.FAILURE, each, reason="; ".join(exits)) for each in exits)
+    statuses = {each.text: f"status {each.status}" for each in run.observed.last_words.exits}
+    for text in exits:
+        yield Finding(
+            Level.FAILURE,
+            text,
+            reason="; ".join(exits),
+            kind=FindingKind.SERVER_EXITED,
+            subject=statuses.get(text, ""),
+        )
 
 
 def check_outages(run: EndedRun) -> Iterator[Finding]:
@@ -29,6 +42,7 @@ def check_outages(run: EndedRun) -> Iterator[Finding]:
             Level.FAILURE,
             f"unavailable: no operation succeeded for {longest.seconds:.2f} s, starting at "
             f"{longest.begin_s:.1f} s; --max-unavailable allows {limit_s:g} s",
+            kind=FindingKind.UNAVAILABLE,
         )
 
 

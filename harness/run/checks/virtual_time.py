@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
+from gong.harness.run.result import FindingKind
 
 
 def remark_on_virtual_time(run: EndedRun) -> Iterator[Finding]:
@@ -10,7 +11,11 @@ def remark_on_virtual_time(run: EndedRun) -> Iterator[Finding]:
     if not run.options.virtual_time:
         return
     if (virtual := run.observed.virtual_time) and virtual.difference is not None:
-        yield Finding(Level.WARNING, f"{virtual.comparison}: {virtual.difference}")
+        yield Finding(
+            Level.WARNING,
+            f"{virtual.comparison}: {virtual.difference}",
+            kind=FindingKind.REPLAY_DIVERGED,
+        )
     yield Finding(
         Level.NOTE,
         "All times are virtual, so they say nothing about performance. Threads took turns only at "

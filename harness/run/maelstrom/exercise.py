@@ -45,7 +45,7 @@ from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE, as_options, as_
 from gong.harness.run.maelstrom.planning import BASIC, PARTITIONS, left_out, plan_faults
 from gong.harness.run.maelstrom.running import Running
 from gong.harness.run.options import RunOptions, validate
-from gong.harness.run.result import RunResult
+from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.run.system_under_test import RunContext
 from gong.history.analysis import counts
 
@@ -191,21 +191,24 @@ class Exercise(Adapted):
         settings, observed = self.settings, run.observed
         if evidence := self._reactions.mismatch():
             # The last lines of a node that has exited usually say which request it did not expect.
-            exits = [each for each in observed.unexpected_ends if "exited unexpectedly" in each]
+            exits = [each.text for each in observed.last_words.exits]
             reason = (
                 f"the node does not implement the workload {settings.workload}: {evidence}. If it "
                 "was written for another workload, pass that one with -w."
             )
-            yield Finding(Level.MEANINGLESS, "\n  ".join((reason, *exits[:1])))
+            yield Finding(
+                Level.MEANINGLESS, "\n  ".join((reason, *exits[:1])), kind=FindingKind.MISTAKE
+            )
         if run.is_violated and (dropped := self._overflows):
             yield Finding(
                 Level.MEANINGLESS,
                 f"gong dropped {count_of(dropped, 'message')} because the nodes sent messages "
                 "faster than they could be delivered; lower --rate or --node-count",
+                kind=FindingKind.NOT_CHECKED,
             )
         if not settings.rate and observed.problem is None and not observed.unexpected_ends:
             reason = "the nodes ran without errors, but --rate 0 leaves no operations to check"
-            yield Finding(Level.MEANINGLESS, reason)
+            yield Finding(Level.MEANINGLESS, reason, kind=FindingKind.TOO_QUIET)
 
     def _requirements(self, run: EndedRun) -> Iterator[Finding]:
         """Enough operations must succeed, and a fault that waits for something must happen."""
@@ -216,13 +219,14 @@ class Exercise(Adapted):
                 Level.FAILURE,
                 f"unavailable: {tally.ok:,} of {count_of(tally.total, 'operation')} succeeded, but "
                 f"{'all' if required == 1 else f'{required * 100:g}%'} must succeed",
+                kind=FindingKind.UNAVAILABLE,
             )
         # Maelstrom's own faults may find no traffic.
         if aimed := tuple(n for n in run.options.named_faults if n not in (*BASIC, *PARTITIONS)):
             why = why_faults_proved_nothing(
                 replace(run.options, nemesis=aimed), observed.fault_stats
             )
-            yield from findings(Level.INCONCLUSIVE, [why])
+            yield from findings(Level.INCONCLUSIVE, [why], kind=FindingKind.TOO_QUIET)
 
     def _warnings(self, run: EndedRun) -> Iterator[Finding]:
         """Point at the usual causes of a disappointing result."""
@@ -240,7 +244,7 @@ class Exercise(Adapted):
         # A node that survived an exception usually explains a missing response. `check_logs` quotes
         # most of them, but not a traceback that the node has wrapped in a line of its own.
         logs = (run.directory.path / "logs" / f"{node}.log" for node in self.settings.nodes)
-        unquoted = (log for log in logs if log.name not in f"{observed.problem} {observed.stuck}")
+        unquoted = (log for log in logs if log.name not in observed.last_words.lines)
         log = next(filter(_has_traceback, unquoted), None)
         if log and not observed.unexpected_ends and not scan_logs(log.parent):
             text = f"{log.stem} logged an exception: {excerpt(log)}"

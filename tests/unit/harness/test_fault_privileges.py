@@ -153,7 +153,7 @@ async def test_the_history_has_what_a_fault_declares(autojump_clock, tmp_path):
             recorder.annotate("nemesis", f, value)
     history = load(tmp_path / "history.jsonl")
     (found,) = faults_of(history)
-    assert (found.nodes, found.declared) == (("n3",), ("disk", True, False, True))
+    assert (found.nodes, found.declared) == (("n3",), ("disk", True, False, True, False))
     assert {(b.family, b.detail) for b in read_faults(history.annotations).bands} == {("disk", "")}
 
 
@@ -163,6 +163,7 @@ def test_a_name_in_an_old_history_implies_what_the_fault_now_declares(name):
     implied = declared_by(name, {"cut": []} if Ability.CUT in kind.needs else {})
     assert implied.tests_failover == kind.tests_failover
     assert implied.excuses_crashes == kind.excuses_crashes
+    assert implied.stops_gradually == kind.stops_gradually
     # A fault of all nodes leaves no majority, so the progress check ignores it either way.
     assert implied.is_confined == kind.is_confined or name.endswith("-all")
 

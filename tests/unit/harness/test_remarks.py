@@ -8,6 +8,7 @@ import pytest
 import trio
 
 from gong.harness.cluster.clocks import UNHANDLED_CALLS
+from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.errors import InputError
 from gong.harness.faults import KINDS
 from gong.harness.faults.interface import FaultStats
@@ -79,6 +80,7 @@ async def test_skipped_faults_warnings_and_notes_are_shown_with_any_verdict(tmp_
 
 @pytest.mark.parametrize("other", [{}, {"last_read": STALE}, {"stuck": "down"}, {"problem": "x"}])
 async def test_no_other_finding_hides_a_crash(tmp_path, other):
+    other = other | {"last_words": LastWords(lines={"n1.log": {"panic: bad page"}})}
     result = judged(tmp_path, log="panic: bad page\n", unexpected_ends=[CRASH], **other)
     assert CRASH in result["failures"]
     assert summary_of(result).count("panic: bad page") == 1

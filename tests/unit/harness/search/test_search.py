@@ -102,7 +102,8 @@ def test_a_pass_mentions_the_leader_only_if_there_was_one(runs, gong, changed):
 @pytest.mark.parametrize("complete", [None, 1, 3, 5])
 def test_a_gap_in_one_run_is_reported_only_if_no_other_run_fills_it(runs, gong, complete):
     gap = "kill was injected 2 times: it never hit the leader, so it tested no failover"
-    runs.fields = lambda seed: {"warnings": [gap] * (seed != complete)}
+    found = {"level": "warning", "kind": "gap in a fault", "subject": "kill", "text": gap}
+    runs.fields = lambda seed: {} if seed == complete else {"warnings": [gap], "findings": [found]}
     assert (gap in gong(*SEARCH, "--search=0.05").out) == (complete is None)
 
 
@@ -126,7 +127,8 @@ def test_most_runs_must_be_decided(runs, gong, undecided, code):
     ("reason", "ok"), [("n1 did not start", 0), ("too quiet: no put succeeded, of 9 attempted", 6)]
 )
 def test_a_test_that_cannot_run_does_not_use_up_the_time(runs, gong, reason, ok):
-    runs.fields = lambda seed: {"outcome": "undecided", "reason": reason, "ok": ok}
+    found = [{"level": "inconclusive", "kind": "no success" if ok else "cut short"}]
+    runs.fields = lambda _: {"outcome": "undecided", "reason": reason, "ok": ok, "findings": found}
     runs.interrupts = True
     done = gong(*SEARCH, "--search=3600")
     assert (done.code, len(runs.calls)) == (2, 4)
