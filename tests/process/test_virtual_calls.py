@@ -57,7 +57,7 @@ def tools():
 
 
 def command(tools, *words, **options):
-    flags = [f"--{name}={value}" for name, value in options.items()]
+    flags = [f"--{name}={value}" for name, value in ({"date": START} | options).items()]
     return [tools / "supervisor", *flags, "--", tools / "calls", *words]
 
 
@@ -167,7 +167,7 @@ def test_a_comparison_finds_the_first_step_that_differs(tools, tmp_path):
 @pytest.mark.parametrize(
     ("case", "cause"),
     [
-        ("busy_loop", "has computed for 1 s without a system call"),
+        ("busy_loop", "has run for 1 s without a system call"),
         ("unknown_wait", "waits in system call 257"),
         ("deadlock", "waits in pause"),
         ("inheriting_mutex", "waits for a priority-inheriting futex"),
@@ -184,7 +184,7 @@ def test_a_computation_that_watches_the_clock_cannot_hang_a_run(tools):
     script = "import time\nend = time.time() + 60\nwhile time.time() < end: sum(range(1000))"
     done = run([*command(tools, patience=1)[:-1], sys.executable, "-S", "-c", script])
     assert done.returncode == REFUSED
-    assert "has computed for 1 s without a system call that waits" in done.stderr
+    assert "has run for 1 s without a system call that waits" in done.stderr
 
 
 def test_a_connection_to_a_program_outside_the_run_is_refused(tools):

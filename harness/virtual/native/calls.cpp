@@ -71,6 +71,7 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(rt_sigqueueinfo, on_kill, Cost::kFree),
     CALL(rt_tgsigqueueinfo, on_kill, Cost::kFree),
     CALL(pidfd_send_signal, on_kill, Cost::kFree),
+    CALL(rt_sigaction, on_fault_action, Cost::kFree, {SIGSEGV}, 0),
     CALL(execve, on_unchanged, Cost::kFree),
     CALL(execveat, on_unchanged, Cost::kFree),
 
@@ -141,7 +142,7 @@ void install_filter() {
       continue;
     }
     skip_unless(type.number, 2 * type.commands.size() + 2);
-    load(offsetof(seccomp_data, args[1]));
+    load(offsetof(seccomp_data, args) + type.command_index * sizeof(uint64_t));
     for (uint32_t command : type.commands) {
       skip_unless(command, 1);
       finish(SECCOMP_RET_TRACE);

@@ -63,7 +63,8 @@ struct CallType {
   std::string_view name;
   Handler* handler;
   Cost cost;
-  std::vector<uint32_t> commands{};  // if there are any, the thread stops only if its second argument is one of them
+  std::vector<uint32_t> commands{};  // if there are any, the thread stops only if an argument is one of them
+  int command_index = 1;             // which argument that is
 };
 
 #define CALL(name, ...) {SYS_##name, #name, __VA_ARGS__}
@@ -74,7 +75,7 @@ const CallType* find_call_type(long number);
 void install_filter();
 
 // scheduler.cpp
-Time cost_of(World& world, Thread& thread, Cost cost);
+Time cost_of(Thread& thread, Cost cost);
 
 // clocks.cpp
 bool is_wall_clock(int clock);
@@ -116,6 +117,11 @@ Handler on_futex;
 // timers.cpp
 Handler on_alarm, on_setitimer, on_getitimer, on_timer_create, on_timer_settime, on_timer_gettime, on_timer_delete,
     on_timerfd_settime, on_timerfd_gettime;
+
+// instructions.cpp
+// Returns whether a SIGSEGV came from a trapped instruction, which it has then emulated.
+bool hide_fault(World& world, Thread& thread);
+Handler on_fault_action;
 
 // processes.cpp
 Handler on_kill;

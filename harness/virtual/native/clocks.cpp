@@ -47,12 +47,14 @@ void create_vdso(World& world) {
   std::memcpy(image, kernel, size);
   vdso_code().copy(image + code, kClockPageOffset);
   redirect_symbols(image, code);
+  world.vdso_code_offset = code;
   world.clock = reinterpret_cast<ClockPage*>(image + code + kClockPageOffset);
 }
 
 uint64_t attach_vdso(World& world, Thread& thread) {
-  const long address = inject_call(thread, SYS_shmat, world.vdso_segment, 0, SHM_EXEC);
+  const long address = inject_call(thread, SYS_shmat, {static_cast<uint64_t>(world.vdso_segment), 0, SHM_EXEC});
   if (address < 0) throw Refusal{thread.describe() + " cannot map the virtual clock: " + std::strerror(-address)};
+  thread.process->vdso_code = address + world.vdso_code_offset;
   return address;
 }
 

@@ -3,8 +3,8 @@
 // Any access to a file can do that, even a page fault, so such waits cannot be emulated. The supervisor notices that
 // the running thread has fallen asleep, asks the kernel to stop it as soon as it wakes up, and runs other threads.
 // After each turn it waits until every such thread has either stopped or is asleep again.
+// A device announces each request with SIGIO, so a file system that is not used costs nothing.
 #include <sys/ptrace.h>
-#include <sys/signalfd.h>
 #include <sys/wait.h>
 
 #include <algorithm>
@@ -27,11 +27,11 @@ constexpr std::string_view kLockWaits[] = {
     "chmod_common",   "chown_common"};
 constexpr std::string_view kPageWaits[] = {"folio_", "wait_on_page", "lock_page"};
 
-constexpr Time kPause = 100 * kMicrosecond;
-// When no request is pending, a new one ends the pause. Setting a timer before the kernel's next tick would be slow.
-constexpr Time kLongPause = 20 * kMillisecond;
+constexpr Time kPause = 20 * kMicrosecond;
 // A wait that nothing else explains is taken to depend on a device after this much real time.
 constexpr Time kRealDiskTime = 200 * kMillisecond;
+
+volatile sig_atomic_t has_new_request = 0;  // since the running thread was resumed
 
 bool mentions(const std::string& function, std::span<const std::string_view> parts) {
   return std::ranges::any_of(parts, [&](std::string_view part) { return function.find(part) != std::string::npos; });
@@ -39,61 +39,59 @@ bool mentions(const std::string& function, std::span<const std::string_view> par
 
 bool is_in_kernel(const std::unique_ptr<Thread>& thread) { return thread->place == Thread::Place::kInKernel; }
 
-// Returns a descriptor that is readable after a thread has stopped.
-int stop_notifications() {
-  static const int descriptor = [] {
-    sigset_t child;
-    sigemptyset(&child);
-    sigaddset(&child, SIGCHLD);
-    sigprocmask(SIG_BLOCK, &child, nullptr);
-    return check(signalfd(-1, &child, SFD_NONBLOCK | SFD_CLOEXEC), "create a signalfd");
-  }();
-  return descriptor;
+bool has_requests(const Device& device) {
+  pollfd state{*device.copy, POLLIN, 0};
+  return poll(&state, 1, 0) > 0;
+}
+
+// Returns the function of the kernel in which a thread sleeps, or "0".
+std::string sleeps_in(const Thread& thread) {
+  if (!thread.wait_channel) thread.wait_channel = thread.open_proc("wchan");
+  char name[128];
+  return std::string(name, std::max<ssize_t>(0, pread(*thread.wait_channel, name, sizeof name, 0)));
 }
 
 }  // namespace
 
-void note_requests(World& world) {
-  world.unexplained_sleep = 0;
-  if (world.devices.empty()) return;
-  stop_notifications();  // they must begin before the thread can stop
-  std::vector<pollfd> states;
-  for (const Device& device : world.devices) states.push_back({*device.copy, POLLIN, 0});
-  while (poll(states.data(), states.size(), 0) < 0) check(errno == EINTR ? 0 : -1, "poll");
-  for (size_t index = 0; index < states.size(); ++index) world.devices[index].had_requests = states[index].revents != 0;
+void add_device(World& world, const std::shared_ptr<Process>& server, int descriptor) {
+  struct sigaction action{};
+  action.sa_handler = [](int) {
+    has_new_request = 1;
+    alert_watchdog();
+  };
+  sigaction(SIGIO, &action, nullptr);
+  Descriptor copy = server->copy_descriptor(descriptor);
+  check(fcntl(*copy, F_SETOWN, getpid()), "watch a file system");
+  check(fcntl(*copy, F_SETFL, fcntl(*copy, F_GETFL) | O_ASYNC), "watch a file system");
+  world.devices.push_back({server, descriptor, std::move(copy)});
 }
 
-pid_t await_change_or_sleep(World& world, const Thread& running, pid_t id, int& status) {
-  std::vector<pollfd> events{{stop_notifications(), POLLIN, 0}};
-  bool is_device_busy = false, has_new_request = false;
-  for (const Device& device : world.devices) {
-    if (!device.had_requests) events.push_back({*device.copy, POLLIN, 0});
-    is_device_busy |= device.had_requests;
+void forget_requests(World& world) {
+  has_new_request = 0;
+  world.asleep_since = kNever;
+}
+
+bool waits_for_device(World& world, const Thread& running) {
+  if (world.devices.empty()) return false;
+  std::string function = sleeps_in(running);
+  if (has_new_request && function == "0") {  // the signal can arrive before the thread has left the run queue
+    hurry_watchdog();
+    usleep(kPause / kMicrosecond);
+    function = sleeps_in(running);
   }
+  if (mentions(function, kRequestWaits)) return true;
+  const bool is_lock = mentions(function, kLockWaits), is_page = mentions(function, kPageWaits);
   const bool has_company = std::ranges::any_of(world.threads, is_in_kernel);
-  for (bool may_sleep = false;;) {
-    if (const pid_t changed = waitpid(id, &status, __WALL | WNOHANG)) return changed;
-    if (may_sleep) {
-      const std::string function = running.proc("wchan");
-      const bool is_lock = mentions(function, kLockWaits), is_page = mentions(function, kPageWaits);
-      if (mentions(function, kRequestWaits) || (is_lock && has_company) || (is_page && has_new_request)) return 0;
-      world.unexplained_sleep = is_lock || is_page ? world.unexplained_sleep + kPause : 0;
-      if (world.unexplained_sleep >= kRealDiskTime && (is_device_busy || has_company)) return 0;
-    }
-    const timespec pause{0, is_device_busy || has_company || has_new_request ? kPause : kLongPause};
-    if (ppoll(events.data(), events.size(), &pause, nullptr) < 0) return -1;
-    signalfd_siginfo notification;
-    may_sleep = events[0].revents == 0 || read(events[0].fd, &notification, sizeof notification) < 0;
-    for (size_t index = 1; index < events.size(); ++index) {
-      has_new_request |= (events[index].revents & POLLIN) != 0;
-      if (events[index].revents != 0) events[index].fd = -1;  // it would end every further wait at once
-    }
-  }
+  if ((is_lock && has_company) || (is_page && has_new_request)) return true;
+  world.asleep_since = is_lock || is_page ? std::min(world.asleep_since, real_time()) : kNever;
+  return real_time() - world.asleep_since >= kRealDiskTime &&
+         (has_company || std::ranges::any_of(world.devices, has_requests));
 }
 
 void leave_in_kernel(World& world, Thread& thread) {
   world.trace.log(world.now(), thread, "sleep_in_kernel");
   thread.place = Thread::Place::kInKernel;
+  thread.spin.is_suspected = false;
   ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
 }
 
@@ -101,22 +99,23 @@ void settle_threads_in_kernel(World& world) {
   // A thread that goes on may release a lock for which an earlier one waits.
   for (bool has_moved = true; std::exchange(has_moved, false);) {
     for (const auto& thread : world.threads) {
-      for (Time waited = 0; is_in_kernel(thread); waited += kPause, has_moved = true) {
-        int status;
-        if (check(waitpid(thread->id, &status, __WALL | WNOHANG), "wait for a thread") > 0) {
-          thread->place = Thread::Place::kElsewhere;
-          // Another thread has already reported a group-stop, which is over by the time that this one runs.
-          const bool is_group_stop = status >> 16 == PTRACE_EVENT_STOP;
-          thread->unhandled_status = is_group_stop ? PTRACE_EVENT_STOP << 16 | W_STOPCODE(SIGTRAP) : status;
-          thread->ready_at = world.now();
-          continue;
-        }
+      for (Time began = kNever; is_in_kernel(thread); has_moved = true) {
+        hurry_watchdog();  // no signal announces a wait for a lock, by this thread or by the next one that runs
         // Any other sleep ends by itself, at a moment that the schedule must not depend on.
-        const std::string function = thread->proc("wchan");
+        const std::string function = sleeps_in(*thread);
         if (mentions(function, kRequestWaits) || mentions(function, kLockWaits) || mentions(function, kPageWaits))
           break;
-        if (waited >= world.patience) throw unknown_wait(*thread);
-        usleep(kPause / kMicrosecond);
+        int status;
+        if (await_change_or_alert(thread->id, status) == 0) {
+          began = std::min(began, real_time());
+          if (real_time() - began >= world.patience * kPatienceWithDisks) throw unknown_wait(*thread);
+          continue;
+        }
+        thread->place = Thread::Place::kElsewhere;
+        // Another thread has already reported a group-stop, which is over by the time that this one runs.
+        const bool is_group_stop = status >> 16 == PTRACE_EVENT_STOP;
+        thread->unhandled_status = is_group_stop ? kInterrupted : status;
+        thread->ready_at = world.now();
       }
     }
   }

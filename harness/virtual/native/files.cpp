@@ -55,7 +55,7 @@ bool inspect_descriptor(World& world, Thread& thread) {
       return each.server == thread.process && each.descriptor == number;
     };
     if (std::ranges::none_of(world.devices, is_known)) {
-      world.devices.push_back({thread.process, number, thread.process->copy_descriptor(number)});
+      add_device(world, thread.process, number);
     }
   } else if (call.file != FileKind::kStream) {
     return true;

@@ -52,7 +52,8 @@ std::string steady_table(const std::string& text) {
                name == "Cpus_allowed_list") {
       result += name + ":\t0\n";
     } else {
-      result += (name == "Cpus_allowed" ? name + ":\t1" : line) + "\n";
+      const bool is_one = name == "Cpus_allowed" || name.starts_with("siblings") || name.starts_with("cpu cores");
+      result += (is_one ? name + ":\t1" : line) + "\n";
     }
   }
   return result;
@@ -90,10 +91,14 @@ std::optional<std::string> steady_contents(const World& world, const Thread& thr
     const std::string times = " 0 0 0 " + std::to_string(world.now() / kClockTick) + " 0 0 0 0 0 0\n";
     return "cpu " + times + "cpu0" + times + "ctxt 0\nbtime " + std::to_string((world.epoch - kStart) / kSecond) + "\n";
   }
+  if (name == "cpuinfo") {
+    const std::string all = read_all(file);
+    return steady_table(all.substr(0, all.find("\n\n"))) + "\n";
+  }
   if (name == "stat") return steady_process_status(read_all(file));
   if (name == "mountinfo" || name == "mounts") return steady_mounts(read_all(file), name == "mountinfo");
   if (name == "statm") return "65536 " + std::to_string(kResidentKilobytes / 4) + " 0 0 0 0 0\n";
-  if (name == "status" || name == "meminfo" || name == "cpuinfo" || name.starts_with("smaps")) {
+  if (name == "status" || name == "meminfo" || name.starts_with("smaps")) {
     return steady_table(read_all(file));
   }
   return std::nullopt;

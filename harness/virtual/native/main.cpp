@@ -68,6 +68,10 @@ std::string describe_run(const World& world, const std::string& problem, int sta
     if (!world.network.ports_bound.contains(port)) ports.add(std::to_string(port), quoted(caller));
   }
   for (const auto& [name, count] : world.call_counts) calls.add(name, std::to_string(count));
+  Members preempted;
+  for (const std::string& process : world.preempted) preempted.add(quoted(process));
+  report.add("preempted", preempted.array());
+  report.add("traps_cpuid", world.traps_cpuid ? "true" : "false");
   report.add("programs", programs.array());
   report.add("unanswered_ports", ports.object());
   report.add("calls", calls.object());
@@ -110,7 +114,7 @@ int supervise(char** words) {
     }
     char** command = parse(words, options);
     report = create(options["--report"]);
-    world.random = Random(std::strtoull(options["--seed"].c_str(), nullptr, 10));
+    world.seed = std::strtoull(options["--seed"].c_str(), nullptr, 10);
     world.epoch = std::atoll(options["--date"].c_str()) * kSecond;
     world.patience = std::atoi(options["--patience"].c_str()) * kSecond;
     for (const std::string& branch : split(options["--branches"] + ",", ',')) {
@@ -123,6 +127,7 @@ int supervise(char** words) {
     world.trace.log_to(create(options["--log"]));
 
     enter_sandbox(options["--directory"], options["--mount-point"]);
+    show_one_processor();
     create_vdso(world);
     start_root(world, command);
     start_watchdog();

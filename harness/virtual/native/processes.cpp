@@ -88,9 +88,9 @@ bool reap(World& world, Thread& thread) {
     while (thread.stat_field(3) != "Z") usleep(100);
   } else {
     while (WIFSTOPPED(status)) {
-      note_requests(world);
+      forget_requests(world);
       ptrace(PTRACE_CONT, thread.id, 0, 0);
-      if (await_change(world, thread, thread.id, status, true) != 0) continue;
+      if (await_change(world, thread, thread.id, status, Waiting::kForKernel) != 0) continue;
       leave_in_kernel(world, thread);  // closing a file can wait for its file system
       return false;
     }
@@ -109,6 +109,11 @@ bool reap(World& world, Thread& thread) {
   return true;
 }
 
+// Seeds a process that has only this thread.
+void give_streams(Thread& thread, Random& source) {
+  for (Random* stream : {&thread.timing, &thread.process->random, &thread.process->offspring}) *stream = source.split();
+}
+
 void tell_news(World& world, Thread& thread) {
   thread.call.has_news = true;
   wake(world, thread);
@@ -121,13 +126,17 @@ Thread& add_thread(World& world, pid_t id, const Thread* parent) {
   thread.id = id;
   if (parent != nullptr && syscall(SYS_tgkill, parent->process->id, id, 0) == 0) {
     thread.process = parent->process;
+    thread.timing = thread.process->offspring.split();
     return thread;
   }
   thread.process = std::make_shared<Process>();
   thread.process->id = id;
   thread.process->handle = Descriptor(check(syscall(SYS_pidfd_open, id, 0), "open a pidfd, which needs Linux 5.6"));
-  thread.process->random = Random(world.random.next());
+  give_streams(thread, parent != nullptr ? parent->process->offspring : world.stream("root"));
   if (parent != nullptr) {
+    thread.process->node = parent->process->node;
+    thread.process->vdso_code = parent->process->vdso_code;
+    thread.process->fault_action = parent->process->fault_action;
     thread.process->clock = parent->process->clock;
     thread.process->routes = parent->process->routes;
   }
@@ -148,16 +157,22 @@ void prepare_program(World& world, Thread& thread) {
   thread.process->handle = Descriptor(check(syscall(SYS_pidfd_open, thread.id, 0), "open a pidfd"));
   thread.run_to_call_boundary();
   if (!thread.registers().is_64_bit()) throw Refusal{thread.describe() + " is not a 64-bit program"};
-  rewrite_auxiliary_vector(world, thread);
-  trap_processor_identification(thread);
+  thread.wait_channel = Descriptor();
+  thread.process->vdso_code = 0;
+  if (thread.process->fault_action.handler != SIG_IGN) thread.process->fault_action = {};
   note_program(world, thread);
 
   // These say to which node the process belongs. Its descendants belong to it too, whatever their environment is.
   for (const std::string& entry : split(thread.proc("environ"), '\0')) {
     const std::string value = entry.substr(entry.find('=') + 1);
+    if (entry.starts_with("GONG_NODE=")) thread.process->node = value;
     if (entry.starts_with("GONG_CLOCK=")) thread.process->clock = open_node_clock(world, value);
     if (entry.starts_with("GONG_ROUTES=")) thread.process->routes = value;
   }
+  // A program's random numbers depend only on how often its node has started it, and not on wrappers or other nodes.
+  give_streams(thread, world.stream("program " + thread.process->node + " " + thread.proc("comm")));
+  rewrite_auxiliary_vector(world, thread);
+  world.traps_cpuid = world.traps_cpuid && trap_processor_identification(thread);
   world.clock->wall_offset = world.wall_offset(*thread.process);
 }
 

@@ -5,6 +5,8 @@
 #include <sys/types.h>
 #include <sys/user.h>
 
+#include <csignal>
+
 #include "system.hpp"
 
 namespace gong {
@@ -17,6 +19,7 @@ struct Registers {
 
   long number() const { return static_cast<long>(all.orig_rax); }
   long result() const { return static_cast<long>(all.rax); }
+  uint64_t instruction() const { return all.rip; }
   uint64_t stack() const { return all.rsp; }
   uint64_t argument(int index) const { return all.*kArguments[index]; }
   bool is_64_bit() const { return all.cs == 0x33; }
@@ -32,6 +35,12 @@ struct Registers {
 
 constexpr long kSkippedCall = -1;  // the kernel does not execute a call with this number
 
+// The argument of `rt_sigaction`, which differs from that of the C library.
+struct SignalAction {
+  sighandler_t handler = SIG_DFL;
+  uint64_t flags = 0, restorer = 0, mask = 0;
+};
+
 // The memory through which programs read the clock without a system call. All processes share one copy, because only
 // one thread runs at a time.
 struct ClockPage {
@@ -40,6 +49,7 @@ struct ClockPage {
   Time wall_offset;    // the wall clock of the running process, less `now`
   int64_t reads_left;  // below zero, a read makes a system call, so that a loop around it lets other threads run
   int64_t wall_was_read;
+  SignalAction injected_action{};  // an injected call needs its argument in the program's memory
 
   Time read() { return now += now < limit; }
 };
@@ -52,16 +62,20 @@ size_t vdso_function(std::string_view name);
 
 struct Thread;
 
-// Makes a thread, which has stopped at the end of a system call, execute another one. Returns its result.
-long inject_call(Thread& thread, long number, uint64_t first, uint64_t second, uint64_t third);
+// Makes a thread, which has stopped outside a system call or at the end of one, execute a call. Returns its result.
+long inject_call(Thread& thread, long number, std::initializer_list<uint64_t> arguments);
 
-// Makes `cpuid` fault in a program that has just been loaded, if the processor can do that.
-void trap_processor_identification(Thread& thread);
+// Makes `cpuid` fault in a program that has just been loaded. Returns whether the processor can do that.
+bool trap_processor_identification(Thread& thread);
 // Makes `rdtsc` and `cpuid` fault in the supervisor too, which must not read a real clock afterwards. Otherwise each
 // switch to or from a thread would reconfigure the processor, which is slow in a virtual machine.
 void trap_own_instructions();
 
 // If the thread has faulted at `rdtsc`, `rdtscp` or `cpuid`, executes the instruction for it and returns true.
 bool emulate_instruction(Thread& thread, ClockPage& clock);
+
+// Returns whether the next instruction can be executed alone, without entering the kernel or revealing the tracer.
+bool can_single_step(const Thread& thread);
+uint64_t digest_of_registers(const Thread& thread);
 
 }  // namespace gong

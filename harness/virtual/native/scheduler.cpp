@@ -60,8 +60,13 @@ Refusal deadlock(const World& world) {
 void take_branches(World& world, Time time) {
   for (; !world.branches.empty() && world.branches.begin()->first <= time;
        world.branches.erase(world.branches.begin())) {
-    world.random = Random(world.branches.begin()->second ^ world.random.next());
-    for (const auto& thread : world.threads) thread->process->random = Random(world.random.next());
+    const uint64_t seed = world.branches.begin()->second;
+    world.seed = scramble(world.seed + 1) ^ seed;
+    for (auto& [name, stream] : world.streams) stream.reseed(seed);
+    for (const auto& thread : world.threads) {
+      for (Random* stream : {&thread->timing, &thread->process->random, &thread->process->offspring})
+        stream->reseed(seed);
+    }
   }
 }
 
@@ -78,8 +83,8 @@ void stop_run(World& world) {
 
 }  // namespace
 
-Time cost_of(World& world, Thread& thread, Cost cost) {
-  Random& random = world.random;
+Time cost_of(Thread& thread, Cost cost) {
+  Random& random = thread.timing;
   Time time = cost == Cost::kSync   ? random.between(200 * kMicrosecond, 3 * kMillisecond)
               : cost == Cost::kSend ? random.between(20 * kMicrosecond, 300 * kMicrosecond)
                                     : random.between(kMicrosecond, 30 * kMicrosecond);
@@ -96,7 +101,7 @@ void wake(World& world, Thread& thread) {
   if (!thread.is_blocked) return;
   thread.is_blocked = false;
   thread.watched.clear();
-  thread.ready_at = world.now() + world.random.between(5 * kMicrosecond, 100 * kMicrosecond);
+  thread.ready_at = world.now() + thread.timing.between(5 * kMicrosecond, 100 * kMicrosecond);
 }
 
 void run_until_root_exits(World& world) {

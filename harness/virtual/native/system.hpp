@@ -97,12 +97,24 @@ constexpr uint64_t scramble(uint64_t word) {
   return word ^ word >> 31;
 }
 
+inline uint64_t digest_of(std::string_view bytes, uint64_t digest = 0) {
+  digest = scramble(digest + bytes.size() + 1);
+  for (size_t at = 0; at < bytes.size(); at += sizeof(uint64_t)) {
+    uint64_t word = 0;
+    std::memcpy(&word, bytes.data() + at, std::min(sizeof word, bytes.size() - at));
+    digest = scramble(digest + word + 1);
+  }
+  return digest;
+}
+
 // A stream of random numbers. The standard library's distributions differ between its versions.
 class Random {
  public:
   explicit Random(uint64_t seed = 0) : state_(scramble(seed)) {}
   uint64_t next() { return scramble(state_ += 0x9e3779b97f4a7c15); }
   Time between(Time low, Time high) { return low + static_cast<Time>(next() % (high - low + 1)); }
+  Random split() { return Random(next()); }
+  void reseed(uint64_t seed) { state_ = scramble(next() ^ seed); }
   bool one_in(uint64_t count) { return next() % count == 0; }
 
   std::string bytes(size_t count) {

@@ -53,8 +53,25 @@ uint64_t Thread::pending_signals() const {
   return mask;
 }
 
-std::string Thread::proc(std::string_view name) const {
-  return read_file("/proc/" + std::to_string(process->id) + "/task/" + std::to_string(id) + "/" + std::string(name));
+uint64_t Thread::signal_mask() const {
+  uint64_t mask = 0;
+  check(ptrace(PTRACE_GETSIGMASK, id, sizeof mask, &mask), "read the signal mask of a thread");
+  return mask;
+}
+
+void Thread::set_signal_mask(uint64_t mask) const {
+  check(ptrace(PTRACE_SETSIGMASK, id, sizeof mask, &mask), "set the signal mask of a thread");
+}
+
+bool Thread::has_handler(int signal) const {
+  const std::string status = proc("status");
+  constexpr std::string_view kField = "\nSigCgt:";
+  return std::strtoull(status.c_str() + status.find(kField) + kField.size(), nullptr, 16) & signal_bit(signal);
+}
+
+Descriptor Thread::open_proc(std::string_view name) const {
+  const std::string path = "/proc/" + std::to_string(process->id) + "/task/" + std::to_string(id) + "/";
+  return Descriptor(open((path + std::string(name)).c_str(), O_RDONLY | O_CLOEXEC));
 }
 
 std::string Thread::stat_field(size_t number) const {

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <poll.h>
+#include <sys/ptrace.h>
+#include <sys/wait.h>
 
 #include <functional>
 #include <memory>
@@ -31,6 +33,11 @@ struct Process {
   Time cpu_time = 0;           // the sum of the costs of its calls
   bool is_stopped = false;     // by SIGSTOP
   Random random;               // the source of its random bytes
+  Random offspring;            // the source of the streams of its threads and children
+  std::string node;            // the name of the node to which it belongs, if any
+  uint64_t vdso_code = 0;      // where it has mapped `vdso_code()`
+  SignalAction fault_action;   // of SIGSEGV
+  bool has_spun = false;
 
   // Returns a copy of one of the process's descriptors, which is invalid if the process has no such descriptor.
   Descriptor copy_descriptor(int number) const;
@@ -78,6 +85,27 @@ struct Call {
   int integer(int index) const { return static_cast<int>(registers.argument(index)); }
 };
 
+// What the supervisor has seen of a thread since its last call that was not a poll or a read of the clock.
+struct Spin {
+  struct BusySince {
+    Time cpu_time, virtual_time;
+  };
+  struct Examination {
+    Time cpu_time, delay;
+  };
+  std::optional<BusySince> busy_since;     // when the watchdog first saw the thread run
+  std::optional<Examination> examination;  // the next one, unless the thread stops before
+  bool is_suspected = false;            // the watchdog has interrupted the thread, or it was spinning in its last turn
+  Time overrun = 0;                     // its CPU time, if that is a reason to preempt it
+  Time began = kNever;                  // when it was first preempted
+  std::optional<uint64_t> signal_mask;  // is restored when the thread is resumed
+};
+
+// The status of a thread that PTRACE_INTERRUPT has stopped.
+constexpr int kInterrupted = PTRACE_EVENT_STOP << 16 | W_STOPCODE(SIGTRAP);
+
+constexpr uint64_t signal_bit(int signal) { return uint64_t{1} << (signal - 1); }
+
 struct Thread {
   // Where the thread has stopped. A thread that is not running is always in a ptrace stop, except `kInKernel`.
   enum class Place { kAtCall, kElsewhere, kInKernel, kGone };
@@ -96,11 +124,9 @@ struct Thread {
   std::vector<Watched> watched;
   pid_t vfork_child = 0;  // the thread cannot run until this child has called `execve` or has ended
   int spins = 0;          // the number of calls in a row that only looked for something to do
-  // When the watchdog first saw the thread run since its last call that was not a poll or a read of the clock.
-  struct BusySince {
-    Time cpu_time, virtual_time;
-  };
-  mutable std::optional<BusySince> busy_since;
+  Spin spin;
+  Random timing;                    // decides its costs and latencies, and with them the order of the threads
+  mutable Descriptor wait_channel;  // /proc/ID/wchan, once it was needed
 
   Registers registers() const;
   void set_registers(const Registers& registers) const;
@@ -108,8 +134,12 @@ struct Thread {
   void run_to_call_boundary();
   // Returns the pending signals of the thread and of its process, as a mask with bit 0 for signal 1.
   uint64_t pending_signals() const;
-  // Returns a file of /proc/ID.
-  std::string proc(std::string_view name) const;
+  uint64_t signal_mask() const;
+  void set_signal_mask(uint64_t mask) const;
+  bool has_handler(int signal) const;
+  // These open and read a file of /proc/ID.
+  Descriptor open_proc(std::string_view name) const;
+  std::string proc(std::string_view name) const { return read_all(open_proc(name)); }
   // Returns a field of /proc/ID/stat by its number in proc(5), from 3.
   std::string stat_field(size_t number) const;
   // Returns words such as `process 12 (etcd --name n1)`.

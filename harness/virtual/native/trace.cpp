@@ -5,15 +5,6 @@
 
 namespace gong {
 
-void Trace::add(std::string_view bytes) {
-  add(bytes.size());
-  for (size_t at = 0; at < bytes.size(); at += sizeof(uint64_t)) {
-    uint64_t word = 0;
-    std::memcpy(&word, bytes.data() + at, std::min(sizeof word, bytes.size() - at));
-    add(word);
-  }
-}
-
 void Trace::end_step(Time now, const Thread& thread, std::string_view call) {
   add(now);
   add(thread.id);

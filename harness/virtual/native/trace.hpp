@@ -23,7 +23,7 @@ class Trace {
   void compare_with(std::string earlier) { earlier_ = std::move(earlier); }
 
   void add(uint64_t word) { digest_ = scramble(digest_ + word + 1); }
-  void add(std::string_view bytes);
+  void add(std::string_view bytes) { digest_ = digest_of(bytes, digest_); }
   void end_step(Time now, const Thread& thread, std::string_view call);
   // Writes a line about a call to the log, if there is one. Two logs show the developer why runs differ.
   void log(Time now, const Thread& thread, std::string_view call) const;

@@ -32,8 +32,9 @@ class Turn {
   Turn(World& world, Thread& thread) : world_(world), thread_(thread), call_(thread.call) {}
 
   void run() {
-    for (int stops = 0; stops < kFreeStopsMax || signal_ != 0 || call_.is_restarting; ++stops) {
+    while (stops_ < kFreeStopsMax || signal_ != 0 || call_.is_restarting) {
       if (thread_.place == Place::kAtCall && !decide()) return;
+      if (thread_.spin.is_suspected && (preempt(world_, thread_) || thread_.place == Place::kInKernel)) return;
       const std::optional<int> status =
           thread_.unhandled_status ? std::exchange(thread_.unhandled_status, {}) : resume();
       if (!status) return leave_in_kernel(world_, thread_);
@@ -49,9 +50,9 @@ class Turn {
     if (action.kind == Action::Kind::kBlock) {
       thread_.is_blocked = true;
       thread_.ready_at = action.retry_at;
-      thread_.latency = world_.random.between(50 * kMicrosecond, kTimerSlackMax);
+      thread_.latency = thread_.timing.between(50 * kMicrosecond, kTimerSlackMax);
       thread_.spins = 0;
-      thread_.busy_since.reset();
+      thread_.spin = {};
       return false;
     }
     thread_.watched.clear();
@@ -77,15 +78,16 @@ class Turn {
 
   // Lets the thread run, and returns the status of its next stop, or nothing if it waits for a device.
   std::optional<int> resume() {
-    note_requests(world_);
-    world_.clock->reads_left = kClockReadsMax;
+    forget_requests(world_);
+    restore_signal_mask();
+    if (thread_.process->has_spun) hurry_watchdog();
     // This fails if the thread was killed from outside the run, and the wait then reports its end.
     ptrace(PTRACE_CONT, thread_.id, 0, std::exchange(signal_, 0));
     // `execve` waits until the other threads of the process have ended, and gives the thread the ID of the process.
     const bool is_exec = call_.registers.number() == SYS_execve || call_.registers.number() == SYS_execveat;
     while (true) {
       int status;
-      const pid_t id = await_change(world_, thread_, is_exec ? -1 : thread_.id, status, true);
+      const pid_t id = await_change(world_, thread_, is_exec ? -1 : thread_.id, status, Waiting::kForProgram);
       if (id == 0) return std::nullopt;
       if (status >> 16 == PTRACE_EVENT_EXEC) thread_.id = id;
       if (id == thread_.id) return status;
@@ -93,12 +95,23 @@ class Turn {
     }
   }
 
+  void restore_signal_mask() {
+    if (const auto mask = std::exchange(thread_.spin.signal_mask, {})) thread_.set_signal_mask(*mask);
+  }
+
   bool on_stop(int status) {
+    // The watchdog interrupts at a moment of real time, so that stop must leave no trace. Any other stop replaces it.
+    thread_.spin.is_suspected &= status == kInterrupted && !call_.finish && !call_.is_restarting;
+    if (thread_.spin.is_suspected) return true;
+    thread_.spin.examination.reset();
+    world_.clock->reads_left = kClockReadsMax;
+    ++stops_;
     if (!WIFSTOPPED(status) || status >> 16 == PTRACE_EVENT_EXIT) {
       thread_.unhandled_status = status;
       reap_dying(world_);
       return false;
     }
+    restore_signal_mask();
     switch (status >> 16) {
       case 0: return on_signal(WSTOPSIG(status));
       case PTRACE_EVENT_SECCOMP: return on_call();
@@ -121,10 +134,10 @@ class Turn {
     world_.trace.log(world_.now(), thread_, call_.type->name);
 
     const Cost cost = call_.type->cost;
-    if (cost != Cost::kSpin) thread_.busy_since.reset();
+    if (cost != Cost::kSpin) thread_.spin = {};
     if (cost == Cost::kFree) return true;
     if ((cost == Cost::kReceive || cost == Cost::kSend) && inspect_descriptor(world_, thread_)) return true;
-    const Time time = cost_of(world_, thread_, cost);
+    const Time time = cost_of(thread_, cost);
     thread_.process->cpu_time += time;
     thread_.ready_at = world_.now() + time;
     return false;
@@ -157,8 +170,8 @@ class Turn {
   }
 
   bool on_signal(int signal) {
-    if (signal == SIGSEGV && is_from_kernel() && emulate_instruction(thread_, *world_.clock)) return true;
-    if (call_.is_restarting && has_handler(signal)) {
+    if (signal == SIGSEGV && hide_fault(world_, thread_)) return true;
+    if (call_.is_restarting && thread_.has_handler(signal)) {
       const std::optional<long> result = call_.on_interruption ? call_.on_interruption() : std::nullopt;
       if (result) set_result(*result);
       call_ = Call{};
@@ -167,24 +180,13 @@ class Turn {
     return true;
   }
 
-  bool is_from_kernel() const {
-    siginfo_t signal;
-    return ptrace(PTRACE_GETSIGINFO, thread_.id, 0, &signal) == 0 && signal.si_code == SI_KERNEL;
-  }
-
-  bool has_handler(int signal) const {
-    const std::string status = thread_.proc("status");
-    constexpr std::string_view kField = "\nSigCgt:";
-    return std::strtoull(status.c_str() + status.find(kField) + kField.size(), nullptr, 16) >> (signal - 1) & 1;
-  }
-
   bool on_new_thread(bool is_vfork) {
     unsigned long id;
     check(ptrace(PTRACE_GETEVENTMSG, thread_.id, 0, &id), "identify a new thread");
     int status;
     await_change(world_, thread_, id, status);
-    add_thread(world_, id, &thread_).ready_at = world_.now() + cost_of(world_, thread_, Cost::kSend);
-    thread_.ready_at = world_.now() + cost_of(world_, thread_, Cost::kSend);
+    add_thread(world_, id, &thread_).ready_at = world_.now() + cost_of(thread_, Cost::kSend);
+    thread_.ready_at = world_.now() + cost_of(thread_, Cost::kSend);
     if (is_vfork) thread_.vfork_child = id;
     return false;
   }
@@ -193,7 +195,8 @@ class Turn {
   Thread& thread_;
   Call& call_;
   bool is_step_ = thread_.place == Place::kAtCall;  // the call with which the turn begins is a step of the trace
-  int signal_ = 0;                                  // is delivered when the thread is resumed
+  int stops_ = 0;
+  int signal_ = 0;  // is delivered when the thread is resumed
 };
 
 // Runs in the child, which must not execute anything that stops before it is traced.
@@ -242,7 +245,7 @@ void run_thread(World& world, Thread& thread) {
   Process& process = *thread.process;
   thread.is_blocked = false;
   thread.watched.clear();
-  *world.clock = {world.now(), world.now() + kTurnTime - 1, world.wall_offset(process), 0, 0};
+  *world.clock = {world.now(), world.now() + kTurnTime - 1, world.wall_offset(process), kClockReadsMax, 0};
   Turn(world, thread).run();
   world.time += kTurnTime;
   if (process.clock != nullptr && world.clock->wall_was_read) process.clock->was_read = 1;

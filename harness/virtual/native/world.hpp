@@ -34,20 +34,22 @@ struct Device {
   std::shared_ptr<Process> server;
   int descriptor;
   Descriptor copy;
-  bool had_requests = false;  // when the running thread was resumed
 };
 
 struct World {
-  Random random;  // decides the costs, and with them the order of the threads
+  uint64_t seed = 0;
+  std::map<std::string, Random> streams;
   Trace trace;
   std::map<Time, uint64_t> branches;  // the moments at which the run continues with another seed
   Time stop_at = kNever;
-  Time patience = 0;  // the real time for which one thread may keep the others from running
+  Time patience = 0;             // the real time for which one thread may keep the others from running
+  bool has_time_slices = false;  // a thread has exhausted that patience
 
   Time epoch = 0;      // the wall clock at the start
   Time time = kStart;  // the monotonic clock at the start of the current turn
   ClockPage* clock = nullptr;
   int vdso_segment = -1;
+  size_t vdso_code_offset = 0;
   std::map<std::string, NodeClock*> node_clocks;
 
   std::vector<std::unique_ptr<Thread>> threads;  // in the order of their creation
@@ -55,14 +57,19 @@ struct World {
   uint64_t last_id = 0;  // numbers futex waits and timer descriptors
   Network network;
   std::vector<Device> devices;
-  Time unexplained_sleep = 0;  // the real time for which the running thread has waited for a lock or a page
+  Time asleep_since = kNever;  // the real time from which the running thread has waited for a lock or a page
 
   pid_t root = 0;
   std::optional<int> root_status;
 
   // These are only reported.
   std::set<std::string> programs;
+  std::vector<std::string> preempted;
+  bool traps_cpuid = true;
   std::map<std::string_view, uint64_t> call_counts;
+
+  // Returns the random numbers with this name. Drawing from one stream does not change any other.
+  Random& stream(const std::string& name) { return streams.try_emplace(name, digest_of(name, seed)).first->second; }
 
   Time now() const { return time; }
   Time wall_offset(const Process& process) const {
@@ -95,19 +102,38 @@ void notice_signals(World& world, pid_t only = 0);
 void notice_children(World& world);
 
 // watchdog.cpp
+// A real disk may be slow, and the supervisor cannot tell its waits from others that no signal interrupts.
+constexpr int kPatienceWithDisks = 6;
 void start_watchdog();
+// Makes the watchdog look at the running thread at once. A signal handler may call this.
+void alert_watchdog();
+// Makes the watchdog look often for a while.
+void hurry_watchdog();
+Time real_time();
 Refusal unknown_wait(const Thread& thread);
 // Returns the signal with which the user has asked the run to end since the last call, or 0.
 int take_stop_request();
-// Waits for a change of the thread `id`, or of any thread if that is -1, while `running` runs. Returns the ID.
-// If `may_sleep`, it returns 0 instead when `running` waits for a device.
-pid_t await_change(World& world, const Thread& running, pid_t id, int& status, bool may_sleep = false);
+// Waits for a change of the thread `id`, or of any thread if that is -1. Returns its ID, or 0 at a tick or an alert.
+pid_t await_change_or_alert(pid_t id, int& status);
+// What a thread may do before its next stop: nothing, also wait for a device, or also spin.
+enum class Waiting { kForStop, kForKernel, kForProgram };
+// Waits for such a change while `running` runs. Returns the ID, or 0 if `running` waits for a device.
+pid_t await_change(World& world, Thread& running, pid_t id, int& status, Waiting waiting = Waiting::kForStop);
+
+// spinning.cpp
+// Interrupts the running thread if it has run for long without a stop.
+void watch_for_spin(World& world, Thread& thread);
+// Examines a suspected thread, and returns whether it must let the others run. It may come to another stop instead.
+bool preempt(World& world, Thread& thread);
+
+// processors.cpp
+void show_one_processor();
 
 // devices.cpp
+void add_device(World& world, const std::shared_ptr<Process>& server, int descriptor);
 // Must be called before a thread is resumed.
-void note_requests(World& world);
-// Is like `waitpid`, but returns 0 if `running` waits for a device.
-pid_t await_change_or_sleep(World& world, const Thread& running, pid_t id, int& status);
+void forget_requests(World& world);
+bool waits_for_device(World& world, const Thread& running);
 void leave_in_kernel(World& world, Thread& thread);
 void settle_threads_in_kernel(World& world);
 

@@ -6,6 +6,7 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
+#include <algorithm>
 #include <array>
 #include <csignal>
 #include <cstddef>
@@ -85,6 +86,7 @@ gong_time:
 
 gong_clock_getres:
   mov $229, %eax
+gong_system_call:
   syscall
   ret
 
@@ -106,7 +108,7 @@ gong_vdso_end:
 )");
 
 extern "C" const char gong_vdso[], gong_clock_gettime[], gong_gettimeofday[], gong_time[], gong_clock_getres[],
-    gong_getcpu[], gong_not_implemented[], gong_vdso_end[];
+    gong_system_call[], gong_getcpu[], gong_not_implemented[], gong_vdso_end[];
 
 namespace gong {
 namespace {
@@ -146,25 +148,30 @@ size_t vdso_function(std::string_view name) {
   return code_offset(gong_not_implemented);  // for `getrandom`, the C library then makes the system call
 }
 
-long inject_call(Thread& thread, long number, uint64_t first, uint64_t second, uint64_t third) {
+long inject_call(Thread& thread, long number, std::initializer_list<uint64_t> arguments) {
   const Registers saved = thread.registers();
-  const long code = ptrace(PTRACE_PEEKTEXT, thread.id, saved.all.rip, 0);
-  check(ptrace(PTRACE_POKETEXT, thread.id, saved.all.rip, (code & ~0xffffL) | 0x050f), "change a program's code");
   Registers changed = saved;
+  std::optional<long> code;
+  if (thread.process->vdso_code != 0) {
+    changed.all.rip = thread.process->vdso_code + code_offset(gong_system_call);
+  } else {
+    code = ptrace(PTRACE_PEEKTEXT, thread.id, saved.all.rip, 0);
+    check(ptrace(PTRACE_POKETEXT, thread.id, saved.all.rip, (*code & ~0xffffL) | 0x050f), "change a program's code");
+  }
   changed.all.rax = number;
-  changed.set_argument(0, first);
-  changed.set_argument(1, second);
-  changed.set_argument(2, third);
+  for (int index = 0; const uint64_t argument : arguments) changed.set_argument(index++, argument);
   thread.set_registers(changed);
   thread.run_to_call_boundary();  // the start of the call
   thread.run_to_call_boundary();  // its end
   const long result = thread.registers().result();
-  check(ptrace(PTRACE_POKETEXT, thread.id, saved.all.rip, code), "restore a program's code");
+  if (code) check(ptrace(PTRACE_POKETEXT, thread.id, saved.all.rip, *code), "restore a program's code");
   thread.set_registers(saved);
   return result;
 }
 
-void trap_processor_identification(Thread& thread) { inject_call(thread, SYS_arch_prctl, ARCH_SET_CPUID, 0, 0); }
+bool trap_processor_identification(Thread& thread) {
+  return inject_call(thread, SYS_arch_prctl, {ARCH_SET_CPUID, 0}) == 0;
+}
 
 void trap_own_instructions() {
 #ifndef __SANITIZE_ADDRESS__  // its allocator reads the clock
@@ -192,6 +199,24 @@ bool emulate_instruction(Thread& thread, ClockPage& clock) {
   r.rip += is_rdtscp ? 3 : 2;
   thread.set_registers(registers);
   return true;
+}
+
+bool can_single_step(const Thread& thread) {
+  const Registers registers = thread.registers();
+  if (registers.number() >= 0) return false;  // the kernel may still restart that call
+  const std::string code = thread.read_bytes(registers.instruction(), 2);
+  constexpr std::string_view kUnsafe[] = {"\x0f\x05", "\xcd", "\xcc", "\x9c", "\x9d"};  // syscall, int, pushf, popf
+  return std::ranges::none_of(kUnsafe, [&](std::string_view start) { return code.starts_with(start); });
+}
+
+uint64_t digest_of_registers(const Thread& thread) {
+  const user_regs_struct general = thread.registers().all;
+  user_fpregs_struct floating;
+  check(ptrace(PTRACE_GETFPREGS, thread.id, 0, &floating), "read the registers of a thread");
+  const auto bytes = [](const auto& part) {
+    return std::string_view(reinterpret_cast<const char*>(&part), sizeof part);
+  };
+  return digest_of(bytes(general), digest_of(bytes(floating.xmm_space), digest_of(bytes(floating.st_space))));
 }
 
 }  // namespace gong
