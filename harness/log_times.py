@@ -1,6 +1,6 @@
 """Record when servers wrote to their logs, on the clock of the history.
 
-Servers print timestamps in many formats, or none. gong therefore polls the size of each log, and
+Servers print timestamps in many formats, or none. gong therefore watches the size of each log, and
 appends a line to `log-times.jsonl`, next to the directory of the logs, whenever it has changed:
 
     {"log": "n1.log", "time": 81234000000, "size": 5120}
@@ -8,7 +8,9 @@ appends a line to `log-times.jsonl`, next to the directory of the logs, whenever
 The bytes up to `size` had arrived by `time`. The logs themselves are not touched.
 """
 
-import threading  # noqa: TID251 - a test that blocks its event loop must not delay the polling
+import os
+import select
+import threading  # noqa: TID251 - a test that blocks its event loop must not delay the times
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -16,7 +18,10 @@ from typing import Final
 
 import msgspec
 
+from gong.harness.file_watch import watching_files
+
 POLL_S: Final = 0.02
+"""The precision of the times while the logs keep growing."""
 _IDLE_POLL_S: Final = 2.0
 
 
@@ -36,9 +41,12 @@ def times_file(directory: Path) -> Path:
 def log_sizes(directory: Path) -> dict[str, int]:
     """Return the current size of each file `*.log` in `directory`."""
     sizes = {}
-    for log in sorted(directory.glob("*.log")):
-        with suppress(FileNotFoundError):  # a server may rotate its log
-            sizes[log.name] = log.stat().st_size
+    with suppress(FileNotFoundError), os.scandir(directory) as entries:
+        for name, log in sorted(
+            (each.name, each) for each in entries if each.name.endswith(".log")
+        ):
+            with suppress(FileNotFoundError):  # a server may rotate its log
+                sizes[name] = log.stat().st_size
     return sizes
 
 
@@ -52,29 +60,43 @@ def timing_logs(
     """
     directory.mkdir(parents=True, exist_ok=True)
     sizes: dict[str, int] = {}
-    done = threading.Event()
+    done, encoder = threading.Event(), msgspec.json.Encoder()
 
-    def poll() -> None:
-        for log in sorted(directory.glob("*.log")):
-            with suppress(FileNotFoundError):  # a server may rotate its log
-                size = log.stat().st_size
-                if size != sizes.get(log.name, 0):
-                    sizes[log.name] = size
-                    file.write(msgspec.json.encode(Arrival(log.name, clock(), size)) + b"\n")
+    def record() -> bool:
+        changed = {log: n for log, n in log_sizes(directory).items() if n != sizes.get(log, 0)}
+        if changed:
+            sizes.update(changed)
+            file.write(encoder.encode_lines(Arrival(log, clock(), n) for log, n in changed.items()))
+        return bool(changed)
 
-    def keep_polling() -> None:
+    def keep_recording() -> None:
         while not done.wait(_IDLE_POLL_S if is_idle() else POLL_S):
-            poll()
+            if not record() and watch.descriptor is not None:
+                watch.clear()
+                if not record():  # a write may have come just before `clear`
+                    _wait_readable(watch.descriptor, has_ended)
+                    record()
 
-    with times_file(directory).open("ab", buffering=0) as file:
-        thread = threading.Thread(target=keep_polling, name="gong log times", daemon=True)
+    with times_file(directory).open("ab", buffering=0) as file, watching_files(directory) as watch:
+        has_ended, end = os.pipe()
+        thread = threading.Thread(target=keep_recording, name="gong log times", daemon=True)
         thread.start()
         try:
             yield
         finally:
             done.set()
+            os.write(end, b"\n")
             thread.join()
-            poll()
+            os.close(has_ended)
+            os.close(end)
+            record()
+
+
+def _wait_readable(*descriptors: int) -> None:
+    waiting = select.poll()
+    for descriptor in descriptors:
+        waiting.register(descriptor, select.POLLIN)
+    waiting.poll()
 
 
 def read_arrivals(directory: Path) -> dict[str, list[Arrival]]:

@@ -261,6 +261,13 @@ def _encode(text: str) -> str:
     return b64encode(text.encode()).decode()
 
 
+def _try_asking(client: Client, path: str, body: object) -> dict[str, Any] | None:
+    try:
+        return client.ask(path, body)
+    except (OSError, ValueError, Declined):
+        return None
+
+
 def _peer_url(node: Node) -> str:
     return f"http://{node.address('peer')}"
 
@@ -323,21 +330,25 @@ class System(adapters.System):
 
     def is_healthy(self, node: Node) -> bool:
         """Return whether the member serves a linearizable read, which requires a leader."""
-        return self._ask_once(node, "/v3/kv/range", {"key": _encode("health")}) is not None
+        with closing(Client(node.address())) as client:
+            return _try_asking(client, "/v3/kv/range", {"key": _encode("health")}) is not None
 
     def leads(self, node: Node) -> bool:
         """Return whether the member believes that it is the leader."""
-        status = self._ask_once(node, "/v3/maintenance/status", {})
+        client = self._idle.pop(address := node.address(), None) or Client(address)
+        status = _try_asking(client, "/v3/maintenance/status", {})
+        if self._idle.setdefault(address, client) is not client:  # calls may be concurrent
+            client.close()
         return status is not None and status.get("leader") == status["header"]["member_id"]
 
-    def _ask_once(self, node: Node, path: str, body: object) -> dict[str, Any] | None:
-        client = Client(node.address())
-        try:
-            return client.ask(path, body)
-        except (OSError, ValueError, Declined):
-            return None
-        finally:
-            client.close()
+    @cached_property
+    def _idle(self) -> dict[str, Client]:
+        """The clients for `leads`. A new connection costs etcd more than the request."""
+        return {}
+
+    def _close_connections(self) -> None:
+        while self._idle:
+            self._idle.popitem()[1].close()
 
     def missing(self) -> str:
         """Say how to install etcd. The wheel's release has the data-loss bug; Debian's does not."""

@@ -323,6 +323,9 @@ class System(ABC):
         del node
         return None
 
+    def _close_connections(self) -> None:  # noqa: B027 - most adapters keep none
+        """Close what an included adapter has kept open for `leads`. The servers have stopped."""
+
     def complaints(self) -> Sequence[str]:
         """Return one sentence for each protocol violation by a node.
 

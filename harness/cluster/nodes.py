@@ -13,6 +13,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequenc
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
+from math import inf
 from pathlib import Path
 from random import Random
 from typing import Any, Final
@@ -24,7 +25,7 @@ from gong.harness.cluster.hooks import HookedNetwork, HookedServer, Hooks, missi
 from gong.harness.cluster.hosts.network import HostNetwork
 from gong.harness.cluster.hosts.server import RemoteServer
 from gong.harness.cluster.interface import DEFECTS, MAIN, Node, System, listens
-from gong.harness.cluster.leadership import Leadership
+from gong.harness.cluster.leadership import Leadership, wait_leaders
 from gong.harness.cluster.listening import wrong_address
 from gong.harness.cluster.network.direct import Direct
 from gong.harness.cluster.network.interface import CLIENTS, Network
@@ -32,18 +33,20 @@ from gong.harness.cluster.network.namespaces import Namespaces
 from gong.harness.cluster.network.ports import free_ports
 from gong.harness.cluster.network.routed import RoutedProxies
 from gong.harness.cluster.network.traffic import traffic_of
-from gong.harness.cluster.polling import Polling
+from gong.harness.cluster.polling import polling
 from gong.harness.cluster.roles import has_port, layout_of, start_order
 from gong.harness.cluster.run_keys import new_run_id
 from gong.harness.cluster.servers import Launch, LocalServer, Server, launch_of, prepare
 from gong.harness.cluster.session import Session
-from gong.harness.cluster.supervisor import LOOK_AGAIN_S, ChangeRefused, Member, Supervisor
+from gong.harness.cluster.supervisor import ChangeRefused, Member, Supervisor
 from gong.harness.errors import StartError
 from gong.harness.waiting import note_disturbance, notify
 from gong.node.runtime.nursery import bare_errors
 
 _ANSWER_TIMEOUT_S: Final = 3.0
 """The time limit for one call of `is_healthy` or `leads`."""
+_PAUSE_S: Final = 0.05
+"""The least time between two such calls."""
 _RESET_TIMEOUT_S: Final = 0.5
 """How long a relay may take to find out that its port is closed."""
 _LINKS_OPEN_S: Final = 0.15
@@ -101,6 +104,10 @@ class SystemCluster(Supervisor):
         links too."""
         self._leaders: list[int] = []
         """The nodes that were leaders at the last poll, the most recent one first."""
+        self.leader: int | None = None
+        """The most recent leader among the running nodes, when gong last asked."""
+        self.asked_at = -inf
+        """When gong last asked for the leaders and received the answer."""
         self.defects: list[str] = []
         """Adapter bugs that `is_healthy` or `leads` raised."""
         self._last_errors: dict[int, str] = {}
@@ -192,6 +199,8 @@ class SystemCluster(Supervisor):
         if node in self._with_orphans and await ask(self._listens, self.places[node - 1]):
             self._end_orphans(node)  # the main process was only a wrapper around the server
         await super().launch(node)
+        if isinstance(server := self._members[node].server, LocalServer):
+            self._nursery.start_soon(_note_exit, server)
 
     def kill(self, node: int) -> None:
         """End all processes of the node, as a crash would. See `settle`."""
@@ -301,7 +310,15 @@ class SystemCluster(Supervisor):
     async def leaders(self) -> list[int]:
         """Return the running, unpaused nodes that the adapter reports as leaders."""
         running = [n for n, m in self._members.items() if m.is_up and not m.is_paused]
-        return await self._those(running if self.has_leaders else (), self.claims_to_lead)
+        asked_at = trio.current_time()
+        found = await self._those(running if self.has_leaders else (), self.claims_to_lead)
+        if asked_at >= self.asked_at:  # otherwise a later question has overtaken this one
+            # A paused leader keeps its place, because it is not a new leader when it resumes.
+            earlier = [n for n in self._leaders if n in found or self._members[n].is_paused]
+            self._leaders = [n for n in found if n not in earlier] + earlier
+            self.leader, self.asked_at = min(found, key=self._leaders.index, default=None), asked_at
+            notify()
+        return found
 
     @staticmethod
     async def _those(nodes: Sequence[int], test: Callable[[int], Awaitable[bool]]) -> list[int]:
@@ -359,18 +376,11 @@ class SystemCluster(Supervisor):
                 return answer
         return False
 
-    async def wait_leader(self, poll_s: float = LOOK_AGAIN_S) -> int:
+    async def wait_leader(self) -> int:
         """Wait for a node that appears to lead. If several do, return the most recent leader."""
-        polling = Polling(poll_s)
-        while True:
-            found = await self.leaders()
-            # A paused leader keeps its place, because it is not a new leader when it resumes.
-            earlier = [n for n in self._leaders if n in found or self._members[n].is_paused]
-            self._leaders = [n for n in found if n not in earlier] + earlier
-            notify()
-            if found:
-                return min(found, key=self._leaders.index)
-            await polling.pause()
+        await wait_leaders(self, lambda _: self.leader, pause_s=_PAUSE_S)
+        assert self.leader is not None
+        return self.leader
 
     def leads(self, node: int) -> bool:
         """Return whether the node appeared to lead at the last poll."""
@@ -383,13 +393,12 @@ class SystemCluster(Supervisor):
         """
 
         async def wait_successors() -> None:
-            polling = Polling(LOOK_AGAIN_S)
-            while not self.has_leaders or len(nodes) == len(self.nodes):
-                if len(await self.healthy()) == sum(map(self.is_up, self.nodes)):
-                    return
-                await polling.pause()
-            while set(await self.leaders()) <= set(nodes):
-                await polling.pause()
+            with polling(self.logs, _PAUSE_S) as pauses:
+                while not self.has_leaders or len(nodes) == len(self.nodes):
+                    if len(await self.healthy()) == sum(map(self.is_up, self.nodes)):
+                        return
+                    await pauses.pause()
+            await wait_leaders(self, lambda leaders: {*leaders} - {*nodes}, pause_s=_PAUSE_S)
 
         return Leadership(wait_successors=wait_successors)
 
@@ -436,6 +445,7 @@ class SystemCluster(Supervisor):
                 )
         finally:
             await super().stop()
+            self.system._close_connections()  # noqa: SLF001 - users' adapters own the public names
 
 
 @asynccontextmanager
@@ -506,6 +516,11 @@ async def open_system(
             finally:
                 with trio.CancelScope(shield=True):  # each server's close is bounded
                     await cluster.stop()
+
+
+async def _note_exit(server: LocalServer) -> None:
+    await server.wait_exit()
+    note_disturbance()
 
 
 def _as_seen(node: Node, source: int, network: Network) -> Node:

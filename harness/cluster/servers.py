@@ -160,6 +160,8 @@ class LocalServer:
         self.program = server_program(found or command[0])
         if self.clock is not None:
             environment |= self.clock.environment(environment.get("LD_PRELOAD", ""))
+        if is_supervised():  # the supervisor names the node's random streams after this
+            environment["GONG_NODE"] = self._log.stem
         self._launches += 1
         if environment.get(name := assertions.VARIABLE) == os.environ.get(
             name
@@ -227,11 +229,11 @@ class LocalServer:
         """Return the relevant lines of the log."""
         return excerpt(self._log, self._logged_before)
 
-    async def close(self) -> None:
+    async def close(self, timeout_s: float | None = None) -> None:
         """Send SIGTERM, and kill the server if it does not stop. No process remains."""
         if self._keeper is not None:
             self.resume()  # a stopped process cannot handle SIGTERM
-            with trio.move_on_after(STOP_TIMEOUT_S):
+            with trio.move_on_after(timeout_s or STOP_TIMEOUT_S):
                 # A keeper that was launched a moment ago may not have started its server yet.
                 while self._keeper.poll() is None and not self.processes():  # noqa: ASYNC110
                     await trio.sleep(_LOOK_AGAIN_S)

@@ -17,14 +17,17 @@ import trio
 
 from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.log_excerpt import Exit, LastWords
-from gong.harness.cluster.polling import Polling
+from gong.harness.cluster.polling import polling
 from gong.harness.cluster.servers import LocalServer, Server
 from gong.harness.errors import StartError
 from gong.harness.plurals import times
-from gong.harness.waiting import note_disturbance
+from gong.harness.virtual.supervisor import is_supervised
+from gong.harness.waiting import note_disturbance, until
 from gong.node.runtime.nursery import bare_errors
 
-LOOK_AGAIN_S: Final = 0.05
+_VIRTUAL_STOP_S: Final = 0.5
+"""How long servers get to stop at the end of a run in virtual time. Computation takes no time there,
+so a server that needs longer is only waiting, usually for peers that have already gone."""
 _RESTART_S: Final = (0.5, 10.0)
 """The bounds on the delay before a restart, which doubles while a server keeps exiting at once."""
 _SIGNALS: Final = {-each: f" ({each.name})" for each in Signals}
@@ -74,6 +77,10 @@ class Supervisor(ABC):
         """Return whether the node's server is running. It may still be starting, or be paused."""
         return self._members[node].is_up
 
+    def is_alive(self, node: int) -> bool:
+        """Like `is_up`, but also notice an exit that `check_alive` has not yet reported."""
+        return self.is_up(node) and self._members[node].server.exit_status() is None
+
     def processes(self, node: int) -> Sequence[int]:
         """Return the process IDs of the node's server and then of all its descendants."""
         return self._members[node].server.processes() if self.is_up(node) else ()
@@ -113,12 +120,15 @@ class Supervisor(ABC):
 
     async def _wait_ready(self, node: int, grace_s: float = 0.0) -> None:
         member, limit_s = self._members[node], self._start_timeout_s + grace_s
-        polling = Polling(LOOK_AGAIN_S)
-        with trio.move_on_after(limit_s):
+        with (
+            trio.move_on_after(limit_s),
+            polling(self.log_of(node).parent, 0.02, share=0.05, quiet_s=0.1) as pauses,
+        ):
             while member.is_up and (member.is_restarted or member.server.exit_status() is None):
                 if await self._is_ready(node):
+                    note_disturbance()
                     return
-                await polling.pause()
+                await pauses.pause()
             raise StartError(f"{member.name} did not start: {self._quote(member)}")
         if member.is_restarted:
             return  # another fault may keep it from starting, so only healing sets a limit
@@ -126,6 +136,10 @@ class Supervisor(ABC):
         raise StartError(
             f"{member.name} was not healthy within {limit_s:.0f} s{why}: {self._quote(member)}"
         )
+
+    @abstractmethod
+    def log_of(self, node: int) -> Path:
+        """Return the node's log file."""
 
     @abstractmethod
     async def _is_ready(self, node: int) -> bool:
@@ -143,7 +157,8 @@ class Supervisor(ABC):
             started = trio.current_time()
             await member.server.wait_exit()
             if not member.is_up or (status := member.server.exit_status()) is None:
-                await trio.sleep(_RESTART_S[0])  # a fault has ended it, and will start it
+                await until(lambda: member.is_up)  # a fault has ended it, and will start it
+                await self._wait_launches()
                 continue
             self._exits.setdefault(member.name, []).append(status)
             is_loop, ends = trio.current_time() - started < _RESTART_S[1], member.ends
@@ -287,7 +302,10 @@ class Supervisor(ABC):
         async with trio.open_nursery() as closing:
             for member in dict.fromkeys(self._members[node] for node in nodes):
                 member.is_up = member.is_paused = False
-                closing.start_soon(member.server.close)
+                if is_supervised() and isinstance(member.server, LocalServer):
+                    closing.start_soon(member.server.close, _VIRTUAL_STOP_S)
+                else:
+                    closing.start_soon(member.server.close)
 
 
 def _empty(directory: Path) -> None:

@@ -13,7 +13,7 @@ from gong.harness.cluster.clients import Client, closing_all
 from gong.harness.cluster.final_reads import read_each_node
 from gong.harness.cluster.interface import DEFECTS, MAIN, Node, System
 from gong.harness.cluster.nodes import SystemCluster
-from gong.harness.cluster.polling import Polling
+from gong.harness.cluster.polling import polling
 from gong.harness.cluster.roles import Layout, layout_of
 from gong.harness.run.leaders import recording_leaders
 from gong.harness.run.loading import Loading
@@ -42,7 +42,7 @@ _FIRST_WRITE_S: Final = 15.0
 """A cluster that is healthy may still have to elect its first leader."""
 _READ_S: Final = 0.1
 """The additional time for each final read. It is a guess; most reads take about 1 ms."""
-_LOOK_AGAIN_S: Final = 0.1
+_HEALTH_PAUSE_S: Final = 0.1
 
 
 def concurrency_of(options: RunOptions) -> int:
@@ -210,12 +210,11 @@ class AdapterRun(Loading):
         # A service may have to wait for a lease of its previous process.
         limit_s = system.start_timeout_s + system.settle_s if layout else heal_limit_s(system)
         healthy: list[int] = []
-        polling = Polling(_LOOK_AGAIN_S)
-        with trio.move_on_after(limit_s):
+        with trio.move_on_after(limit_s), polling(self.cluster.logs, _HEALTH_PAUSE_S) as pauses:
             while len(healthy := await self.cluster.healthy()) < len(self.cluster.nodes):
                 if down := self._node_down():
                     return down
-                await polling.pause()
+                await pauses.pause()
             return None
         if layout is not None:
             return self._not_back(layout, healthy, limit_s)

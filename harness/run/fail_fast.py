@@ -20,6 +20,7 @@ from gong.harness.run.checks.history import guarantees_of
 from gong.harness.run.observations import Streaming
 from gong.harness.run.options import RunOptions
 from gong.harness.run.references import UNNAMED
+from gong.harness.waiting import notify, until
 from gong.node.runtime.nursery import bare_errors
 
 BEHIND_S: Final = 5.0
@@ -27,7 +28,6 @@ BEHIND_S: Final = 5.0
 _KEYS_MIN: Final = 100
 _KEYS_MAX: Final = 5_000
 """The bounds on the number of keys whose state the checker keeps."""
-_LOOK_AGAIN_S: Final = 0.02
 _DECIDES: Final = "the final check decides"
 
 
@@ -63,8 +63,7 @@ class Watch:
         """Wait until the events so far have been checked, or note that the checker is behind."""
         size = self._history.stat().st_size if self._is_running else 0
         with trio.move_on_after(BEHIND_S):
-            while self._is_running and self._offset < size:  # noqa: ASYNC110 - several tasks wait
-                await trio.sleep(_LOOK_AGAIN_S)
+            await until(lambda: not self._is_running or self._offset >= size)
             return
         self._note("behind", f"fell more than {BEHIND_S:g} s behind, so the run may not stop early")
 
@@ -79,6 +78,7 @@ class Watch:
                 for line in lines:
                     self._hear(report := msgspec.json.decode(line, type=watcher.Report))
             self._is_running = False
+            notify()
             timing.cancel_scope.cancel()
         return report.alarm is not None or report.gave_up is not None
 
@@ -117,6 +117,7 @@ class Watch:
         if self._lifetime.cancel_called:
             return
         self._offset, self._state.operations = report.offset, report.operations
+        notify()
         if report.doubt is not None:
             self._note("doubt", f"may miss a violation: {report.doubt}")
         if report.gave_up is not None:

@@ -37,6 +37,7 @@ from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.quiet import waits_for_quiet
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.run.testbed import Testbed, open_testbed
+from gong.harness.waiting import until
 from gong.harness.workloads import LoadError
 from gong.history import Recorder
 from gong.node.runtime.nursery import bare_errors
@@ -47,7 +48,6 @@ Keep: TypeAlias = Callable[[Observed, Sequence[NodePlace]], Awaitable[None]]
 _PROBLEMS: Final = (DiskError, HostError, LoadError, UserCodeError)
 """The errors that end a run as undecided."""
 _KEPT: Final = "kept"
-_LOOK_AGAIN_S: Final = 0.01
 
 
 async def run_cluster(
@@ -266,8 +266,7 @@ class _Run:
         """
         limit_s = self._options.time_limit_s
         with trio.move_on_after(limit_s):
-            while not self._progress.ok:  # noqa: ASYNC110 - a display reads the same counter
-                await trio.sleep(_LOOK_AGAIN_S)
+            await until(lambda: self._progress.ok)
             return trio.current_time() + limit_s
         return trio.current_time()
 

@@ -9,10 +9,10 @@ from typing import Final
 import trio
 
 from gong.clients.connection import CannotConnect, ask_status
-from gong.harness.cluster.supervisor import LOOK_AGAIN_S, ChangeRefused
+from gong.harness.cluster.supervisor import ChangeRefused
 from gong.harness.store.admin.discovery import ANSWER_TIMEOUT_S, request_change
 from gong.harness.store.cluster import LocalCluster
-from gong.harness.store.leader_observer import Observer
+from gong.harness.store.leader_observer import POLL_INTERVAL_S, Observer
 from gong.node.types import ReplicaId, ReplicaInfo
 from gong.node.wire.messages import AddRequest, RemoveRequest
 
@@ -56,7 +56,7 @@ class Membership:
         problem = "no leader confirmed it"
         with trio.move_on_after(_CHANGE_TIMEOUT_S):
             while True:
-                await trio.sleep(LOOK_AGAIN_S)
+                await trio.sleep(POLL_INTERVAL_S)
                 leader = await self._observer.wait_leader()
                 status = self._observer.statuses.get(leader)
                 if (

@@ -26,6 +26,7 @@ from gong.harness.faults.fault import Kind, Need
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import SWARM
 from gong.harness.faults.when import standing_plan
+from gong.harness.file_watch import watching_files
 from gong.harness.plurals import count_of
 from gong.harness.report.text import visible
 from gong.harness.run.adapted import Adapted
@@ -61,7 +62,8 @@ _LATENCIES_MS: Final = ("1", "3", "10")
 """The mean latencies of varied runs. They are far below the timeouts that nodes commonly have."""
 _CHAINS_SHARE: Final = 0.75
 _SEARCHED_BYTES: Final = 1 << 20
-_LOOK_AGAIN_S: Final = 0.1
+_BATCH_S: Final = 0.1
+"""The lines that a node logs within this time are shown together."""
 
 
 class Exercise(Adapted):
@@ -300,8 +302,10 @@ async def _follow(path: Path) -> None:
                 _log(f"{path.stem} {visible(line)}")
 
     try:
-        while True:
-            show_new_lines()
-            await trio.sleep(_LOOK_AGAIN_S)
+        with watching_files(path.parent) as watch:
+            while True:
+                show_new_lines()
+                await watch.wait()
+                await trio.sleep(_BATCH_S)
     finally:
         show_new_lines()

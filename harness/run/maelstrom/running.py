@@ -21,6 +21,7 @@ from gong.harness.run.adapter_run import AdapterRun
 from gong.harness.run.maelstrom.clients import Client, Reactions, Shared, rejected_field
 from gong.harness.run.maelstrom.final_progress import FinalProgress, bound_for
 from gong.harness.run.system_under_test import RunContext
+from gong.harness.waiting import until
 from gong.harness.workloads import Load, Request, Worker, time_limit
 from gong.history import Response
 
@@ -29,7 +30,6 @@ FINAL_READS_S: Final = 30.0
 _FINAL_LATENCY_S: Final = 0.001
 _FINAL_KEYS_MAX: Final = 20
 _EXIT_S: Final = 5.0
-_LOOK_AGAIN_S: Final = 0.1
 
 
 class Running(AdapterRun):
@@ -110,10 +110,13 @@ class Running(AdapterRun):
     async def _notice_exits(self) -> None:
         """Wait for the exit status of each node that has closed its output."""
         cluster, messages = self.cluster, self._shared.messages
+
+        def is_exiting(node: int) -> bool:
+            return not messages.is_ready(node) and cluster.is_alive(node)
+
         with trio.move_on_after(_EXIT_S):
-            while any(cluster.is_up(n) and not messages.is_ready(n) for n in cluster.nodes):
-                await trio.sleep(_LOOK_AGAIN_S)
-                cluster.check_alive()
+            await until(lambda: not any(map(is_exiting, cluster.nodes)))
+        cluster.check_alive()
 
     async def wait_serving(self) -> str | None:
         """Give the nodes time to converge, if there are final reads."""
