@@ -11,7 +11,7 @@ because gong has exited or was killed, all descendants get SIGKILL. A byte on th
 kills the server's main process alone. The keeper then stays until its other descendants have ended.
 
 The keeper is a standalone program that imports nothing from gong, so that it starts quickly, even
-in a network namespace.
+in a network namespace. If gong was built with a compiler, `native/keeper.cpp` replaces it.
 """
 
 import ctypes
@@ -21,6 +21,8 @@ import signal
 import sys
 import time
 from contextlib import suppress
+from functools import cache
+from importlib.util import find_spec
 
 _PR_SET_PDEATHSIG = 1
 _PR_SET_DUMPABLE = 4
@@ -32,7 +34,18 @@ _EXIT_TIMEOUT_S = 5.0
 
 def command_for(log: str, streams: tuple[int, ...], *command: str) -> list[str]:
     """Return the command that runs `command` under a keeper."""
-    return [sys.executable, "-I", "-S", __file__, log, ",".join(map(str, streams)), *command]
+    program = [native] if (native := native_program()) else [sys.executable, "-I", "-S", __file__]
+    return [*program, log, ",".join(map(str, streams)), *command]
+
+
+@cache
+def native_program() -> str | None:
+    """Return the native keeper, or None if it was not built."""
+    module = find_spec("gong.node._native")
+    if module is None or module.origin is None:
+        return None
+    path = f"{module.origin.rpartition('/')[0]}/gong-keeper"
+    return path if os.access(path, os.X_OK) else None
 
 
 def children_of(parents: set[int]) -> dict[int, str]:
@@ -45,8 +58,8 @@ def children_of(parents: set[int]) -> dict[int, str]:
     for name in os.listdir("/proc"):  # noqa: PTH208 - see above
         if name.isdigit():
             try:
-                with open(f"/proc/{name}/stat", "rb") as file:  # noqa: PTH123
-                    fields = file.read().rpartition(b") ")[2].decode().split()
+                with open(f"/proc/{name}/stat", "rb", buffering=0) as file:  # noqa: PTH123
+                    fields = file.read(4096).rpartition(b") ")[2].decode().split()
             except (FileNotFoundError, ProcessLookupError):
                 continue
             state, parent, threads = fields[0], fields[1], fields[17]

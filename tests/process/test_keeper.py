@@ -1,12 +1,13 @@
 """The keeper sees all processes of a server, and leaves none behind."""
 
 import os
+import signal
 import subprocess
 import sys
 
 import pytest
 
-from gong.harness.cluster.keeper import children_of, command_for
+from gong.harness.cluster.keeper import children_of, command_for, native_program
 from tests.support.processes import wait_until
 
 pytestmark = pytest.mark.process
@@ -28,7 +29,45 @@ except ChildProcessError:
 """
 
 
-def test_a_killed_server_leaves_no_zombie(tmp_path) -> None:
+@pytest.fixture(params=["native", "python"])
+def each_keeper(request, monkeypatch):
+    if request.param == "python":
+        monkeypatch.setattr("gong.harness.cluster.keeper.native_program", lambda: None)
+    elif native_program() is None:
+        pytest.skip("gong was built without a compiler")
+
+
+@pytest.mark.parametrize(
+    ("command", "status", "logged"),
+    [
+        (["sh", "-c", "cat; echo out; echo error >&2; exit 3"], 3, "out\nerror\n"),
+        (["sh", "-c", "kill -PIPE $$"], -signal.SIGPIPE, ""),
+        (["grep", "SigBlk", "/proc/self/status"], 0, f"SigBlk:\t{0:016}\n"),
+        (["no-such-server"], 127, "no-such-server: No such file or directory\n"),
+        (["./script"], 127, "./script: Exec format error\n"),
+    ],
+)
+def test_the_keeper_ends_as_its_server_does(tmp_path, each_keeper, command, status, logged):
+    (tmp_path / "script").write_text("true\n")
+    (tmp_path / "script").chmod(0o755)
+    words = command_for("log", (), *command)
+    with subprocess.Popen(words, stdin=subprocess.PIPE, cwd=tmp_path) as keeper:
+        assert keeper.wait() == status
+    assert (tmp_path / "log").read_text() == logged
+
+
+async def test_a_daemon_outlives_the_main_process_but_not_gong(tmp_path, each_keeper):
+    words = command_for(str(tmp_path / "log"), (), "sh", "-c", "setsid sleep 99 & exec sleep 99")
+    with subprocess.Popen(words, stdin=subprocess.PIPE, bufsize=0) as keeper:  # noqa: ASYNC220
+        await wait_until(lambda: len(children_of({keeper.pid})) == 2, what="the daemon starts")
+        _, daemon = children_of({keeper.pid})
+        keeper.stdin.write(b"\n")
+        await wait_until(lambda: [*children_of({keeper.pid})] == [daemon], what="it alone is left")
+    with pytest.raises(ProcessLookupError):
+        os.kill(daemon, 0)
+
+
+def test_a_killed_server_leaves_no_zombie(tmp_path, each_keeper) -> None:
     """PostgreSQL refuses to start while the process in its PID file exists."""
     keeper = command_for(str(tmp_path / "log"), (), "sleep", "1000")
     assert (
