@@ -4,6 +4,7 @@ import inspect
 import json
 import os
 import sys
+import zlib
 from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -11,6 +12,7 @@ from typing import Any, ClassVar
 
 from gong.harness.adapters import DEFECTS, Node, StartError, embedded_host, scans
 from gong.harness.adapters.connection import Connection
+from gong.harness.adapters.embedded_source import lines_of_test
 from gong.harness.adapters.json_lines import JsonLinesClient
 from gong.harness.adapters.settings import Configurable
 
@@ -45,6 +47,7 @@ class Embedded(Configurable):
         options = {
             "module": module,
             "name": name,
+            "skipped": _skipped(Path(file), name),
             "settings": dict(self.settings or {}),
             "thread_safe": self.thread_safe,
             "definite": [*map(embedded_host.full_name, self.definite)],
@@ -79,6 +82,15 @@ class _Client(JsonLinesClient):
 
     def close(self) -> None:
         self._connection.close()
+
+
+def _skipped(file: Path, name: str) -> tuple[int, list[int]] | None:
+    """Return the checksum of the file and the lines that the host leaves out, if there are any."""
+    try:
+        lines = lines_of_test(source := file.read_bytes(), name.partition(".")[0])
+    except (OSError, SyntaxError, ValueError):  # the host reports this when it imports the file
+        return None
+    return (zlib.crc32(source), lines) if lines else None
 
 
 def _locate(store: object) -> tuple[str, str, str]:

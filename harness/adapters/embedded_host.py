@@ -9,16 +9,16 @@ copied to another host.
 import faulthandler
 import json
 import os
+import select
+import socket
 import sys
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+import zlib
 from contextlib import suppress
 from importlib import import_module
-from importlib.util import module_from_spec, spec_from_file_location
-from operator import attrgetter, call
+from importlib.util import find_spec, module_from_spec, spec_from_file_location
+from operator import attrgetter
 from pathlib import Path
-from socketserver import StreamRequestHandler, ThreadingTCPServer
-from traceback import extract_tb
+from threading import Thread  # noqa: TID251 - the calls of a store block
 from types import ModuleType
 from typing import Any, Final, TypeAlias
 
@@ -26,6 +26,7 @@ MARKER: Final = "GONG_EMBEDDED_HOST"
 """The environment variable that is set in this program."""
 _SCRIPT: Final = "__store__"
 """The name under which a script is imported, so that its main block does not run."""
+_READ_BYTES: Final = 1 << 16
 
 Source: TypeAlias = tuple[str, int, str]
 """The file, the first line and the name of a function."""
@@ -42,65 +43,132 @@ def full_name(kind: type) -> str:
     return f"{kind.__module__.replace(_SCRIPT, '__main__')}.{kind.__qualname__}"
 
 
-def _import(name: str, file: str) -> ModuleType:
+def _import(name: str, file: str, skipped: tuple[int, list[int]] | None) -> ModuleType:
+    """`skipped` has the file's checksum, and the lines that only define the test."""
+    spec = None
     if "." in name:
         with suppress(ModuleNotFoundError):  # pytest can invent the package of a test file
-            return import_module(name)
-    spec = spec_from_file_location(_SCRIPT if name == "__main__" else name, file)
+            if (spec := find_spec(name)) and (name in sys.modules or not skipped):
+                return import_module(name)
+    if spec is None:
+        spec = spec_from_file_location(_SCRIPT if name == "__main__" else name, file)
+        sys.path.append(str(Path(file).parent))
     assert spec is not None
     assert spec.loader is not None
     module = module_from_spec(spec)
     sys.modules.setdefault(spec.name, module)
-    sys.path.append(str(Path(file).parent))
-    spec.loader.exec_module(module)
+    package, _, child = spec.name.rpartition(".")
+    if package in sys.modules:
+        setattr(sys.modules[package], child, module)
+    if skipped and zlib.crc32(source := Path(file).read_bytes()) == skipped[0]:
+        _execute_without({*skipped[1]}, source, file, module)
+    else:
+        spec.loader.exec_module(module)
     return module
 
 
-class _Server(ThreadingTCPServer):
-    allow_reuse_address = daemon_threads = True
-    request_queue_size = 1024
+def _execute_without(skipped: set[int], source: bytes, file: str, module: ModuleType) -> None:
+    """Leave out these lines, until another module asks for a name that is missing."""
+    lines = dict(enumerate(source.splitlines(), start=1))
 
-    def __init__(self, address: str, file: str, options: dict[str, Any]) -> None:
-        """Open the store, and only then the port, which tells gong that the node is healthy."""
-        kind = attrgetter(options["name"])(_import(options["module"], file))
-        self.options = options
-        self.has_connections = hasattr(kind, "connect")
-        self.run: Callable[..., Any] = call
-        if not options["thread_safe"] and not self.has_connections:
-            thread = ThreadPoolExecutor(max_workers=1)
-            self.run = lambda *what: thread.submit(*what).result()
-        self.store = self.run(lambda: kind(Path.cwd(), **options["settings"]))
-        host, _, port = address.rpartition(":")
-        super().__init__((host, int(port)), _Handler)
+    def execute(numbers: set[int], flags: int) -> int:
+        text = b"\n".join(line if number in numbers else b"" for number, line in lines.items())
+        code = compile(text, file, "exec", flags)
+        exec(code, vars(module))  # noqa: S102 - this imports the user's file
+        return code.co_flags
+
+    def find_missing(name: str) -> object:
+        if name.startswith("__"):
+            raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
+        del vars(module)["__getattr__"]
+        execute(skipped, future_flags)
+        return getattr(module, name)
+
+    future_flags = 0
+    vars(module)["__getattr__"] = find_missing
+    future_flags = execute(lines.keys() - skipped, 0)
 
 
-class _Handler(StreamRequestHandler):
-    disable_nagle_algorithm = True
-    server: _Server  # type: ignore[mutable-override]
+def _serve(address: str, file: str, options: dict[str, Any]) -> None:
+    """Open the store, and only then the port, which tells gong that the node is healthy."""
+    kind = attrgetter(options["name"])(_import(options["module"], file, options["skipped"]))
+    store = kind(Path.cwd(), **options["settings"])
+    host, _, port = address.rpartition(":")
+    listener = socket.create_server((host, int(port)), backlog=1024)
+    if not options["thread_safe"] and not hasattr(kind, "connect"):
+        _serve_on_this_thread(listener, store, options)
+    while True:
+        client = _Client(listener, store, options)
+        Thread(target=client.serve, args=[hasattr(kind, "connect")], daemon=True).start()
 
-    def handle(self) -> None:
-        store = self.server.store
-        with suppress(ConnectionError):  # the client has gone
+
+def _serve_on_this_thread(listener: socket.socket, store: object, options: dict[str, Any]) -> None:
+    clients: dict[int, _Client] = {}
+    readable = select.epoll()
+    readable.register(listener, select.EPOLLIN)
+    while True:
+        for descriptor, _ in readable.poll():
+            if descriptor == listener.fileno():
+                client = _Client(listener, store, options)
+                clients[client.socket.fileno()] = client
+                readable.register(client.socket, select.EPOLLIN)
+                client.greet(is_private=False)
+            elif not clients[descriptor].respond():
+                readable.unregister(descriptor)
+                clients.pop(descriptor).socket.close()
+
+
+class _Client:
+    """The connection of one client, which waits for each response before its next request."""
+
+    def __init__(self, listener: socket.socket, store: object, options: dict[str, Any]) -> None:
+        self.socket, _ = listener.accept()
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self._target: Any = store
+        self._options = options
+        self._methods: dict[str, Source | None] = {}
+        self._received = b""
+
+    def serve(self, is_private: bool) -> None:
+        """Respond until the client has gone. With `is_private`, call the store's `connect` first."""
+        store = self._target
+        with self.socket:
             try:
-                target = store.connect() if self.server.has_connections else store
+                self._target = store.connect() if is_private else store
             except Exception as error:
                 self._send(json.dumps(self._describe(error)))
                 return
-            if target is None:
+            if self._target is None:
                 source = source_of(store.connect)
                 place = f" ({Path(source[0]).name}, line {source[1]})" if source else ""
                 self._send(json.dumps({"error": f"connect() returned None{place}", "bug": True}))
                 return
             try:
-                methods = self.server.run(_methods, target)
-                greeting = {"methods": list(methods), "sources": methods}
-                self._send(json.dumps({**greeting, "private": self.server.has_connections}))
-                for line in self.rfile:
-                    if line.endswith(b"\n") and (request := json.loads(line))["f"] in methods:
-                        self._send(self.server.run(self._perform, target, request))
+                self.greet(is_private=is_private)
+                while self.respond():
+                    pass
             finally:
-                if target is not store and hasattr(target, "close"):
-                    target.close()
+                if self._target is not store and hasattr(self._target, "close"):
+                    self._target.close()
+
+    def greet(self, *, is_private: bool) -> None:
+        methods = self._methods = _methods(self._target)
+        self._send(json.dumps({"methods": [*methods], "sources": methods, "private": is_private}))
+
+    def respond(self) -> bool:
+        """Receive once, and perform any complete request. Return False if the connection is over."""
+        try:
+            data = self.socket.recv(_READ_BYTES)
+            *lines, self._received = (self._received + data).split(b"\n")
+            for request in map(json.loads, lines):
+                if request["f"] in self._methods:
+                    self._send(self._perform(self._target, request))
+        except ConnectionError:
+            return False
+        except BaseException as error:  # for example, a panic in a library written in Rust
+            sys.excepthook(type(error), error, error.__traceback__)
+            return False
+        return bool(data)
 
     def _perform(self, target: object, request: dict[str, Any]) -> str:
         """Call a method, and encode its result before a later call can change that."""
@@ -115,14 +183,29 @@ class _Handler(StreamRequestHandler):
             return json.dumps({"id": request["id"], "error": problem, "bug": True})
 
     def _describe(self, error: Exception) -> dict[str, object]:
-        kinds, options = {*map(full_name, type(error).__mro__)}, self.server.options
+        kinds, options = {*map(full_name, type(error).__mro__)}, self._options
         flags = {flag: not kinds.isdisjoint(options[flag]) for flag in ("definite", "bug")}
-        frames = extract_tb(error.__traceback__)[1:]
-        place = f" ({Path(frames[0].filename).name}, line {frames[0].lineno})" if frames else ""
+        place = ""
+        if call := error.__traceback__ and error.__traceback__.tb_next:
+            place = f" ({Path(call.tb_frame.f_code.co_filename).name}, line {call.tb_lineno})"
         return {"error": f"{type(error).__name__}: {error}{place}", **flags}
 
     def _send(self, line: str) -> None:
-        self.wfile.write(line.encode() + b"\r\n")
+        """Send a line without blocking, because this thread may serve other clients too."""
+        data = line.encode() + b"\r\n"
+        try:
+            data = data[self.socket.send(data, socket.MSG_DONTWAIT) :]
+        except BlockingIOError:
+            pass
+        except ConnectionError:  # the client has gone, which `respond` notices
+            return
+        if data:
+            Thread(target=_send_rest, args=[self.socket.dup(), data], daemon=True).start()
+
+
+def _send_rest(connection: socket.socket, data: bytes) -> None:
+    with connection, suppress(ConnectionError):
+        connection.sendall(data)
 
 
 def _methods(target: object) -> dict[str, Source | None]:
@@ -133,4 +216,4 @@ def _methods(target: object) -> dict[str, Source | None]:
 if __name__ == "__main__":
     os.environ[MARKER] = "1"
     faulthandler.enable(all_threads=False)  # for crashes in a native library
-    _Server(sys.argv[1], sys.argv[2], json.loads(sys.argv[3])).serve_forever()
+    _serve(sys.argv[1], sys.argv[2], json.loads(sys.argv[3]))

@@ -69,6 +69,34 @@ async def test_a_killed_store_reopens_its_directory(tmp_path, thread_safe):
             assert later.get("k") == (tmp_path / "data/n1/k.txt").read_text() == "two\nlines"
 
 
+async def test_a_client_that_does_not_read_its_response_blocks_no_other(tmp_path):
+    async with started(tmp_path) as (cluster, client):
+        (tmp_path / "data/n1/k.txt").write_text(value := "v" * 8_000_000)
+        with closing(cluster.system.client(cluster.places[0])) as stalled:
+            stalled._connection.send(b'{"id": 1, "f": "get", "args": ["k"]}\n')
+            stalled._connection.exactly(1)
+            assert client.get("k") == value
+
+
+WITH_ITS_TEST = """
+from __future__ import annotations
+import sys
+import gong
+class Store:
+    def __init__(self, directory): ...
+    def has_gong(self): return "gong" in sys.modules
+    def nodes(self): return sys.modules[__name__].System.nodes
+class System(gong.Embedded):
+    store: Undefined = Store
+"""
+
+
+async def test_a_store_imports_gong_only_when_it_needs_it(tmp_path):
+    (file := tmp_path / "with_test.py").write_text(WITH_ITS_TEST)
+    async with started(tmp_path, store=f"{file}:Store", settings={}) as (_, client):
+        assert [client.has_gong(), client.nodes(), client.has_gong()] == [False, 1, True]
+
+
 class Forgetful(Files):
     def get(self, key):
         super().get(key)
