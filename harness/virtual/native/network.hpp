@@ -1,6 +1,7 @@
 // What the supervisor knows about the network of a run.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <set>
 
@@ -8,9 +9,36 @@
 
 namespace gong {
 
+struct World;
+
+// What a program has set on a socket, as far as the kernel does not hold it.
+struct SocketSettings {
+  std::map<std::pair<int, int>, std::string> options;  // by their level and name
+  uint64_t cookie = 0;
+  bool chooses_receiver = false;  // it has its own program for SO_REUSEPORT
+};
+
+// A descriptor of a process. Unlike a copy, this does not keep the socket open.
+struct SocketHolder {
+  std::shared_ptr<Process> process;
+  int number;
+};
+
 struct Network {
   uint16_t last_port = 0;
-  std::map<int, int> proxied_ports;  // the port for which each proxy stands
+  uint32_t last_name = 0;
+  std::map<int, int> proxied_ports;                      // the port for which each proxy stands
+  std::map<int, std::map<ino_t, SocketHolder>> sharing;  // the sockets with SO_REUSEPORT that receive on each port
+  uint64_t sharing_seed = 0;
+  bool shares_udp_ports = false;
+
+  std::map<ino_t, SocketSettings> settings;
+  size_t settings_max = 10'000;    // at this number, those of closed sockets are removed
+  std::map<int, ino_t> listeners;  // the socket from which the connections to each port inherit their options
+  bool has_low_water_marks = false;
+
+  Descriptor stamped_socket;                  // is opened when a program first asks for timestamps
+  std::deque<std::pair<Time, Time>> moments;  // from then on, the real and the virtual time of the latest sends
 
   // These are only reported.
   std::map<int, std::string> ports_called;  // each with the first process that connected to it

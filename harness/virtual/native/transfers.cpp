@@ -1,48 +1,84 @@
 // Calls that read and write sockets and pipes. The kernel moves the data, and the supervisor does the waiting.
-#include <sys/socket.h>
+#include <sys/ioctl.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 
 #include <algorithm>
 #include <climits>
 
-#include "calls.hpp"
+#include "sockets.hpp"
 
 namespace gong {
 namespace {
 
 constexpr size_t kDigestedBytesMax = 1 << 16;  // of each buffer, which a program may offer many times
 
-// Returns the buffers of a call, or none if it does not transfer a sequence of bytes in the thread's memory.
-std::vector<iovec> buffers_of(const Thread& thread) {
-  const Call& call = thread.call;
-  uint64_t address = call[1], count = call[2];
+// Returns the index of the argument that has the flags of a call, or 0 if it has none.
+int flags_index(const Call& call) {
   switch (call.type->number) {
-    case SYS_read:
-    case SYS_write:
+    case SYS_recvfrom:
     case SYS_sendto:
-    case SYS_recvfrom: return {{reinterpret_cast<void*>(address), count}};
-    case SYS_readv:
-    case SYS_writev: break;
-    case SYS_sendmsg:
-    case SYS_recvmsg: {
-      const msghdr header = thread.read<msghdr>(address).value_or(msghdr{});
-      address = reinterpret_cast<uint64_t>(header.msg_iov), count = header.msg_iovlen;
-      break;
-    }
-    default: return {};
+    case SYS_recvmmsg:
+    case SYS_sendmmsg: return 3;
+    case SYS_recvmsg:
+    case SYS_sendmsg: return 2;
+    default: return 0;
   }
-  const std::string bytes = thread.read_bytes(address, std::min<uint64_t>(count, IOV_MAX) * sizeof(iovec));
-  std::vector<iovec> buffers(bytes.size() / sizeof(iovec));
-  std::copy_n(bytes.data(), buffers.size() * sizeof(iovec), reinterpret_cast<char*>(buffers.data()));
-  return buffers;
+}
+
+// Returns the buffers of a call, or none if it does not transfer one sequence of bytes in the thread's memory.
+std::vector<iovec> buffers_of(const Thread& thread) {
+  if (thread.call.type->number == SYS_sendmmsg || thread.call.type->number == SYS_recvmmsg) return {};
+  std::vector<Message> messages = messages_of(thread);
+  return messages.empty() ? std::vector<iovec>{} : std::move(messages[0].buffers);
+}
+
+// Returns a call that sends through TCP without the flags that concern the kernel's timers and handshakes, or nothing
+// if the call needs no change.
+std::optional<Registers> without_delays(const Thread& thread) {
+  constexpr int kRemoved = MSG_MORE | MSG_FASTOPEN;
+  const Call& call = thread.call;
+  if (!(flags_of(call) & kRemoved) || !is_tcp(socket_of(thread))) return std::nullopt;
+  Registers registers = call.registers;
+  registers.set_argument(flags_index(call), flags_of(call) & ~kRemoved);
+  return registers;
+}
+
+Action attempt_receive(World& world, Thread& thread) {
+  return attempt({}, [&world, &thread](long result) {
+    if (result >= 0) convert_timestamps(world, thread, 0, thread.call.type->number == SYS_recvmmsg ? result : 1);
+    return result;
+  });
+}
+
+// A blocking `recvmmsg` waits for all its messages. As on Linux, it looks at its timeout only after a message.
+Action attempt_whole_batch(World& world, Thread& thread) {
+  Call& call = thread.call;
+  const Time timeout = call[4] == 0 ? kNever : read_timespec(thread, call[4]);
+  if (timeout < 0) return respond(timeout);
+  Registers registers = call.registers;
+  registers.set_argument(1, call[1] + call.transferred * sizeof(mmsghdr));
+  registers.set_argument(2, call[2] - call.transferred);
+  registers.set_argument(3, call[3] | MSG_WAITFORONE);
+  registers.set_argument(4, 0);
+  return attempt(registers, [&world, &thread, &call, timeout](long result) -> long {
+    if (result <= 0) return call.transferred == 0 || would_block(result) ? result : call.transferred;
+    convert_timestamps(world, thread, call.transferred, result);
+    call.transferred += result;
+    call.on_interruption = [&call] { return call.transferred; };
+    const Time left = std::max<Time>(0, timeout - (world.now() - call.began));
+    const bool has_enough = call.transferred == static_cast<unsigned>(call[2]) || (call[3] & MSG_WAITFORONE);
+    if (!has_enough && left > 0) return kRestartUnlessHandled;
+    if (call[4] != 0) thread.write(call[4], to_timespec(left));
+    return call.transferred;
+  });
 }
 
 // A blocking write, and a read with MSG_WAITALL, return only when all bytes are transferred. An attempt transfers what
 // it can, and later attempts go on from there, one buffer at a time.
-Action attempt_whole_transfer(Thread& thread, bool is_send) {
+Action attempt_whole_transfer(World& world, Thread& thread, bool is_send) {
   Call& call = thread.call;
-  std::optional<Registers> registers;
+  std::optional<Registers> registers = without_delays(thread);
   if (call.transferred > 0) {
     const iovec rest = next_buffer(thread);
     const bool is_write = call.type->number == SYS_write || call.type->number == SYS_writev;
@@ -50,55 +86,100 @@ Action attempt_whole_transfer(Thread& thread, bool is_send) {
     registers->set_number(is_write ? SYS_write : is_send ? SYS_sendto : SYS_recvfrom);
     registers->set_argument(1, reinterpret_cast<uint64_t>(rest.iov_base));
     registers->set_argument(2, rest.iov_len);
-    registers->set_argument(3, flags_of(call));
+    registers->set_argument(3, flags_of(call) & ~(MSG_MORE | MSG_FASTOPEN));
     registers->set_argument(4, 0);
     registers->set_argument(5, 0);
   }
-  return attempt(registers, [&thread, &call](long result) -> long {
+  return attempt(registers, [&world, &thread, &call](long result) -> long {
     if (result <= 0) return call.transferred == 0 || would_block(result) ? result : call.transferred;
+    if (call.transferred == 0) convert_timestamps(world, thread, 0, 1);
+    if (flags_of(call) & MSG_OOB) notice_signals(world);  // SIGURG
     call.transferred += result;
     call.on_interruption = [&call] { return call.transferred; };
     return next_buffer(thread).iov_len == 0 ? call.transferred : kRestartUnlessHandled;
   });
 }
 
-template <typename Value>
-Value socket_option(const Descriptor& socket, int name) {
-  Value value{};
-  socklen_t size = sizeof value;
-  getsockopt(*socket, SOL_SOCKET, name, &value, &size);  // a pipe has no options, and the value stays zero
-  return value;
+// An attempt would return fewer bytes than SO_RCVLOWAT asks for.
+bool is_below_low_water(const World& world, const Thread& thread, const Descriptor& socket) {
+  if (!world.network.has_low_water_marks || socket_option<int>(socket, SO_RCVLOWAT) <= 1) return false;
+  int unread = 0;
+  ioctl(*socket, FIONREAD, &unread);
+  return static_cast<size_t>(unread) < next_buffer(thread).iov_len && !is_any_ready(thread);
 }
 
 Action transfer(World& world, Thread& thread, bool is_send) {
   Call& call = thread.call;
   if (!watch(thread, call.integer(0), is_send ? POLLOUT : POLLIN)) return proceed();
   const Descriptor& copy = thread.watched.back().copy;
+  const auto is_late = [&] { return has_timed_out(world, thread, copy, is_send ? SO_SNDTIMEO : SO_RCVTIMEO); };
+  if (std::exchange(call.was_attempted, false) && !call.has_news) {
+    return is_late() ? respond(call.transferred > 0 ? static_cast<long>(call.transferred) : -EAGAIN) : block();
+  }
+  if (call.type->number == SYS_recvmmsg) return attempt_whole_batch(world, thread);
   const bool is_whole = is_send || ((flags_of(call) & (MSG_WAITALL | MSG_PEEK)) == MSG_WAITALL &&
                                     socket_option<int>(copy, SO_TYPE) == SOCK_STREAM);
-  const bool has_just_blocked = std::exchange(call.was_attempted, false) && !call.has_news;
-  if (!has_just_blocked) return is_whole ? attempt_whole_transfer(thread, is_send) : attempt();
-  if (!call.deadline) {
-    const auto timeout = socket_option<timeval>(copy, is_send ? SO_SNDTIMEO : SO_RCVTIMEO);
-    const Time duration = to_time(timeout.tv_sec, timeout.tv_usec, kMicrosecond);
-    call.deadline = after(world, duration > 0 ? duration : kNever);
-  }
-  if (!has_expired(world, thread)) return block();
-  return respond(call.transferred > 0 ? static_cast<long>(call.transferred) : -EAGAIN);
+  if (is_whole) return attempt_whole_transfer(world, thread, is_send);
+  if (!call.has_news && is_below_low_water(world, thread, copy) && !is_late()) return block();
+  return attempt_receive(world, thread);
+}
+
+// MSG_FASTOPEN connects first, as Linux does without a cookie. Returns nothing if the data can be sent now.
+std::optional<Action> connect_first(World& world, Thread& thread) {
+  const Descriptor socket = socket_of(thread);
+  const std::vector<Message> messages = messages_of(thread);
+  const Address address = messages.empty() ? Address{} : messages[0].destination(thread);
+  if (!is_tcp(socket) || !address.is_internet()) return std::nullopt;
+  bind_if_unbound(world, thread, socket);
+  Action action = connect_stream(world, thread, socket, address);
+  if (action.kind == Action::Kind::kReturn && action.result == 0) return std::nullopt;
+  return action;
 }
 
 }  // namespace
 
-int flags_of(const Call& call) {
+int flags_of(const Call& call) { return flags_index(call) == 0 ? 0 : call.integer(flags_index(call)); }
+
+std::vector<Message> messages_of(const Thread& thread) {
+  const Call& call = thread.call;
+  const auto buffers_at = [&](uint64_t address, uint64_t count) {
+    const std::string bytes = thread.read_bytes(address, std::min<uint64_t>(count, IOV_MAX) * sizeof(iovec));
+    std::vector<iovec> buffers(bytes.size() / sizeof(iovec));
+    std::copy_n(bytes.data(), buffers.size() * sizeof(iovec), reinterpret_cast<char*>(buffers.data()));
+    return buffers;
+  };
+  const iovec only{reinterpret_cast<void*>(call[1]), call[2]};
+  size_t count = 0;
   switch (call.type->number) {
-    case SYS_recvfrom:
-    case SYS_sendto:
-    case SYS_recvmmsg:
-    case SYS_sendmmsg: return call.integer(3);
-    case SYS_recvmsg:
-    case SYS_sendmsg: return call.integer(2);
-    default: return 0;
+    case SYS_read:
+    case SYS_write:
+    case SYS_recvfrom: return {Message{{only}}};
+    case SYS_sendto: return {Message{{only}, {reinterpret_cast<void*>(call[4]), static_cast<unsigned>(call[5])}}};
+    case SYS_readv:
+    case SYS_writev: return {Message{buffers_at(call[1], call[2])}};
+    case SYS_sendmsg:
+    case SYS_recvmsg: count = 1; break;
+    case SYS_sendmmsg:
+    case SYS_recvmmsg: count = std::min<unsigned>(call[2], IOV_MAX); break;
   }
+  std::vector<Message> messages;
+  while (messages.size() < count) {
+    const auto header = thread.read<msghdr>(call[1] + messages.size() * sizeof(mmsghdr));
+    if (!header) break;
+    messages.push_back({buffers_at(reinterpret_cast<uint64_t>(header->msg_iov), header->msg_iovlen),
+                        {header->msg_name, header->msg_namelen},
+                        {header->msg_control, header->msg_controllen}});
+  }
+  return messages;
+}
+
+bool has_timed_out(const World& world, Thread& thread, const Descriptor& socket, int option) {
+  if (!thread.call.deadline) {
+    const auto timeout = socket_option<timeval>(socket, option);
+    const Time duration = to_time(timeout.tv_sec, timeout.tv_usec, kMicrosecond);
+    thread.call.deadline = after(world, duration > 0 ? duration : kNever);
+  }
+  return has_expired(world, thread);
 }
 
 iovec next_buffer(const Thread& thread) {
@@ -113,20 +194,28 @@ iovec next_buffer(const Thread& thread) {
 Action on_receive(World& world, Thread& thread) {
   const Call& call = thread.call;
   if (call.file != FileKind::kStream && call.file != FileKind::kFuseDevice) return on_file_read(world, thread);
-  return call.may_block ? transfer(world, thread, false) : proceed();
+  if (call.may_block) return transfer(world, thread, false);
+  return may_receive_timestamps(world, call) ? attempt_receive(world, thread) : proceed();
 }
 
 Action on_send(World& world, Thread& thread) {
   const Call& call = thread.call;
   if (call.file != FileKind::kStream) return on_file_write(world, thread);
-  if (!call.deadline && !call.was_attempted) {
-    for (const iovec& buffer : buffers_of(thread)) {
-      const size_t size = std::min(buffer.iov_len, kDigestedBytesMax);
-      world.trace.add(thread.read_bytes(reinterpret_cast<uint64_t>(buffer.iov_base), size));
-    }
+  note_moment(world);
+  if ((flags_of(call) & MSG_FASTOPEN) && call.transferred == 0) {
+    if (auto action = connect_first(world, thread)) return std::move(*action);
   }
-  if (call.may_block && call.type->number == SYS_sendfile) return on_splice(world, thread);
-  return call.may_block ? transfer(world, thread, true) : proceed();
+  if (!call.deadline && !call.was_attempted) {
+    const std::vector<Message> messages = messages_of(thread);
+    for (const Message& message : messages) {
+      for (const iovec& buffer : message.buffers) world.trace.add(read_buffer(thread, buffer, kDigestedBytesMax));
+    }
+    if (const std::optional<long> result = send_datagrams(world, thread, messages)) return respond(*result);
+  }
+  if (call.may_block)
+    return call.type->number == SYS_sendfile ? on_splice(world, thread) : transfer(world, thread, true);
+  const std::optional<Registers> changed = without_delays(thread);
+  return changed ? attempt(changed) : proceed();
 }
 
 // `splice` and `sendfile` fail at a pending signal even if they would not block, so they cannot be attempted. Programs
