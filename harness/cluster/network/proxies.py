@@ -45,6 +45,8 @@ class Proxies(OnLoopback):
         self._ports: dict[tuple[int, int, int], tuple[str, Port]] = {}
         self.calls: Calls | None = None
         """If this is set, it follows the connections that are opened from then on."""
+        self.connected: set[tuple[int, int]] = set()
+        """Each pair of an end that has opened a connection, and the node that has accepted it."""
         self._nursery = nursery
         self._mover = mover
         self._trio = trio.lowlevel.current_trio_token()
@@ -107,6 +109,7 @@ class Proxies(OnLoopback):
         return f"{LOOPBACK}:{listener.getsockname()[1]}", carrying
 
     def _follow(self, link: tuple[int, int], connection: Connection) -> Conversation | None:
+        self.connected.add(link)
         return None if self.calls is None else Conversation(self.calls, link, connection)
 
 
