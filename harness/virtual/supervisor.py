@@ -138,6 +138,8 @@ def environment() -> dict[str, str]:
     kept = {n: text for n, text in os.environ.items() if not any(r.fullmatch(n) for r in removed)}
     # Without cached bytecode, compiling gong's own modules would take most of a short run.
     kept.pop("PYTHONDONTWRITEBYTECODE", None)
+    # OpenSSL and BoringSSL must not use rdrand or rdseed, which only some processors can hide.
+    kept.setdefault("OPENSSL_ia32cap", "~0x4000000000000000:~0x40000")
     return dict(sorted((kept | {_MARK: "1"}).items()))
 
 

@@ -86,3 +86,14 @@ def test_a_nodes_random_numbers_and_delays_do_not_depend_on_other_nodes(supervis
     alone, mixed = draws("n1", "n1"), draws("n2", "n1", "n3", "n1")
     assert mixed[1::2] == alone
     assert len(set(mixed)) == 4
+
+
+def test_the_seed_decides_the_random_device_of_cpp(supervise, tmp_path):
+    compiler = shutil.which("c++") or is_missing("apt install g++")
+    source = (
+        '#include <cstdio>\n#include <random>\nint main() { printf("%u", std::random_device()()); }'
+    )
+    words = [compiler, "-xc++", "-", "-o", tmp_path / "draw"]
+    subprocess.run(words, input=source, text=True, check=True)
+    first, again, other = (supervise(tmp_path / "draw", f"--seed={seed}")[0] for seed in (1, 1, 2))
+    assert first == again != other

@@ -3,6 +3,7 @@
 
 #include <linux/filter.h>
 #include <linux/seccomp.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 
@@ -93,6 +94,7 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(timerfd_gettime, on_timerfd_gettime, Cost::kFree),
 
     CALL(getrandom, on_getrandom, Cost::kFree),
+    CALL(mmap, on_map_code, Cost::kFree, {PROT_READ | PROT_EXEC}, 2),
     CALL(getrusage, on_getrusage, Cost::kFree),
     CALL(times, on_times, Cost::kFree),
     CALL(sysinfo, on_sysinfo, Cost::kFree),

@@ -118,6 +118,9 @@ Handler on_futex;
 Handler on_alarm, on_setitimer, on_getitimer, on_timer_create, on_timer_settime, on_timer_gettime, on_timer_delete,
     on_timerfd_settime, on_timerfd_gettime;
 
+// random_device.cpp
+Handler on_map_code;
+
 // instructions.cpp
 // Returns whether a SIGSEGV came from a trapped instruction, which it has then emulated.
 bool hide_fault(World& world, Thread& thread);

@@ -60,6 +60,9 @@ std::string_view vdso_code();
 // Returns where a function such as "clock_gettime" starts in that code.
 size_t vdso_function(std::string_view name);
 
+// A function that returns 32 bits from `getrandom`. Its size is a whole number of words.
+std::string_view random_number_code();
+
 struct Thread;
 
 // Makes a thread, which has stopped outside a system call or at the end of one, execute a call. Returns its result.

@@ -35,7 +35,7 @@ void show_one_processor() {
                      {"cpu0/topology/core_id cpu0/topology/physical_package_id", "0"},
                      {"cpu0/topology/core_cpus cpu0/topology/core_siblings cpu0/topology/thread_siblings", "1"},
                      {"cpu0/topology/core_cpus_list cpu0/topology/core_siblings_list", "0"},
-                     {"cpu0/topology/thread_siblings_list", "0"}});
+                     {"cpu0/topology/thread_siblings_list cpu0/cache/index3/shared_cpu_list", "0"}});
   replace_directory("/sys/devices/system/node", {});
 }
 

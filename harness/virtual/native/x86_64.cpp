@@ -104,11 +104,26 @@ gong_not_implemented:
   mov $-38, %rax
   ret
 gong_vdso_end:
+
+  .balign 8
+gong_random_number:
+  endbr64
+  push %rax
+  mov %rsp, %rdi
+  mov $4, %esi
+  xor %edx, %edx
+  mov $318, %eax
+  syscall
+  pop %rax
+  ret
+  .balign 8
+gong_random_number_end:
   .popsection
 )");
 
 extern "C" const char gong_vdso[], gong_clock_gettime[], gong_gettimeofday[], gong_time[], gong_clock_getres[],
-    gong_system_call[], gong_getcpu[], gong_not_implemented[], gong_vdso_end[];
+    gong_system_call[], gong_getcpu[], gong_not_implemented[], gong_vdso_end[], gong_random_number[],
+    gong_random_number_end[];
 
 namespace gong {
 namespace {
@@ -138,6 +153,10 @@ std::array<uint32_t, 4> identification(uint32_t leaf, uint32_t subleaf) {
 }  // namespace
 
 std::string_view vdso_code() { return {gong_vdso, code_offset(gong_vdso_end)}; }
+
+std::string_view random_number_code() {
+  return {gong_random_number, code_offset(gong_random_number_end) - code_offset(gong_random_number)};
+}
 
 size_t vdso_function(std::string_view name) {
   if (name == "clock_gettime") return code_offset(gong_clock_gettime);
