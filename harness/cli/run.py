@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, get_args
 
 import click
 import msgspec
@@ -19,7 +19,7 @@ from gong.harness.cli.run_options import (
 )
 from gong.harness.cli.search import is_search, perform_search, search_options
 from gong.harness.run.display import kept_cluster, summary
-from gong.harness.run.launch import FinishedRun, launch, launch_and_keep
+from gong.harness.run.launch import FinishedRun, Reporting, launch, launch_and_keep
 from gong.harness.run.preparation import PreparedRun, prepare, prepare_replay
 from gong.harness.run.replay import replay_notices
 from gong.harness.run.result import RunResult
@@ -47,6 +47,7 @@ recover, 2 undecided (for example, too little happened to prove anything),
 @run_options(*ALL_OPTIONS)
 @search_options
 @click.option("--tried", multiple=True, hidden=True)  # a search passes `already_tried`
+@click.option("--report", type=click.Choice(get_args(Reporting)), default="always", hidden=True)
 @keep_option
 @click.option(
     "--replay",
@@ -64,6 +65,7 @@ def command(
     *,
     file: str | None,
     tried: tuple[str, ...],
+    report: Reporting,
     conformance: bool,
     keep: bool,
     replay: Path | None,
@@ -95,6 +97,9 @@ def command(
     for notice in replay_notices(replay, given) if replay else ():
         click.echo(notice, err=True)
     run = prepare(given) if replay is None else prepare_replay(replay, given)
+    if report != "always":  # another command has started this run, and may delete it
+        announce(finished := launch(run, report=report), as_json=as_json)
+        return finished.code
     return perform_and_announce(run, keep=keep, announce=partial(announce, as_json=as_json)).code
 
 

@@ -23,6 +23,7 @@ from gong.harness.run.preparation import prepare
 from gong.harness.run.result import CODES
 from gong.harness.search.running import search
 from gong.harness.search.tally import Tally
+from gong.harness.suite.child import reusing_workers
 from gong.harness.suite.execution import place_runs
 from gong.harness.suite.on_workers import names_in, portable_arguments
 
@@ -57,6 +58,7 @@ def is_search(context: click.Context) -> bool:
     return is_asked
 
 
+@reusing_workers()
 def perform_search(context: click.Context, given: Mapping[str, Any]) -> ExitCode:
     """Search with these options of a run, and print the result."""
     params, options = context.params, {"vary": True, **given}

@@ -15,6 +15,7 @@ from gong.harness.plurals import count_of
 from gong.harness.report.text import visible
 from gong.harness.shrink.candidates import size_of
 from gong.harness.shrink.shrinking import shrink
+from gong.harness.suite.child import reusing_workers
 
 _EPILOG = """\b
 Example:
@@ -58,6 +59,7 @@ _ENDINGS = {
 @jobs_option
 @out_option(help="The directory in which the directory of the attempts is created.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON object.")
+@reusing_workers()
 def command(
     *,
     run: Path,

@@ -20,6 +20,7 @@ from gong.harness.futures import result_of
 from gong.harness.run.options import flags_of
 from gong.harness.run.preparation import prepare
 from gong.harness.run.result import CODES
+from gong.harness.suite.child import reusing_workers
 from gong.harness.suite.definition import ALIASES, read_definition
 from gong.harness.suite.execution import execute, place_runs
 from gong.harness.suite.formats import as_junit, as_markdown, as_text, printable
@@ -123,6 +124,7 @@ class _SuiteCommand(click.Command):
 @out_option(help="The directory in which the suite's directory is created.")
 @scheduler_options
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON object.")
+@reusing_workers()
 def command(
     *,
     file: tuple[str, ...],

@@ -18,6 +18,7 @@ import trio
 from gong.harness.cluster.async_library import needs_asyncio, uses_asyncio
 from gong.harness.cluster.calling import ask, on_loop, result_of
 from gong.harness.cluster.interface import Node, System
+from gong.harness.virtual.usage import as_client
 
 T = TypeVar("T")
 
@@ -121,7 +122,7 @@ class Session:
     async def on_loop(self, call: Callable[[], Awaitable[T]]) -> T:
         """Await `call()` on the adapter's event loop."""
         self._is_on_loop = True
-        return await on_loop(self.system, call)
+        return await as_client(on_loop(self.system, call))
 
     async def in_thread(self, call: Callable[[], T]) -> T:
         """Run `call` on the session's thread. If this is cancelled, a running call goes on."""

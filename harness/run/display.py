@@ -101,6 +101,8 @@ def summary(result: RunResult) -> str:
     remarks = [f"  {remark}" for remark in remarks_of(result.as_json(), is_brief=True)]
     lines = [headline(result), *remarks, *[""] * bool(remarks)]
     searched = [("search", _extent(result.search))] if result.search else []
+    if result.search and any(result.search.cpu_s.values()):
+        searched.append(("CPU time", _shares(result.search.cpu_s)))
     if result.search and result.run is None:
         return "\n".join([*lines, *_labelled([*searched, *_totals(result, result.search)])])
     lines += _labelled(_figures(result))
@@ -123,6 +125,12 @@ def _extent(search: Searched) -> str:
         f"{count_of(search.runs, 'run')}{undecided} in {search.seconds:,.0f} s, "
         f"starting with seed {search.first_seed}"
     )
+
+
+def _shares(cpu_s: dict[str, float]) -> str:
+    total_s = sum(cpu_s.values())
+    shares = ", ".join(f"{part} {seconds / total_s:.0%}" for part, seconds in cpu_s.items())
+    return f"{total_s:,.1f} s: {shares}"
 
 
 def _in_all(search: Searched) -> str:

@@ -23,6 +23,7 @@ from gong.harness.faults.traits import why_not as why_not_kind
 from gong.harness.faults.when import standing_plan, with_parsed
 from gong.harness.run.options import RunOptions
 from gong.harness.run.system_under_test import SystemFactory
+from gong.harness.virtual.supervisor import is_supervised
 
 NO_MESSAGES: Final = "gong sees the messages only of Maelstrom nodes"
 NO_CALLS: Final = "gong sees calls only in its proxies, and this run has another network"
@@ -173,6 +174,8 @@ def _lacks(
     if options.replicas < 3:
         lacks.setdefault(Need.MEMBERSHIP, "at least 3 nodes are needed; raise --nodes")
     probes = {Need.DISK: lambda: why_no_disks(options.out), Need.CLOCK: why_no_clocks}
+    if is_supervised():  # the process that has prepared the run has already mounted a disk
+        del probes[Need.DISK]
     for need, why_missing in probes.items():
         if need in needs and need not in lacks and (problem := why_missing()):
             lacks[need] = problem

@@ -11,7 +11,7 @@ from functools import partial
 from os import PathLike
 from pathlib import Path
 from signal import raise_signal
-from typing import Any
+from typing import Any, Literal, TypeAlias
 
 import click
 import trio
@@ -29,8 +29,11 @@ from gong.harness.run.result import CODES, RunResult
 from gong.harness.run.runner import run_cluster
 from gong.harness.run.system_under_test import NodePlace
 from gong.harness.run.verdicts import judge
-from gong.harness.run.virtual_run import pickled_test, run_virtually
+from gong.harness.run.virtual_run import pickled_test, preloaded_runner, run_virtually
 from gong.node.runtime.descriptors import raise_limit
+
+Reporting: TypeAlias = Literal["always", "unless-passed", "never"]
+"""When a run gets its HTML report."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,11 +107,13 @@ def run(
     return finished
 
 
-def launch(run: PreparedRun, *, shows_progress: bool = False) -> FinishedRun:
+def launch(
+    run: PreparedRun, *, shows_progress: bool = False, report: Reporting = "always"
+) -> FinishedRun:
     """Perform the run, check its history, and store the result and the report."""
     directory, observed = perform(run, shows_progress=shows_progress)
     with showing_phase("checking") if shows_progress else nullcontext():
-        return save(directory, judge(run, directory, observed))
+        return save(directory, judge(run, directory, observed), report=report)
 
 
 def launch_and_keep(run: PreparedRun, announce: Callable[[FinishedRun], None]) -> FinishedRun:
@@ -160,10 +165,6 @@ def perform(
         )
     test = pickled_test(run) if is_virtual else None
     run.system.fill_caches()
-    try:
-        directory = RunDirectory.create(run.options, model=run.model)
-    except OSError as error:
-        raise InputError(f"--out: {error.filename}: {error.strerror}") from error
 
     async def run_and_show() -> Observed:
         progress, display = Progress(), trio.CancelScope()
@@ -180,8 +181,8 @@ def perform(
         async with trio.open_nursery() as showing:
             if shows_progress:
                 showing.start_soon(show)
-            if is_virtual:
-                observed = await run_virtually(run, directory, progress, test)
+            if runner is not None:
+                observed = await run_virtually(run, directory, progress, test, runner)
             else:
                 observed = await run_cluster(
                     run, directory, progress, keep and end_display_and_keep
@@ -190,13 +191,25 @@ def perform(
         return observed
 
     raise_limit()
-    return directory, trio.run(run_and_show)
+    with preloaded_runner(run) if is_virtual else nullcontext() as runner:
+        try:
+            directory = RunDirectory.create(run.options, model=run.model)
+        except OSError as error:
+            raise InputError(f"--out: {error.filename}: {error.strerror}") from error
+        return directory, trio.run(run_and_show)
 
 
-def save(directory: RunDirectory, result: RunResult, *, keeps_data: bool = False) -> FinishedRun:
+def save(
+    directory: RunDirectory,
+    result: RunResult,
+    *,
+    keeps_data: bool = False,
+    report: Reporting = "always",
+) -> FinishedRun:
     """Store the result and the report, and remove the nodes' data if the run has passed."""
     directory.write_result(result)
-    write_run_report(directory.path)
+    if report == "always" or (report == "unless-passed" and result.outcome != "passed"):
+        write_run_report(directory.path)
     if result.outcome == "passed" and not keeps_data:
         directory.remove_data()
     return FinishedRun(directory, result.as_json(), CODES[result.outcome])

@@ -106,9 +106,11 @@ class VirtualTime(Struct, frozen=True, kw_only=True):
     replay: Literal["identical", "diverged"] | None = None
     """How a replay compares with the stored run."""
     difference: str | None = None
-    """Where a replay first differed, and the likely cause."""
+    """Where a replay first differed, and what has changed since its run."""
     only_logs_differ: bool = False
     """Whether a replay that diverged has the schedule, the traffic and the history of its run."""
+    cpu_s: dict[str, float] = {}
+    """The real CPU time of the "system" and the "clients". A worker adds that of "gong"."""
 
     @property
     def comparison(self) -> str | None:
@@ -135,6 +137,8 @@ class Searched(Struct, frozen=True, kw_only=True):
     operations: int = 0
     faults: int = 0
     """The totals of all runs."""
+    cpu_s: dict[str, float] = {}
+    """The sums of `VirtualTime.cpu_s`."""
 
 
 class RunResult(Struct, frozen=True, kw_only=True):

@@ -5,8 +5,10 @@ the run directory. Everything that it reads can change the course of the run, so
 that differs between a run and its replay.
 """
 
+import os
 import pickle  # noqa: TID251 - it passes objects between a parent and its child, and is never kept
 import sys
+from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from datetime import date
 from pathlib import Path
@@ -19,17 +21,19 @@ from gong.checker.user_code import module_from_file
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.traits import Traits
+from gong.harness.quick_exit import quick_exit
 from gong.harness.run.checks.mistakes import ClientOutline
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fault_selection import registry_for
-from gong.harness.run.observations import DRAINING, Observed, Progress
+from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.options import RunOptions
 from gong.harness.run.preparation import PreparedRun, prepare
 from gong.harness.run.references import UNNAMED
 from gong.harness.run.replay import restated
 from gong.harness.run.runner import run_cluster
 from gong.harness.virtual.supervisor import MOUNT_POINT
+from gong.harness.virtual.usage import create_mark
 from gong.node.runtime.descriptors import raise_limit
 
 _DIRECTORY: Final = RunDirectory(MOUNT_POINT)
@@ -41,6 +45,11 @@ PROGRESS: Final = "progress.json"
 ENDING: Final = "ending.pickle"
 
 _PROGRESS_EVERY_S: Final = 0.5
+_PROGRESS_PAUSE_MAX_S: Final = 20.0
+_PROGRESS_SHARE: Final = 0.05
+"""The pause grows by this share of the elapsed time, so that long waits stay cheap."""
+_PROGRESS_BYTES: Final = 4096
+"""The file is padded and overwritten, because truncating it makes ext4 write it to the disk."""
 
 
 class Dated(msgspec.Struct, frozen=True, kw_only=True):
@@ -82,6 +91,13 @@ class _Pickler(pickle.Pickler):
 
     def persistent_id(self, obj: object) -> str | None:
         return obj if type(obj) is str and str(MOUNT_POINT) in obj else None
+
+
+def read_progress(directory: Path) -> Shown | None:
+    """Return how far a run has come, or None if it has not begun or has ended."""
+    with suppress(FileNotFoundError, msgspec.DecodeError):  # the process may be writing it
+        return msgspec.json.decode((directory / FOLDER / PROGRESS).read_bytes(), type=Shown)
+    return None
 
 
 def read_ending(directory: Path) -> Ending | None:
@@ -132,21 +148,24 @@ def _prepare(folder: Path) -> PreparedRun:
 async def _run(run: PreparedRun, folder: Path) -> Observed:
     progress = Progress()
 
-    async def publish() -> None:
+    async def publish(file: int) -> None:
         names = ("phase", "ok", "failed", "unknown", "leader")
+        began = trio.current_time()
         while True:
             shown = Shown(
                 loaded_s=trio.current_time() - progress.started_at if progress.started_at else None,
                 faults=progress.fault_stats.faults,
                 figures={name: getattr(progress, name) for name in names},
             )
-            (folder / PROGRESS).write_bytes(msgspec.json.encode(shown))
-            await trio.sleep(_PROGRESS_EVERY_S * (10 if progress.phase == DRAINING else 1))
+            os.pwrite(file, msgspec.json.encode(shown).ljust(_PROGRESS_BYTES), 0)
+            pause_s = _PROGRESS_EVERY_S + _PROGRESS_SHARE * (trio.current_time() - began)
+            await trio.sleep(min(pause_s, _PROGRESS_PAUSE_MAX_S))
 
-    async with trio.open_nursery() as publishing:
-        publishing.start_soon(publish)
-        observed = await run_cluster(run, _DIRECTORY, progress)
-        publishing.cancel_scope.cancel()
+    with (folder / PROGRESS).open("wb") as published:
+        async with trio.open_nursery() as publishing:
+            publishing.start_soon(publish, published.fileno())
+            observed = await run_cluster(run, _DIRECTORY, progress)
+            publishing.cancel_scope.cancel()
     return observed
 
 
@@ -162,6 +181,7 @@ def _without_live_objects(observed: Observed) -> Observed:
 def main() -> None:
     """Perform the run whose directory is at `MOUNT_POINT`."""
     raise_limit()
+    create_mark()
     folder = MOUNT_POINT / FOLDER
     try:
         run = _prepare(folder)
@@ -176,3 +196,4 @@ def main() -> None:
     with (unfinished := folder / f"{ENDING}.new").open("wb") as file:
         _Pickler(file).dump(ending)
     unfinished.replace(folder / ENDING)
+    quick_exit(0)

@@ -8,7 +8,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import AbstractContextManager
 from dataclasses import asdict, replace
 from datetime import date
 from pathlib import Path
@@ -24,12 +24,13 @@ from gong.harness.interrupts import until_signal
 from gong.harness.run import virtual_child as child
 from gong.harness.run.changes import CHANGES, read_changes
 from gong.harness.run.directory import RunDirectory
+from gong.harness.run.display import REFRESH_S
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.references import UNNAMED
 from gong.harness.run.result import VirtualTime
 from gong.harness.stored_json import read_json
-from gong.harness.virtual import steady_trio, supervisor
+from gong.harness.virtual import supervisor
 from gong.harness.virtual.fingerprint import (
     Fingerprint,
     changed,
@@ -39,16 +40,10 @@ from gong.harness.virtual.fingerprint import (
     what_is_known,
     where_runs_differ,
 )
+from gong.harness.virtual.snapshot import Program, preloaded
+from gong.harness.virtual.usage import cpu_seconds
 
-_PROGRAM: Final = f"""
-import gc; gc.disable()
-import {steady_trio.__name__} as steady; steady.import_trio()
-import {child.__name__} as child
-gc.freeze(); gc.enable(); child.main()
-"""
-"""The garbage collector would otherwise visit the objects of all modules again and again."""
 _TRACE, _REPORT, _OUTPUT, _FINGERPRINT = "trace", "report.json", "output.txt", "fingerprint.json"
-_LOOK_AGAIN_S: Final = 0.05
 _STOP_TIMEOUT_S: Final = 60.0
 """The real time that an interrupted run has for stopping its servers."""
 
@@ -68,18 +63,34 @@ def pickled_test(run: PreparedRun) -> bytes | None:
         ) from error
 
 
+def preloaded_runner(run: PreparedRun) -> AbstractContextManager[Program]:
+    """Prepare the child with the modules of gong that this kind of system needs.
+
+    The user's modules are left out, because they may open files or draw random numbers.
+    """
+    parts = (run.system, getattr(run.system, "adapter", None))
+    used = {kind.__module__ for part in parts for kind in type(part).__mro__}
+    modules = [child.__name__, *sorted(name for name in used if name.startswith("gong."))]
+    name = "runner, with the clients and the adapter"
+    return preloaded(modules, name=name, day=_day_of(run.replayed))
+
+
 async def run_virtually(
-    run: PreparedRun, directory: RunDirectory, progress: Progress, test: bytes | None
+    run: PreparedRun,
+    directory: RunDirectory,
+    progress: Progress,
+    test: bytes | None,
+    runner: Program,
 ) -> Observed:
     """Like `run_cluster`, but in virtual time. `test` is the result of `pickled_test`."""
     folder = directory.virtual_inputs.parent
     folder.mkdir()
-    directory.virtual_inputs.write_bytes(_inputs(run))
+    directory.virtual_inputs.write_bytes(_inputs(run, runner.day))
     if run.is_repetition and run.replayed is not None and (run.replayed / CHANGES).exists():
         (directory.path / CHANGES).write_bytes(msgspec.json.encode(read_changes(run.replayed)))
     if test is not None:
         (folder / child.TEST).write_bytes(test)
-    signals = await _supervise(run, folder, progress)
+    signals = await _supervise(run, runner, folder, progress)
     for name in (child.TEST, child.PROGRESS):
         (folder / name).unlink(missing_ok=True)
 
@@ -92,6 +103,11 @@ async def run_virtually(
         _repair(directory, run)
     else:
         run.system.restore_state(ending.system_state)
+    if runner.why_no_snapshot:
+        observed.warnings.append(
+            "each run starts slowly, because gong cannot take a snapshot of its Python process: "
+            + runner.why_no_snapshot
+        )
     if signals:
         observed.problem = f"interrupted by {signal.Signals(signals[0]).name}"
         observed.signal = signals[0]
@@ -104,14 +120,14 @@ async def run_virtually(
     return observed
 
 
-def _inputs(run: PreparedRun) -> bytes:
+def _inputs(run: PreparedRun, day: date) -> bytes:
     if run.is_repetition:
         assert run.replayed is not None
         return RunDirectory(run.replayed).virtual_inputs.read_bytes()
     has_own_code = run.options.test is not None
     inputs = child.Inputs(
         options=replace(run.options, out=supervisor.MOUNT_POINT),
-        day=_day_of(run.replayed),
+        day=day,
         plan=run.plan,
         kinds=tuple(run.kinds),
         import_path=tuple(dict.fromkeys(str(Path(p).absolute()) for p in sys.path if has_own_code)),
@@ -126,16 +142,19 @@ def _day_of(run: Path | None) -> date:
     return read_json(inputs, child.Dated, expected="a run directory as gong writes it").day
 
 
-async def _supervise(run: PreparedRun, folder: Path, progress: Progress) -> list[int]:
+async def _supervise(
+    run: PreparedRun, runner: Program, folder: Path, progress: Progress
+) -> list[int]:
     """Run the child to its end, and return the signals that have interrupted it."""
     earlier = None if run.replayed is None else run.replayed / child.FOLDER / _TRACE
     signals: list[int] = []
     with (folder / _OUTPUT).open("ab") as output, (folder / _OUTPUT).open("rb") as printed:
         # This does not use Trio, whose thread would end, and take the supervisor with it.
         process = supervisor.start(
-            supervisor.python_command(_PROGRAM, name="runner, with the clients and the adapter"),
+            runner.command,
+            restore=runner.snapshot,
             seed=run.options.seed,
-            day=_day_of(folder.parent),
+            day=runner.day,
             output=output.fileno(),
             branches=[(each.at, each.seed) for each in read_changes(folder.parent).branches],
             stop_at=run.stop_at,
@@ -166,20 +185,29 @@ async def _follow(
     process: subprocess.Popen[bytes], folder: Path, printed: BinaryIO, progress: Progress
 ) -> None:
     """Pass on the child's progress and output until the supervisor has ended."""
+    if process.poll() is None:
+        async with trio.open_nursery() as showing:
+            showing.start_soon(_show, folder, printed, progress)
+            await trio.to_thread.run_sync(process.wait, abandon_on_cancel=True)
+            showing.cancel_scope.cancel()
+    _pass_on(printed)
+
+
+def _pass_on(printed: BinaryIO) -> None:
+    if text := printed.read():
+        click.echo(text.decode(errors="replace"), err=True, nl=False)
+
+
+async def _show(folder: Path, printed: BinaryIO, progress: Progress) -> None:
     while True:
-        has_ended = process.poll() is not None
-        if text := printed.read():
-            click.echo(text.decode(errors="replace"), err=True, nl=False)
-        if has_ended:
-            return
-        with suppress(FileNotFoundError, msgspec.DecodeError):  # the child may be writing it
-            shown = msgspec.json.decode((folder / child.PROGRESS).read_bytes(), type=child.Shown)
+        _pass_on(printed)
+        if shown := child.read_progress(folder.parent):
             for name, value in shown.figures.items():
                 setattr(progress, name, value)
             progress.fault_stats.faults.update(shown.faults)
             if shown.loaded_s is not None:
                 progress.started_at = trio.current_time() - shown.loaded_s
-        await trio.sleep(_LOOK_AGAIN_S)
+        await trio.sleep(REFRESH_S)
 
 
 def _why_unfinished(report: supervisor.Report | None, folder: Path) -> str:
@@ -223,7 +251,10 @@ def _describe(
     own = fingerprint_of(directory.path, report, sources, was_interrupted=was_interrupted)
     (directory.path / child.FOLDER / _FINGERPRINT).write_bytes(msgspec.json.encode(own))
     described = VirtualTime(
-        digest=own.digest, seconds=round(report.elapsed_ns / 1e9, 3), steps=report.steps
+        digest=own.digest,
+        seconds=round(report.elapsed_ns / 1e9, 3),
+        steps=report.steps,
+        cpu_s=cpu_seconds(report),
     )
     if run.replayed is None or not (stored := run.replayed / child.FOLDER / _FINGERPRINT).exists():
         return described

@@ -39,7 +39,7 @@ def search(
         out.mkdir(parents=True, exist_ok=True)
         scratch = tempfile.TemporaryDirectory(prefix=".search-", dir=out)
     with scratch:
-        folder = out / Path(scratch.name).name
+        folder = tally.folder = out / Path(scratch.name).name
         try:
             trio.run(
                 partial(_try_seeds, jobs=jobs, out=folder, show=show), perform, arguments, tally
@@ -69,7 +69,7 @@ async def _try_seeds(
     async def work() -> None:
         for seed in seeds:
             tried = [f"--tried={name}" for name in tally.tried]
-            result = await perform([*arguments, f"--seed={seed}", *tried], out)
+            result = await perform([*arguments, "--report=never", f"--seed={seed}", *tried], out)
             for unneeded in tally.add(seed, result):
                 if unneeded.run is not None:
                     shutil.rmtree(out / Path(unneeded.run).name, ignore_errors=True)

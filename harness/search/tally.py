@@ -4,12 +4,15 @@ import re
 from collections import Counter, deque
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Final
 
 from msgspec.structs import replace
 
 from gong.harness.plurals import count_of, times
+from gong.harness.run.directory import RunDirectory
 from gong.harness.run.result import FindingKind, Found, RunResult, Searched
+from gong.harness.run.virtual_child import read_progress
 
 _REMEMBERED_MAX: Final = 2000
 """How many tries later runs learn about. They are passed on the command line."""
@@ -61,6 +64,9 @@ class Tally:
     faults: Counter[str] = field(default_factory=Counter)
     virtual_s: float = 0.0
     tried: deque[str] = field(default_factory=lambda: deque(maxlen=_REMEMBERED_MAX))
+    folder: Path | None = None
+    """The directory of the runs that are in progress."""
+    _cpu_s: dict[str, float] = field(default_factory=dict)
     _sums: Counter[str] = field(default_factory=Counter)
     _empty_runs: int = 0
     _load_s: float = 0.0
@@ -96,6 +102,8 @@ class Tally:
         self.outcomes[result.outcome] += 1
         self.faults.update(result.faults)
         self.virtual_s += result.virtual_time.seconds if result.virtual_time else 0.0
+        for part, seconds in result.virtual_time.cpu_s.items() if result.virtual_time else ():
+            self._cpu_s[part] = round(self._cpu_s.get(part, 0) + seconds, 3)
         self.tried += result.tried
         self._points.update(result.tried)
         self._load_s += result.seconds
@@ -149,6 +157,7 @@ class Tally:
             saw_leader=self._saw_leader,
             operations=self._sums["operations"],
             faults=self.faults.total(),
+            cpu_s=self._cpu_s,
         )
         if deciding is not None:
             gave_up = f"The search gave up, because its first {self.runs} runs were all undecided."
@@ -189,4 +198,19 @@ class Tally:
             count_of(self.faults.total(), "fault"),
             *[f"the leader changed {times(changes)}"] * bool(changes),
         ]
+        if not self.runs:
+            parts = [_first_run(self.folder)]
         return f"searching, {elapsed_s:.0f} of {self.limit_s:g} s: {', '.join(parts)}"
+
+
+def _first_run(folder: Path | None) -> str:
+    """Say how far the oldest run in a directory has come."""
+    run = min(folder.glob("[!.]*-*/run.json"), default=None) if folder else None
+    if run is None or not (history := RunDirectory(run.parent).history).exists():
+        return "the first run is starting"
+    if (shown := read_progress(run.parent)) is None:  # it is in real time, or is being checked
+        return f"the first run has recorded {history.stat().st_size // 1000:,} kB of history"
+    operations = count_of(sum(shown.figures[n] for n in ("ok", "failed", "unknown")), "operation")
+    faults = count_of(sum(shown.faults.values()), "fault")
+    place = f"{shown.loaded_s or 0:.0f} s ({shown.figures['phase']})"
+    return f"first run at {place}, {operations}, {faults}"

@@ -44,7 +44,7 @@ async def perform(candidate: Candidate, *, options: RunOptions, out: Path) -> At
             )
         )
         stored.write_plan(candidate.faults)
-        result = await run_in_child([f"--replay={stored.path}"], out)
+        result = await run_in_child([f"--replay={stored.path}", "--report=unless-passed"], out)
     await trio.Path(out / "latest").unlink(missing_ok=True)
     run = None if result.run is None else Path(result.run)
     if run is not None and result.outcome == "passed":

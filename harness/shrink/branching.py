@@ -38,6 +38,7 @@ from gong.harness.shrink.attempts import read_failure, read_history
 from gong.harness.shrink.exact import first_response
 from gong.harness.shrink.replays import all_at_once, has_same_prefix, replay, require_virtual_time
 from gong.harness.shrink.search import Attempt
+from gong.harness.suite.child import reusing_workers
 from gong.harness.virtual.supervisor import START
 from gong.history.analysis import NS_PER_S
 
@@ -128,6 +129,7 @@ def _is_clear(moment: Moment, share: float | None) -> bool:
     return others > 0 if share == INEVITABLE else abs(moment.failed - others) >= _BRANCHES_MIN
 
 
+@reusing_workers()
 def explain(
     run: Path,
     *,

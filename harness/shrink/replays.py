@@ -53,14 +53,16 @@ def require_virtual_time(run: Path, command: str) -> None:
 
 
 async def replay(run: Path, changes: Changes | None, out: Path) -> Replay:
-    """Replay a run under `out`. `changes` replace those that it has."""
+    """Replay a run under `out`, without a report. `changes` replace those that it has."""
     with tempfile.TemporaryDirectory(prefix="gong-replay-") as scratch:
         if changes is not None:
             (Path(scratch) / CHANGES).parent.mkdir()
             (Path(scratch) / CHANGES).write_bytes(msgspec.json.encode(changes))
             for name in _NEEDED:
                 shutil.copyfile(run / name, Path(scratch, name))
-        result = await run_in_child([f"--replay={run if changes is None else scratch}"], out)
+        result = await run_in_child(
+            [f"--replay={run if changes is None else scratch}", "--report=never"], out
+        )
     await trio.Path(out / "latest").unlink(missing_ok=True)
     return Replay(result, None if result.run is None else Path(result.run))
 

@@ -1,49 +1,153 @@
-"""Perform one run in a process of its own, which never outlives the suite.
+"""Perform one run in a process of its own, which never outlives the command that has asked for it.
 
-An adapter may leave threads or imported state behind, so runs do not share a process.
+An adapter may leave threads or imported state behind, so runs do not share a process. Instead, each
+is a fork of a worker that has imported gong; see `gong.harness.cli.supervised_run`.
 """
 
+import os
+import signal
+import socket
 import subprocess
 import sys
-import tempfile
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
+from tempfile import TemporaryFile
 from typing import Final
 
 import msgspec
 import trio
+from msgspec.structs import replace
 
 from gong.harness.exit_codes import ExitCode
 from gong.harness.run.result import RunResult
+from gong.harness.shared_cache import contents_of, open_cache
 
 _PROGRAM: Final = "gong.harness.cli.supervised_run"
+_RESPONSE_MAX: Final = 100
 _STOP_TIMEOUT_S: Final = 60.0
 """The time that an interrupted run gets to undo its faults and stop its servers."""
 
 
+class _Worker:
+    """A process that performs one run at a time. Its owner must `close` it."""
+
+    def __init__(self, cache: Sequence[int], environment: Mapping[str, str], cwd: Path) -> None:
+        with ExitStack() as files:
+            self._output, self._errors = (
+                files.enter_context(TemporaryFile(buffering=0)) for _ in range(2)
+            )
+            self._channel, theirs = socket.socketpair()
+            files.enter_context(self._channel)
+            with theirs:
+                self._process = subprocess.Popen(  # noqa: S603
+                    [sys.executable, "-P", "-m", _PROGRAM, *map(str, cache)],
+                    stdin=theirs.fileno(),
+                    stdout=self._output,
+                    stderr=self._errors,
+                    pass_fds=cache,
+                    env=environment,
+                    cwd=cwd,
+                    start_new_session=True,
+                )
+            self._files = files.pop_all()
+        self._cpu_s = 0.0
+        self.is_idle = True
+
+    async def perform(self, arguments: Sequence[str]) -> RunResult:
+        """If this is cancelled, the run stops cleanly, and the worker does not become idle again."""
+        self.is_idle, response = False, b""
+        for file in (self._output, self._errors):
+            file.truncate(file.seek(0))
+        with trio.socket.from_stdlib_socket(self._channel.dup()) as channel:
+            request = msgspec.json.encode([*map(os.fsencode, arguments)]) + b"\n"
+            try:
+                with suppress(ConnectionError):  # the worker has died
+                    while request:
+                        request = request[await channel.send(request) :]
+                    response = await channel.recv(_RESPONSE_MAX)
+            finally:
+                if not response:
+                    channel.shutdown(socket.SHUT_WR)
+                    with (
+                        trio.move_on_after(_STOP_TIMEOUT_S, shield=True),
+                        suppress(ConnectionError),
+                    ):
+                        await channel.recv(_RESPONSE_MAX)
+        if not response:
+            return self._result(self._kill())
+        self.is_idle, before_s = True, self._cpu_s
+        status, self._cpu_s = msgspec.json.decode(response, type=tuple[int, float])
+        return _with_share_of_gong(self._result(status), self._cpu_s - before_s)
+
+    def close(self) -> None:
+        with self._files:
+            self._kill()
+
+    def _kill(self) -> int:
+        if self._process.returncode is None:
+            with suppress(ProcessLookupError):
+                os.killpg(self._process.pid, signal.SIGKILL)  # the group includes the fork
+        return self._process.wait()
+
+    def _result(self, status: int) -> RunResult:
+        if status in {ExitCode.VALID, ExitCode.NOT_VALID, ExitCode.UNDECIDED}:
+            for line in reversed(contents_of(self._output.fileno()).splitlines()):
+                if line.startswith(b'{"outcome":'):  # an adapter may print too
+                    return RunResult.of(msgspec.json.decode(line))
+        complaints = contents_of(self._errors.fileno()).decode(errors="replace")
+        last = " ".join(complaints.strip().splitlines()[-2:])
+        return RunResult(outcome="undecided", reason=f"exit status {status}: {last}")
+
+
+def _with_share_of_gong(result: RunResult, total_s: float) -> RunResult:
+    if (virtual := result.virtual_time) is None:
+        return result
+    rest_s = round(max(0, total_s - sum(virtual.cpu_s.values())), 3)
+    return replace(result, virtual_time=replace(virtual, cpu_s=virtual.cpu_s | {"gong": rest_s}))
+
+
+@dataclass(frozen=True, slots=True)
+class _Pool:
+    start_worker: Callable[[], _Worker]
+    idle: list[_Worker] = field(default_factory=list)
+
+
+_POOL: Final[ContextVar[_Pool]] = ContextVar("pool")
+
+
+@contextmanager
+def reusing_workers() -> Iterator[None]:
+    """Let the calls of `run_in_child` in the block share workers, and what these have computed.
+
+    Enter it before loading a test. Its file may change the environment, and a run that inherited
+    that change and made it again would differ from its replay. An inner block has no effect.
+    """
+    if _POOL.get(None) is not None:
+        yield
+        return
+    with open_cache() as cache:
+        token = _POOL.set(pool := _Pool(partial(_Worker, cache, dict(os.environ), Path.cwd())))
+        try:
+            yield
+        finally:
+            _POOL.reset(token)
+            for worker in pool.idle:
+                worker.close()
+
+
 async def run_in_child(arguments: Sequence[str], out: Path) -> RunResult:
     """Return the result of `gong run` with these arguments. A run that breaks is undecided."""
-    command = [sys.executable, "-P", "-m", _PROGRAM, *arguments, f"--out={out}", "--json"]
-    with tempfile.TemporaryFile() as output, tempfile.TemporaryFile() as errors:
-        process = await trio.lowlevel.open_process(
-            command, stdin=subprocess.PIPE, stdout=output, stderr=errors, start_new_session=True
-        )
-        assert process.stdin is not None
+    with reusing_workers():
+        pool = _POOL.get()
+        worker = pool.idle.pop() if pool.idle else pool.start_worker()
         try:
-            await process.wait()
+            return await worker.perform([*arguments, f"--out={out}", "--json"])
         finally:
-            with trio.CancelScope(shield=True):
-                await process.stdin.aclose()
-                with trio.move_on_after(_STOP_TIMEOUT_S):
-                    await process.wait()
-                process.kill()
-                await process.wait()
-        output.seek(0)
-        errors.seek(0)
-        printed, complaints = output.read().splitlines(), errors.read().decode(errors="replace")
-    if process.returncode in {ExitCode.VALID, ExitCode.NOT_VALID, ExitCode.UNDECIDED}:
-        for line in reversed(printed):  # an adapter may print too
-            if line.startswith(b'{"outcome":'):
-                return RunResult.of(msgspec.json.decode(line))
-    last = " ".join(complaints.strip().splitlines()[-2:])
-    return RunResult(outcome="undecided", reason=f"exit status {process.returncode}: {last}")
+            if worker.is_idle:
+                pool.idle.append(worker)
+            else:
+                worker.close()

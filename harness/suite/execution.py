@@ -61,6 +61,7 @@ async def execute(
     state = suite.state
     began = trio.current_time() - state.seconds
     budget_s = state.definition.budget_s
+    report = ["--report=unless-passed"] * (keep_passed == 0)
     missing = _missing_runs(suite)
 
     async def work() -> None:
@@ -68,7 +69,7 @@ async def execute(
             started = trio.current_time()
             if budget_s is not None and started - began >= budget_s:
                 return
-            arguments = [*state.definition.cells[cell].arguments, f"--seed={seed}"]
+            arguments = [*state.definition.cells[cell].arguments, *report, f"--seed={seed}"]
             result = await perform(arguments, suite.runs_of(cell))
             state.seconds = trio.current_time() - began
             state.runs.append(_record(suite, cell, seed, result, trio.current_time() - started))
@@ -106,6 +107,7 @@ def _record(
         seed=seed,
         outcome=result.outcome,
         anomaly=result.anomaly,
+        subject=result.subject,
         reason=explanation.partition("\n")[0] or result.reason,
         run=result.run and f"{suite.runs_of(cell).name}/{Path(result.run).name}",
         replay=result.replay,

@@ -1,9 +1,12 @@
 """Perform the runs of a suite on other machines, and fetch their directories."""
 
+import atexit
 import os
 import shutil
 from collections.abc import Sequence
 from concurrent.futures import Executor
+from contextlib import ExitStack
+from functools import cache
 from pathlib import Path
 from typing import Final
 
@@ -11,7 +14,7 @@ import trio
 
 from gong.harness.remote.files import pack, portable, unpack
 from gong.harness.run.result import RunResult
-from gong.harness.suite.child import run_in_child
+from gong.harness.suite.child import reusing_workers, run_in_child
 
 _MAY_NAME_FILES: Final = ("--test", "--system", "--workload", "--nemesis")
 _LOOK_AGAIN_S: Final = 0.1
@@ -48,7 +51,15 @@ def portable_arguments(arguments: Sequence[str]) -> list[str]:
     ]
 
 
+@cache
+def _reuse_workers_until_exit() -> None:
+    """A helper of `gong.harness.remote` is a process that serves only one command."""
+    (stack := ExitStack()).enter_context(reusing_workers())
+    atexit.register(stack.close)
+
+
 def _run_and_pack(arguments: Sequence[str], out: str) -> tuple[RunResult, bytes]:
+    _reuse_workers_until_exit()
     result = trio.run(run_in_child, arguments, Path(out))
     if result.run is None:
         return result, pack([], Path())

@@ -31,6 +31,8 @@ class RunRecord(Struct, frozen=True, kw_only=True):
     outcome: Outcome
     anomaly: str | None = None
     """Why it failed, in a few words."""
+    subject: str = ""
+    """What tells failures with one anomaly apart, such as the message of an assertion."""
     reason: str | None = None
     """The first line of its explanation, or why it is undecided."""
     run: str | None = None
@@ -73,9 +75,10 @@ class CellResult(Struct, frozen=True, kw_only=True):
 
 
 class FailureGroup(Struct, frozen=True, kw_only=True):
-    """The runs of one cell that failed with one anomaly."""
+    """The runs of one cell that failed with one anomaly and one subject."""
 
     anomaly: str
+    subject: str = ""
     cell: str
     is_expected: bool
     count: int
@@ -178,13 +181,14 @@ def _remarks(runs: Sequence[RunRecord]) -> list[CellRemark]:
 
 
 def _failures(cell: Cell, runs: Sequence[RunRecord]) -> list[FailureGroup]:
-    by_anomaly: dict[str, list[RunRecord]] = {}
+    by_anomaly: dict[tuple[str, str], list[RunRecord]] = {}
     for run in runs:
         if run.outcome == "failed":
-            by_anomaly.setdefault(run.anomaly or "failed", []).append(run)
+            by_anomaly.setdefault((run.anomaly or "failed", run.subject), []).append(run)
     return [
         FailureGroup(
             anomaly=anomaly,
+            subject=subject,
             cell=cell.name,
             is_expected=cell.expects_failure,
             count=len(failed),
@@ -194,5 +198,5 @@ def _failures(cell: Cell, runs: Sequence[RunRecord]) -> list[FailureGroup]:
             reason=failed[0].reason,
             replay=failed[0].replay,
         )
-        for anomaly, failed in by_anomaly.items()
+        for (anomaly, subject), failed in by_anomaly.items()
     ]

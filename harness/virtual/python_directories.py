@@ -7,6 +7,7 @@ the objects that are allocated later, which changes their addresses in logs and 
 import os
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from operator import attrgetter
 from pathlib import Path
 from typing import Final, TypeAlias
 
@@ -28,11 +29,12 @@ def listings_of(candidates: Iterable[Path]) -> Listings:
     while waiting and len(listings) < _DIRECTORIES_MAX:
         directory = waiting.pop(0)
         with suppress(OSError):  # most candidates are not directories
-            names = sorted(os.listdir(directory))  # noqa: PTH208 - most names need no Path
+            entries = sorted(os.scandir(directory), key=attrgetter("name"))
+            names = [each.name for each in entries]
             has_modules = directory.name == _CACHE or any(name.endswith(".py") for name in names)
             if has_modules and len(names) <= _ENTRIES_MAX and _text(directory) not in listings:
-                listings[_text(directory)] = {_text(n): _module_hash(directory / n) for n in names}
-                waiting += (directory / name for name in names if _is_package(directory / name))
+                listings[_text(directory)] = {_text(n): _module_hash(directory, n) for n in names}
+                waiting += (directory / each.name for each in entries if _is_package(each))
     return listings
 
 
@@ -46,15 +48,18 @@ def changes(earlier: Listings, later: Listings) -> Iterator[tuple[str, str]]:
                 yield str(Path(directory, name)), how
 
 
-def _module_hash(path: Path) -> str:
-    with suppress(OSError):  # the programs cannot read it either
-        if path.suffix in {".py", ".pyc"} and path.is_file():
-            return xxh3_64_hexdigest(path.read_bytes())
+def _module_hash(directory: Path, name: str) -> str:
+    if name.endswith((".py", ".pyc")):
+        with suppress(OSError):  # the programs cannot read it either
+            if (path := directory / name).is_file():
+                return xxh3_64_hexdigest(path.read_bytes())
     return ""
 
 
-def _is_package(path: Path) -> bool:
-    return path.name == _CACHE or os.access(path / "__init__.py", os.R_OK)
+def _is_package(entry: os.DirEntry[str]) -> bool:
+    if entry.is_file(follow_symlinks=False):  # this needs no system call
+        return False
+    return entry.name == _CACHE or os.access(f"{entry.path}/__init__.py", os.R_OK)
 
 
 def _text(name: str | Path) -> str:

@@ -1,6 +1,7 @@
 """Import Trio in a process under the supervisor, so that it behaves the same in every run."""
 
 import ctypes.util
+import random
 from importlib import import_module
 
 
@@ -16,3 +17,9 @@ def import_trio() -> None:
         ctypes.util.find_library = original
     # Trio otherwise orders its tasks by their addresses. It offers this switch to test frameworks.
     vars(scheduler)["_ALLOW_DETERMINISTIC_SCHEDULING"] = True
+
+
+def reseed() -> None:
+    """Seed Trio's and Python's generators again, because all runs start from the same snapshot."""
+    random.seed()
+    vars(import_module("trio._core._run"))["_r"].seed()

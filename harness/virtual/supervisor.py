@@ -7,12 +7,13 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from datetime import UTC, date, datetime, time, timedelta
-from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
 import msgspec
+
+from gong.harness.shared_cache import shared
 
 MOUNT_POINT: Final = Path("/dev/shm/gong-run")  # noqa: S108 - the run has its own /dev/shm
 """Where the processes of a run see its directory, so that their paths are the same in every run."""
@@ -40,7 +41,8 @@ _OF_A_JOB: Final = {
         r"GITHUB_(ACTIONS?|ACTOR|EVENT|REF|REPOSITORY|RUN|WORKFLOW)(_.*)?"
         r"|GITHUB_((API|GRAPHQL|SERVER)_URL|(BASE|HEAD)_REF|ENV|JOB|OUTPUT|PATH|RETENTION_DAYS|SHA"
         r"|STATE|STEP_SUMMARY|TRIGGERING_ACTOR|WORKSPACE)"
-        r"|RUNNER_(ARCH|DEBUG|ENVIRONMENT|NAME|OS|PERFLOG|TEMP|TOOL_CACHE|TRACKING_ID|USER|WORKSPACE)"
+        r"|RUNNER_(ARCH|DEBUG|ENVIRONMENT|NAME|OS|PERFLOG|TEMP|TOOL_CACHE|TRACKING_ID|USER"
+        r"|WORKSPACE)"
     ),
     "CI": re.compile(r"CI_.*"),
 }
@@ -78,7 +80,11 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
     traps_cpuid: bool = True
     """Whether the supervisor could hide the processor's own random numbers from programs."""
     preempted: list[str] = []
-    """The processes in which a spinning thread was preempted, at a moment that real time decided."""
+    """The processes in which a spinning thread was preempted, as real time decided."""
+    nodes_cpu_ns: dict[str, int] = {}
+    others_cpu_ns: dict[str, int] = {}
+    marked_cpu_ns: int = 0
+    """Real CPU times, which `gong.harness.virtual.usage` adds up."""
 
     @property
     def why_unrepeatable(self) -> str | None:
@@ -87,8 +93,8 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
             return None
         others = len(self.preempted) - 1
         return (
-            f"this run may not repeat: a thread of {self.preempted[0]} kept running without a system "
-            "call, so gong preempted it at a moment that depends on real time"
+            f"this run may not repeat: a thread of {self.preempted[0]} kept running without a "
+            "system call, so gong preempted it at a moment that depends on real time"
         ) + f"; the same happened in {others} more of the run's processes" * bool(others)
 
 
@@ -111,7 +117,7 @@ def program() -> Path | None:
     return path if path.is_file() else None
 
 
-@cache
+@shared
 def why_not() -> str:
     """Return why this machine cannot run programs in virtual time, or ""."""
     if is_supervised():
@@ -157,6 +163,8 @@ def start(
     cwd: Path | None = None,
     branches: Sequence[tuple[int, int]] = (),
     stop_at: int | None = None,
+    save: int | None = None,
+    restore: int | None = None,
     **files: Path | None,
 ) -> subprocess.Popen[bytes]:
     """Start a command under the supervisor. The run ends at the latest when this thread does.
@@ -169,9 +177,12 @@ def start(
         cwd: the working directory of the command, if it is not that of this process.
         branches: times of the monotonic clock, each with the seed that decides from then on.
         stop_at: the time at which all processes are killed, except those of gong's disks.
+        save: the descriptor of a file that receives a snapshot of the command.
+        restore: the descriptor of the snapshot from which the command continues.
         files: the options of `native/main.cpp` that are paths, such as `report`.
     """
-    options = [f"--{name}={path}" for name, path in files.items() if path is not None]
+    given = {**files, "save": save, "restore": restore}
+    options = [f"--{name}={value}" for name, value in given.items() if value is not None]
     options += [f"--seed={seed % 2**64}", f"--mount-point={MOUNT_POINT}"]
     if day is not None:
         options.append(f"--date={datetime.combine(day, time(), UTC).timestamp():.0f}")
@@ -184,6 +195,7 @@ def start(
         stdin=subprocess.DEVNULL,
         stdout=output,
         stderr=output,
+        pass_fds=[each for each in (save, restore) if each is not None],
         cwd=cwd,
         env=environment(),
         start_new_session=True,  # Ctrl-C in the terminal is for gong to handle

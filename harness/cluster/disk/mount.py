@@ -9,7 +9,6 @@ import tempfile
 from collections import ChainMap, Counter
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
-from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
@@ -28,6 +27,7 @@ from gong.harness.cluster.disk.notes import (
 from gong.harness.cluster.disk.process import backing_directory
 from gong.harness.cluster.disk.usage import Usage
 from gong.harness.cluster.disk.volume import Loss
+from gong.harness.shared_cache import shared
 
 _PROGRAM: Final = (sys.executable, "-P", "-m", "gong.harness.cluster.disk.process")
 _DEVICE: Final = Path("/dev/fuse")
@@ -81,7 +81,7 @@ def _existing_ancestor(path: Path) -> Path:
     return next(each for each in (path, *path.parents) if os.path.isdir(each))  # noqa: PTH112
 
 
-@cache
+@shared
 def _why_mount_fails(place: Path) -> str:
     try:
         scratch = tempfile.TemporaryDirectory(prefix=".gong-", dir=place)

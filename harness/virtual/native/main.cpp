@@ -12,6 +12,8 @@
 //     --patience=N      the seconds of real time for which one thread may keep the others from running
 //     --branches=LIST   pairs TIME:SEED, with commas; from that monotonic time in nanoseconds, that seed decides
 //     --stop-at=TIME    kills all processes at that time, except those that serve file systems, and waits for these
+//     --save=FD         runs the command only until it stops itself, and writes a snapshot of it to this descriptor
+//     --restore=FD      continues the same command from that snapshot
 //
 // The exit status is that of the command, or 125 if the supervisor had to end the run.
 #include <sys/wait.h>
@@ -20,6 +22,8 @@
 #include <cstdio>
 #include <ctime>
 
+#include "snapshot.hpp"
+#include "usage.hpp"
 #include "world.hpp"
 
 namespace gong {
@@ -75,6 +79,13 @@ std::string describe_run(const World& world, const std::string& problem, int sta
   report.add("programs", programs.array());
   report.add("unanswered_ports", ports.object());
   report.add("calls", calls.object());
+  const CpuUsage usage = cpu_usage();
+  Members nodes, others;
+  for (const auto& [process, time] : usage.nodes) nodes.add(process, std::to_string(time));
+  for (const auto& [process, time] : usage.others) others.add(process, std::to_string(time));
+  report.add("nodes_cpu_ns", nodes.object());
+  report.add("others_cpu_ns", others.object());
+  report.add("marked_cpu_ns", std::to_string(usage.marked));
   return report.object() + "\n";
 }
 
@@ -112,6 +123,7 @@ int supervise(char** words) {
          {"--report", "--trace", "--compare", "--log", "--directory", "--mount-point", "--branches", "--stop-at"}) {
       options[name] = "";
     }
+    options["--save"] = options["--restore"] = "";
     char** command = parse(words, options);
     report = create(options["--report"]);
     world.seed = std::strtoull(options["--seed"].c_str(), nullptr, 10);
@@ -131,7 +143,10 @@ int supervise(char** words) {
     create_vdso(world);
     start_root(world, command);
     start_watchdog();
+    start_sampling(world);
     trap_own_instructions();
+    if (!options["--save"].empty()) save_root(world, std::atoi(options["--save"].c_str()));
+    if (!options["--restore"].empty()) restore_root(world, std::atoi(options["--restore"].c_str()));
     run_until_root_exits(world);
     world.trace.flush();
     status = WIFEXITED(*world.root_status) ? WEXITSTATUS(*world.root_status) : 128 + WTERMSIG(*world.root_status);

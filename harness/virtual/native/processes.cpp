@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "calls.hpp"
+#include "usage.hpp"
 
 namespace gong {
 namespace {
@@ -83,6 +84,7 @@ bool reap(World& world, Thread& thread) {
   const bool is_known = !WIFSTOPPED(status) || status >> 16 == PTRACE_EVENT_EXIT;
   if (!std::exchange(thread.unhandled_status, {}) || !is_known) await_change(world, thread, thread.id, status);
   stop_waiting(thread);
+  note_usage(world, thread);
   if (thread.id == process && !is_last) {  // the kernel reports the main thread only after all others
     ptrace(PTRACE_CONT, thread.id, 0, 0);
     while (thread.stat_field(3) != "Z") usleep(100);

@@ -37,6 +37,7 @@ class Runs:
                 os.kill(os.getpid(), signal.SIGINT)
             await trio.sleep_forever()
         self.calls.append(list(arguments))
+        self.calls[-1].remove("--report=never")
         result = {"outcome": "passed", "verdict": "linearizable", "run": str(run), "ok": 10}
         result |= {"faults": {"kill": 2}, "leader_changes": 1, "tracebacks": f"{run}/errors.txt"}
         return RunResult.of(result | self.fields(seed))
