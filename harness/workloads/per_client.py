@@ -114,8 +114,9 @@ class _WithStandbys(Around):
 
     def _due(self, standby: _Standby) -> float:
         """Return the time from which the standby is needed, unless a response arrives."""
-        latest = max((self.sent_at.get(client, inf) for client in standby.ahead), default=inf)
-        return latest + standby.patience_s
+        if not standby.ahead or len(self.sent_at) < len(standby.ahead):
+            return inf
+        return max(self.sent_at.get(client, inf) for client in standby.ahead) + standby.patience_s
 
     def _draw(self, context: Context, wanted: Collection[str] | None) -> Step:
         for _ in range(_DRAWS_MAX):

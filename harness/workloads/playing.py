@@ -187,7 +187,8 @@ class _Player:
                     self.played.sent[request.f] += 1
                     self.played.keys |= request.keys
                     assert request.client in self._free, request
-                    self._free = tuple(c for c in self._free if c != request.client)
+                    place = self._free.index(request.client)
+                    self._free = self._free[:place] + self._free[place + 1 :]
                     self._to_client[request.client].send_nowait(request)
 
     async def finish(self) -> None:

@@ -25,6 +25,8 @@ _READ_SHARE: Final = 0.25
 _FULL_RATE: Final = 3000
 """A typical number of requests per second if the rate is not limited."""
 _NEWEST: Final = 3
+_LETTERS: Final = (10 * ascii_uppercase)[:256].encode()
+"""A letter for each byte."""
 
 
 def count_for(time_limit_s: float, rate: float | None) -> int:
@@ -47,7 +49,7 @@ def positions(count: int, time_limit_s: float, rate: float | None) -> tuple[floa
 def value_of(number: int, size: int) -> str:
     """Return a value that is padded to `size` with letters, which do not compress well."""
     value = f"v{1_000_000 + number}"
-    return value + "".join(Random(number).choices(ascii_uppercase, k=size - len(value)))
+    return value + Random(number).randbytes(max(0, size - len(value))).translate(_LETTERS).decode()
 
 
 def writes_of(key: str, number: int, size: int, operations: Sequence[str]) -> list[Request]:
