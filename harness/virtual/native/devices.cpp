@@ -24,17 +24,25 @@ constexpr std::string_view kLockWaits[] = {
     "lookup_slow",    "walk_component",   "iterate_dir", "start_dirop", "start_creating",    "start_removing",
     "start_renaming", "lock_rename",      "lock_two_",   "do_unlinkat", "do_rmdir",          "do_renameat",
     "vfs_unlink",     "vfs_rmdir",        "vfs_rename",  "vfs_link",    "vfs_utimes",        "do_truncate",
-    "chmod_common",   "chown_common"};
+    "chmod_common",   "chown_common",     "fdget_pos"};
 constexpr std::string_view kPageWaits[] = {"folio_", "wait_on_page", "lock_page"};
 
 constexpr Time kPause = 20 * kMicrosecond;
 // A wait that nothing else explains is taken to depend on a device after this much real time.
 constexpr Time kRealDiskTime = 200 * kMillisecond;
+// Another kernel may have other names. A function is taken for a lock if a thread sleeps in it for this long, while
+// another thread waits for a device.
+constexpr Time kUnknownLockTime = 5 * kSecond;
+std::set<std::string> learned_lock_waits;
 
 volatile sig_atomic_t has_new_request = 0;  // since the running thread was resumed
 
 bool mentions(const std::string& function, std::span<const std::string_view> parts) {
   return std::ranges::any_of(parts, [&](std::string_view part) { return function.find(part) != std::string::npos; });
+}
+
+bool is_lock_wait(const std::string& function) {
+  return mentions(function, kLockWaits) || learned_lock_waits.contains(function);
 }
 
 bool is_in_kernel(const std::unique_ptr<Thread>& thread) { return thread->place == Thread::Place::kInKernel; }
@@ -80,11 +88,13 @@ bool waits_for_device(World& world, const Thread& running) {
     function = sleeps_in(running);
   }
   if (mentions(function, kRequestWaits)) return true;
-  const bool is_lock = mentions(function, kLockWaits), is_page = mentions(function, kPageWaits);
+  const bool is_lock = is_lock_wait(function), is_page = mentions(function, kPageWaits);
   const bool has_company = std::ranges::any_of(world.threads, is_in_kernel);
   if ((is_lock && has_company) || (is_page && has_new_request)) return true;
-  world.asleep_since = is_lock || is_page ? std::min(world.asleep_since, real_time()) : kNever;
-  return real_time() - world.asleep_since >= kRealDiskTime &&
+  world.asleep_since = function != "0" ? std::min(world.asleep_since, real_time()) : kNever;
+  const Time asleep = real_time() - world.asleep_since;
+  if (asleep >= kUnknownLockTime && has_company && running.stat_field(3) == "D") learned_lock_waits.insert(function);
+  return (is_lock || is_page) && asleep >= kRealDiskTime &&
          (has_company || std::ranges::any_of(world.devices, has_requests));
 }
 
@@ -103,8 +113,7 @@ void settle_threads_in_kernel(World& world) {
         hurry_watchdog();  // no signal announces a wait for a lock, by this thread or by the next one that runs
         // Any other sleep ends by itself, at a moment that the schedule must not depend on.
         const std::string function = sleeps_in(*thread);
-        if (mentions(function, kRequestWaits) || mentions(function, kLockWaits) || mentions(function, kPageWaits))
-          break;
+        if (mentions(function, kRequestWaits) || is_lock_wait(function) || mentions(function, kPageWaits)) break;
         int status;
         if (await_change_or_alert(thread->id, status) == 0) {
           began = std::min(began, real_time());

@@ -112,7 +112,10 @@ Action on_futex(World& world, Thread& thread) {
       });
     case FUTEX_TRYLOCK_PI:
     case FUTEX_UNLOCK_PI: return proceed();
-    default: throw Refusal{thread.describe() + " waits for a priority-inheriting futex, which virtual time lacks"};
+    default:
+      throw Refusal{thread.describe() +
+                    " waits for a priority-inheriting futex, which virtual time lacks. Configure the program to use "
+                    "ordinary mutexes, or run it in real time"};
   }
 }
 

@@ -57,7 +57,7 @@ struct World {
   uint64_t last_id = 0;  // numbers futex waits and timer descriptors
   Network network;
   std::vector<Device> devices;
-  Time asleep_since = kNever;  // the real time from which the running thread has waited for a lock or a page
+  Time asleep_since = kNever;  // the real time from which the running thread has slept
 
   pid_t root = 0;
   std::optional<int> root_status;
