@@ -10,6 +10,7 @@ from typing import Final
 
 from gong.harness.adapters.json_lines import ClientBug, JsonLinesClient
 from gong.harness.cluster import keeper
+from gong.harness.cluster.client_assertions import variables_of_program
 
 _LINE_BYTES_MAX: Final = 16 << 20
 _CHUNK_BYTES: Final = 1 << 16
@@ -50,6 +51,7 @@ class ProgramClient(JsonLinesClient):
                 stdin=subprocess.PIPE,
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.PIPE,
+                env=os.environ | variables_of_program(),
                 pass_fds=(stdin, stdout),
                 start_new_session=True,
             )

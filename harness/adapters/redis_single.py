@@ -35,6 +35,8 @@ class System(Configurable):
         """Return whether the server has loaded its data."""
         connection = Connection(node.address())
         try:
+            if password := (self.settings or {}).get("requirepass"):
+                redis_sentinel.ask(connection, "AUTH", password)
             return bool(redis_sentinel.ask(connection, "PING") == "PONG")
         finally:
             connection.close()

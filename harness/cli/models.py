@@ -68,6 +68,12 @@ def specification(
 def _recorded_model(name: object, source: str) -> str:
     if isinstance(name, str) and (name in BUILT_IN_NAMES or name in ALIASES):
         return name
+    if name == "<unnamed>":
+        raise InputError(
+            f"{source}: the run was checked with the invariants or the model of its test, which a "
+            "history does not contain; see its result.json, repeat it with gong run --replay, or "
+            "pass --model"
+        )
     # A history is data, so reading one must not run the code that its header names.
     problem = (
         "the history does not name a model"

@@ -19,17 +19,20 @@ import msgspec
 import trio
 from msgspec.structs import replace
 
+from gong.harness.cluster import client_assertions
+from gong.harness.file_watch import watching_files
 from gong.node.runtime.nursery import bare_errors
 
-VARIABLE: Final = "ANTITHESIS_SDK_LOCAL_OUTPUT"
+VARIABLE: Final = client_assertions.VARIABLE
 
 _COLLECTED: Final = "assertions.jsonl"
 _INFIX: Final = ".sdk-output-"
 _ASSERTION: Final = "antithesis_assert"
 _GUIDANCE: Final = b'{"antithesis_guidance"'
-_POLL_S: Final = 0.1
+_BATCH_S: Final = 0.1
+"""The least time between two reads, because the logs in the same directory may change all the time."""
 DELAY_MAX_S: Final = 1.0
-"""The interval of the polls until there is a file. In virtual time, each poll costs CPU time."""
+"""How late gong may see an assertion on a busy machine."""
 _REREAD_BYTES: Final = 1 << 18
 """A smaller file is read again after each change, because a second process may overwrite it."""
 _LINE_BYTES_MAX: Final = 1 << 24
@@ -69,7 +72,8 @@ class _Reported(msgspec.Struct):
     message: str
     hit: bool
     must_hit: bool
-    condition: bool
+    condition: Any
+    """The SDK for Python passes on any value, and counts it by its truth."""
     display_type: str = ""
     location: _Location | None = None
     details: Any = None
@@ -82,16 +86,25 @@ def output_file(log: Path, launch: int) -> Path:
 
 @asynccontextmanager
 async def collecting_assertions(run: Path) -> AsyncIterator[None]:
-    """Collect the assertions of a run's servers, which must have ended when the block ends."""
-    collector = _Collector(run)
+    """Collect the assertions of a run's clients and servers, which must end within the block."""
+    collector, logs = _Collector(run), run / "logs"
+    logs.mkdir(parents=True, exist_ok=True)
 
     async def keep_collecting() -> None:
-        while True:
-            await trio.sleep(_POLL_S if collector.has_output else DELAY_MAX_S)
-            collector.store_new()
+        with watching_files(logs, only_new=True) as watch:
+            while not collector.outputs():
+                await watch.wait()
+        with watching_files(logs) as watch:
+            while True:
+                collector.store_new()
+                await trio.sleep(_BATCH_S)
+                await watch.wait()
 
     try:
-        with bare_errors():
+        with (
+            bare_errors(),
+            client_assertions.reporting_assertions(output_file(logs / "clients.log", 0)),
+        ):
             async with trio.open_nursery() as collecting:
                 collecting.start_soon(keep_collecting)
                 yield
@@ -116,7 +129,6 @@ class _Collector:
     """Follows the files of all SDKs in one run."""
 
     def __init__(self, run: Path, *, frees_space: bool = True) -> None:
-        self.has_output = False
         self._run = run
         self._frees_space = frees_space
         self._seen: set[tuple[str, ...]] = set()
@@ -145,7 +157,6 @@ class _Collector:
         """Yield the assertions that were written since the last call, and perhaps earlier ones."""
         now = time.monotonic_ns()
         for path in self.outputs():
-            self.has_output = True
             node, _, launch = path.name.rpartition(_INFIX)
             source = Assertion(node=node, launch=launch, time=now, result="unreadable")
             for line in self._lines(path):

@@ -26,6 +26,7 @@ from gong.harness.client_errors import Tracebacks
 from gong.harness.cluster.interface import DEFECTS, Node, System
 from gong.harness.cluster.run_keys import keys_of
 from gong.harness.cluster.session import Session
+from gong.harness.json_values import as_json_value
 from gong.harness.user_code import place_of, with_place
 from gong.harness.workloads import Request
 from gong.history import MISMATCH, Info, Invocation, Ok, Recorder, Response
@@ -59,11 +60,19 @@ class Client:
     """A client of one node, which uses one process number at a time."""
 
     def __init__(
-        self, system: System, node: Node, recorder: Recorder, *, number: int, concurrency: int
+        self,
+        system: System,
+        node: Node,
+        recorder: Recorder,
+        *,
+        number: int,
+        concurrency: int,
+        converts: bool = False,
     ) -> None:
         """`concurrency` is the number of clients.
 
-        Process numbers grow by it, so they never collide.
+        Process numbers grow by it, so they never collide. With `converts`, results such as UUIDs and
+        bytes are stored as strings. A model might take those for wrong values.
         """
         self.system = system
         self.node = node
@@ -74,6 +83,9 @@ class Client:
         """Descriptions of the adapter bugs that were observed, one for each type and place."""
         self._seen_defects: set[tuple[type, str | None]] = set()
         self.tracebacks: Final = Tracebacks()
+        self.converts: Final = converts
+        self.last_error: BaseException | None = None
+        """What the latest operation has raised."""
         self.refusals = 0
         """The number of operations that the node promptly answered with an error."""
         self.keys: Final = keys_of(system, node)
@@ -87,7 +99,12 @@ class Client:
     def with_recorder(self, recorder: Recorder) -> "Client":
         """Return a new client of the same node whose operations go to another recorder."""
         return Client(
-            self.system, self.node, recorder, number=self.process, concurrency=self._concurrency
+            self.system,
+            self.node,
+            recorder,
+            number=self.process,
+            concurrency=self._concurrency,
+            converts=self.converts,
         )
 
     async def perform(self, request: Request) -> Response:
@@ -95,7 +112,7 @@ class Client:
         call, began = _Call(self, request), trio.current_time()
         with trio.move_on_after(self.system.operation_timeout_s):
             await call.ask()
-        response = call.end()
+        response, self.last_error = call.end(), call.error
         if _is_refusal(call.error) and trio.current_time() - began < _REFUSAL_S:
             self.refusals += 1
         self._has_success |= isinstance(response, Ok)
@@ -240,7 +257,9 @@ class _Call:
             is_result = request.f in READS or says or request.method is not None
             result = answer if is_result else request.value
             try:
-                self._respond(recorder.ok, result)
+                self._respond(
+                    recorder.ok, as_json_value(result) if self._client.converts else result
+                )
             # A history cannot store this value; the operation is still in flight.
             except (TypeError, ValueError) as why:
                 rule = _JSON_ONLY if isinstance(why, TypeError) else why

@@ -60,6 +60,8 @@ async def _read(
             # A cluster that is healthy again may still be electing a leader, and fail for a while.
             if played.ok >= played.failed + played.unknown:
                 return True
+            if client.defects:  # waiting does not fix the client
+                return None
             if may_refuse and client.refusals - refusals == played.failed + played.unknown:
                 return False
     return None

@@ -19,18 +19,21 @@ LISTED_MAX: Final = 6
 """The number of faults that an explanation lists."""
 
 
-def with_faults(verdict: V, history: History, model: Model | None = None) -> V:
+def with_faults(
+    verdict: V, history: History, model: Model | None = None, *, is_of_state: bool = False
+) -> V:
     """Return the verdict, with `faults_in_words` appended to the explanation of a violation.
 
     Given the `model`, this also distinguishes a lost write from a stale read, which depends on
-    when the faults ended.
+    when the faults ended. `is_of_state` says that the operations may only show earlier damage, as
+    those that an invariant names do.
     """
     found: Any = getattr(verdict, "counterexample", None)
     if found is None:
         return verdict
     if model is not None:
         found = with_lost_write(found, history, model, _recovery(history))
-    lines = faults_in_words(found, history)
+    lines = faults_in_words(found, history, is_of_state=is_of_state)
     explained = replace(found, explanation="\n".join((found.explanation, *lines)))
     return replace(verdict, counterexample=explained)
 
@@ -46,7 +49,9 @@ def _recovery(history: History) -> Recovery:
     )
 
 
-def faults_in_words(found: Counterexample, history: History) -> list[str]:
+def faults_in_words(
+    found: Counterexample, history: History, *, is_of_state: bool = False
+) -> list[str]:
     """Describe the faults during and between the steps. A history without faults has no lines."""
     faults = faults_of(history)
     if not faults:
@@ -58,6 +63,16 @@ def faults_in_words(found: Counterexample, history: History) -> list[str]:
     involved = [*steps.values(), history.operations[found.operation]]
     begin, end = min(o.call_time for o in involved), max(map(_end, involved))
     active = [fault for fault in faults if fault.start <= end and begin <= fault.end]
+    if not active and is_of_state and (earlier := [each for each in faults if each.end < begin]):
+        kinds = Counter(each.action or each.name for each in earlier)
+        listed = ", ".join(f"{name} ({count})" for name, count in kinds.most_common(LISTED_MAX))
+        return [
+            (
+                "The damage may be older than these operations, and gong cannot tell its time. "
+                f"These faults came before: {listed}{' and others' * (len(kinds) > LISTED_MAX)}. "
+                "`gong shrink` finds those that matter."
+            )
+        ]
     if not active:
         return [f"No fault was active at that time. {_nearest(faults, begin, history)}"]
     if "roles" in history.header:

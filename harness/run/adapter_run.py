@@ -32,6 +32,7 @@ from gong.harness.workloads import (
     play,
 )
 from gong.harness.workloads.custom import fitted
+from gong.harness.workloads.effects import record_initial
 from gong.harness.workloads.per_client import READS, STANDBYS_PER_NODE, seeded, with_standbys
 from gong.harness.workloads.write_once import VALUE_BYTES
 from gong.history import Event, Ok, Recorder, Response
@@ -104,27 +105,31 @@ class AdapterRun(Loading):
         problem = await self.fit(custom or options.workload, keys=options.keys)
         if problem is None and len(keys := self._write_once_keys(self.workload)) > 1:
             await self._limit_values(keys[-1])
-        if problem is None and layout_of(self._system) and custom and custom.invariants:
-            return await self._try_final_reads()
-        return problem
+        return problem or await self.read_initially()
 
-    async def _try_final_reads(self) -> str | None:
-        """Perform the final reads once before the load, unrecorded. Describe a bug in them.
+    async def read_initially(self) -> str | None:
+        """Perform the final reads before the load, to see which effects exist. Describe a bug in them.
 
         Another error may only mean that there is no data yet, so it is kept for later.
         """
-        client = self._client(0).with_recorder(Recorder(None, keep_events=True))
+        if not waits_for_quiet(layout_of(self._system), self.workload):
+            return None
+        scratch = Recorder(None, keep_events=True)
+        client = self._client(0).with_recorder(scratch)
 
         async def perform(request: Request) -> Response:
             if not isinstance(response := await client.perform(request), Ok):
-                self._early_error = f"the final read {request.f} failed with {response.error}"
+                if layout_of(self._system):  # a cluster may still be electing its first leader
+                    self._early_error = f"the final read {request.f} failed with {response.error}"
                 trying.cancel()
             return response
 
         async with closing_all([client]):
             with trio.move_on_after(HEAL_TIMEOUT_S) as trying:
                 await play(self.workload.final(()), [perform], random=Random(0))
-        return f"the client has a bug: {client.defects[0]}" if client.defects else None
+        if client.defects and layout_of(self._system):
+            return f"the client has a bug: {client.defects[0]}"
+        return record_initial(self.workload.invariants, scratch.events, self._context.recorder)
 
     async def _limit_values(self, spare_key: str) -> None:
         """Restrict the write-once keys to what the adapter can store. A declared limit is trusted."""
@@ -270,8 +275,6 @@ class AdapterRun(Loading):
                     self.workload.final(once), *map(self._worker, readers)
                 )
 
-        once = [key for key in self._write_once_keys(self.workload) if key in self.played.keys]
-        busy = [key for key in self._keys if key not in once]
         reading = trio.CancelScope()
         places = self._final_places()
         limit_s = heal_limit_s(self._system) + len(self._keys) * _READ_S
@@ -285,8 +288,12 @@ class AdapterRun(Loading):
                 observed.quiet, results = await self._wait_quiet(
                     clients, limit_s, has_secondaries=has_secondaries
                 )
-        elif self.workload.settles:
-            await trio.sleep(self._system.settle_s)
+        else:
+            await self._check_recovery()
+            if self.workload.settles:
+                await trio.sleep(self._system.settle_s)
+        once = [key for key in self._write_once_keys(self.workload) if key in self.played.keys]
+        busy = [key for key in self._keys if key not in once]
         if has_faults:
             healthy = await self.cluster.healthy()
             clients = [client for client in clients if client.node.number in healthy]
@@ -302,10 +309,16 @@ class AdapterRun(Loading):
             has_changed = results and results_of(self._context.recorder.events[recorded:]) - results
             if has_changed and observed.quiet and observed.quiet.ending == "quiet":
                 observed.quiet = replace(observed.quiet, ending="changing")
+            if any(client.defects for client in clients):
+                return None  # the verdict names the bug, and the nodes are not to blame
             if problem and self._early_error:
                 observed.add_problems([f"even before any fault, {self._early_error}"])
             return problem and f"{problem} after the cluster was healed"
         return self._node_down()
+
+    async def _check_recovery(self) -> bool:
+        """Test the healed system, if the final reads do not. Return whether that gave it work."""
+        return False
 
     def _final_places(self) -> Sequence[Node]:
         """Return the nodes whose clients read finally. In a stack, they reach every server."""
@@ -340,7 +353,12 @@ class AdapterRun(Loading):
         patience = patience_for(self._system, is_virtual=context.options.virtual_time)
         try:
             return await wait_quiet(
-                read, context.recorder.events, self.workload, patience, self.cluster.advance_clocks
+                read,
+                context.recorder.events,
+                self.workload,
+                patience,
+                self.cluster.advance_clocks,
+                when_idle=self._check_recovery,
             )
         finally:
             context.progress.phase = "final reads"
@@ -386,13 +404,15 @@ class AdapterRun(Loading):
         ]
 
     def _client(self, number: int, place: Node | None = None) -> Client:
-        places = self.cluster.client_places
+        places, workload = self.cluster.client_places, self._context.test.own_workload
+        has_model = workload is None or workload.model is not None
         client = Client(
             self._system,
             place or places[number % len(places)],
             self._context.recorder,
             number=self._processes[number],
             concurrency=self._processes.stop,
+            converts=not has_model and waits_for_quiet(layout_of(self._system), workload),
         )
         self._clients.append(client)
         return client

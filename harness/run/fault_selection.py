@@ -88,6 +88,7 @@ def select_faults(
     needs = _needs(names, registry)
     if not options.hosts:
         has_links = any(isinstance(need, Ability) for need in needs)
+        has_links |= bool(system.layout and names)  # proxies show which roles are used
         network = "proxies" if Need.CALLS in needs else network
         chosen = network or (system.network(needs) if has_links else "direct")
         if options.virtual_time and chosen == "namespaces":

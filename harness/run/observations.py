@@ -40,6 +40,19 @@ class Quiet:
     """The system's `settle_s`, if it states one."""
 
 
+@dataclass(frozen=True, slots=True)
+class Unserved:
+    """An operation that a node has not served since healing. See `gong.harness.run.recovery`."""
+
+    state: Literal["broken", "unclear", "untested"]
+    f: str
+    node: str
+    attempts: int
+    """The number of attempts since its last success."""
+    error: str
+    waited_s: float
+
+
 @dataclass(slots=True)
 class Progress:
     """The current state of a run, for the progress display."""
@@ -89,6 +102,9 @@ class Observed:
     """What did not recover after the cluster was healed."""
     quiet: Quiet | None = None
     """How gong waited for the system to finish its work, if it did."""
+    unserved: list[Unserved] = field(default_factory=list)
+    unused: list[str] = field(default_factory=list)
+    """The roles of a stack to which no service has connected, although one has their address."""
     unexpected_ends: list[str] = field(default_factory=list)
     """A message for each server that exited unexpectedly."""
     last_words: LastWords = field(default_factory=LastWords)

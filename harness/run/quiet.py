@@ -16,6 +16,7 @@ from typing import Final, Literal
 
 import trio
 
+from gong.harness.cluster.client_assertions import reporting_assertions
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.roles import Layout, WithRoles, layout_of, stated_settle_s
 from gong.harness.run.checks.invariants import first_look
@@ -25,8 +26,12 @@ from gong.harness.workloads.effects import Effects
 from gong.history import Event, Ok
 from gong.history.history import history_of
 
-_POLL_S: Final = (0.5, 30.0)
-"""The bounds on the time between two reads, which grows while nothing changes."""
+_PAUSE_MIN_S: Final = 0.5
+_PAUSE_BUSY_S: Final = 30.0
+"""The bounds on the pause between two reads while the results keep changing."""
+_GROWTH: Final = {"holds": 3.0, "broken": 0.5}
+"""The pause between two reads, as a multiple of the time without a change. Effects stay, so a read
+at the end of the wait would suffice. The others only end it early, which is likely if work is missing."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,13 +95,16 @@ async def wait_quiet(
     workload: Workload,
     patience: Patience,
     advance_clocks: Callable[[float], None],
+    *,
+    when_idle: Callable[[], Awaitable[bool]] | None = None,
 ) -> tuple[Quiet | None, frozenset[str]]:
     """Return how the wait ended, and the last results. Without final reads, there is no wait.
 
     `read` performs the final reads and returns their events, or None if they cannot be completed.
-    `before` has the events of the run so far.
+    `before` has the events of the run so far. `when_idle` is awaited once, when the invariants hold
+    and the results have not changed between two reads. It returns whether it has added to `before`.
     """
-    began = changed_at = trio.current_time()
+    began = changed_at = advanced_at = trio.current_time()
     known: frozenset[str] | None = None
     look, quiet_at, limit = "holds", inf, began + patience.drain_limit_s
     advances_s, advanced_s = iter(patience.advances_s), 0.0
@@ -110,30 +118,41 @@ async def wait_quiet(
         if (events := await read()) is None:
             return ended("cut short"), frozenset()
         if not events:
+            if when_idle:
+                await when_idle()
             return None, frozenset()
         if known != (known := results_of(events)):
             changed_at = trio.current_time()
             if asked_at > limit:
                 return ended("changing"), known
-            trial = history_of(
-                enumerate((*before, *events), start=1),
-                source=None,
-                format="gong",
-                warnings=(),
-                ranked_by_time=False,
-            )
-            look = await trio.to_thread.run_sync(
-                first_look, trial, workload.invariants, abandon_on_cancel=True
-            )
+            look = await _look_at((*before, *events), workload)
             if look == "permanently broken":
                 return ended("cut short"), known
             quiet_at = changed_at + (patience.broken_s if look == "broken" else patience.holds_s)
+        elif when_idle and look == "holds":
+            if await when_idle():
+                known, changed_at, quiet_at = None, trio.current_time(), inf
+                limit = changed_at + patience.drain_limit_s
+            when_idle = None
         elif asked_at >= quiet_at:
             if look == "holds" or (offset_s := next(advances_s, None)) is None:
                 return ended("quiet"), known
             advance_clocks(offset_s - advanced_s)
-            advanced_s = offset_s
+            advanced_s, advanced_at = offset_s, asked_at
             quiet_at, limit = asked_at + _AFTER_ADVANCE_S, asked_at + patience.drain_limit_s
         now = trio.current_time()
-        pause_s = min(max(_POLL_S[0], (now - changed_at) / 2, (now - began) / 20), _POLL_S[1])
+        pause_s = max(
+            _PAUSE_MIN_S,
+            _GROWTH[look] * (now - max(changed_at, advanced_at)),
+            min((now - began) / 20, _PAUSE_BUSY_S),
+        )
         await trio.sleep_until(min(now + pause_s, quiet_at))
+
+
+async def _look_at(events: Sequence[Event], workload: Workload) -> str:
+    numbered = enumerate(events, start=1)
+    trial = history_of(numbered, source=None, format="gong", warnings=(), ranked_by_time=False)
+    with reporting_assertions(None):  # the work may not be done yet
+        return await trio.to_thread.run_sync(
+            first_look, trial, workload.invariants, abandon_on_cancel=True
+        )

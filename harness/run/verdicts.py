@@ -12,7 +12,8 @@ from msgspec.structs import replace
 
 from gong.checker import Invalid, NotLinearizable, Verdict
 from gong.harness.client_errors import error_groups, write_tracebacks
-from gong.harness.cluster.assertions import read_assertions
+from gong.harness.cluster.assertions import output_file, read_assertions
+from gong.harness.cluster.client_assertions import reporting_assertions
 from gong.harness.report.coverage import coverage
 from gong.harness.report.faults import read_faults
 from gong.harness.report.outages import outages_of
@@ -44,7 +45,8 @@ def judge(
     """
     began, options = time.monotonic(), run.options
     history = load(directory.history) if history is None else history
-    verdict, guarantee = check_run(run.test, options, history, observed, by_model)
+    with reporting_assertions(output_file(directory.path / "logs" / "invariants.log", 0)):
+        verdict, guarantee = check_run(run.test, options, history, observed, by_model)
     timings = Timings(history.operations)
     ended = EndedRun(
         test=run.test,

@@ -5,11 +5,12 @@ from collections import Counter, deque
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from msgspec.structs import replace
 
 from gong.harness.plurals import count_of, times
+from gong.harness.run.checks.application import untried_calls
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.result import FindingKind, Found, RunResult, Searched
 from gong.harness.run.virtual_child import read_progress
@@ -76,6 +77,7 @@ class Tally:
     _points: set[str] = field(default_factory=set)
     _fully_tested: set[str] = field(default_factory=set)
     """The kinds of fault that some run has injected without leaving anything untested."""
+    _calls: list[Any] = field(default_factory=list)
     _gaps: set[Found] = field(default_factory=set)
     _skipped: dict[str, str] = field(default_factory=dict)
     _assertions: dict[str, bool] = field(default_factory=dict)
@@ -135,7 +137,9 @@ class Tally:
         gaps = {each for each in result.findings if each.kind == FindingKind.FAULT_GAP}
         self._fully_tested |= result.faults.keys() - {each.subject for each in gaps}
         self._gaps |= gaps
-        self._warnings.add(seed, result.warnings)
+        self._calls += filter(None, [result.calls])
+        of_calls = [each.text for each in result.findings if each.kind == FindingKind.UNTRIED_CALLS]
+        self._warnings.add(seed, [each for each in result.warnings if each not in of_calls])
         self._warnings.forget(gap.text for gap in self._gaps if gap.subject in self._fully_tested)
 
     def deciding_run(self) -> RunResult | None:
@@ -184,6 +188,7 @@ class Tally:
                 *["no run injected a fault"] * bool(self.runs and not self.faults),
                 *self._undecided.most_common("no verdict for"),
                 *self._warnings.most_common("in"),
+                *filter(None, [untried_calls(self._calls)]),
             ],
             search=searched,
         )

@@ -7,9 +7,9 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from dataclasses import replace
-from decimal import Decimal
 from pathlib import Path
 from typing import Any, ClassVar, Final
+from urllib.parse import quote, unquote, urlsplit
 
 from gong.harness.adapters import Node, System, etcd, mariadb, nats, postgres, redis_single
 from gong.harness.adapters.connection import Connection
@@ -18,6 +18,7 @@ from gong.harness.adapters.programs import find_program
 from gong.harness.adapters.redis_sentinel import ask
 from gong.harness.adapters.settings import Configurable
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.json_values import as_json_value
 from gong.harness.stack import postgres_template
 from gong.harness.stack.handles import Handle
 
@@ -40,6 +41,8 @@ class Dependency(ABC):
     """What a reference can name apart from the URL and the address."""
     handle: ClassVar[type[Handle]] = Handle
     defaults: ClassVar[Mapping[str, str]] = {}
+    fixed: ClassVar[tuple[str, ...]] = ("port",)
+    """The settings with which gong could not reach the server."""
 
     def __init__(self, *, settings: Mapping[str, object] | None = None) -> None:
         if not isinstance(settings, Mapping | None):
@@ -50,9 +53,19 @@ class Dependency(ABC):
     def adapter(self, overrides: Mapping[str, str]) -> System:
         """Return the adapter that runs the server, with further settings. Raises InputError."""
         adapter = self._adapter()
+        if names := [name for name in (*self.settings, *overrides) if name in self.fixed]:
+            raise InputError(
+                f"{type(self).__name__}: leave out the setting {names[0]}, because gong chooses "
+                "the server's address and accounts"
+            )
         with as_input_error(ValueError, where=type(self).__name__):
             adapter.use_settings({**self.defaults, **self.settings, **overrides})
         return adapter
+
+    def url_with(self, overrides: Mapping[str, str]) -> str:
+        """Return `url`, with the credentials that the settings and these further ones require."""
+        del overrides
+        return self.url
 
     def fill_caches(self) -> None:  # noqa: B027 - most servers start quickly
         """Do what later runs need not repeat. Raises StartError."""
@@ -111,15 +124,7 @@ class _MariaDBHandle(Handle):
         with closing(mariadb.System().connect(self.node)) as connection:
             cursor = connection.cursor()
             cursor.execute(statement, parameters or None)
-            return [[*map(_json_value, row)] for row in cursor.fetchall()]
-
-
-def _json_value(value: object) -> object:
-    if isinstance(value, Decimal):
-        return int(value) if value == int(value) else float(value)
-    if isinstance(value, bytes):
-        return value.decode(errors="backslashreplace")
-    return value if isinstance(value, int | float | None) else str(value)
+            return [[*map(as_json_value, row)] for row in cursor.fetchall()]
 
 
 class MariaDB(Dependency):
@@ -140,6 +145,8 @@ class _RedisHandle(Handle):
     def command(self, *words: object) -> Any:  # noqa: ANN401 - any reply
         """Send one command, such as `"LRANGE", "done", 0, -1`, and return the reply."""
         with closing(Connection(self.address)) as connection:
+            if password := urlsplit(self.url).password:
+                ask(connection, "AUTH", unquote(password))
             return ask(connection, *map(str, words))
 
 
@@ -149,6 +156,12 @@ class Redis(Dependency):
     variable, url = "REDIS_URL", "redis://{}/0"
     handle: ClassVar[type[Handle]] = _RedisHandle
     defaults: ClassVar[Mapping[str, str]] = {"appendfsync": "always"}
+    fixed: ClassVar[tuple[str, ...]] = ("port", "aclfile")
+
+    def url_with(self, overrides: Mapping[str, str]) -> str:
+        """Add the password of the setting `requirepass`."""
+        password = {**self.settings, **overrides}.get("requirepass")
+        return f"redis://:{quote(password, safe='')}@{{}}/0" if password else self.url
 
     def _adapter(self) -> Configurable:
         return redis_single.System()

@@ -11,9 +11,9 @@ effect, so a retry that is refused does not hide an earlier attempt that timed o
 import json as json_module
 from collections.abc import Collection, Mapping
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from http import HTTPStatus
-from http.client import HTTPConnection, HTTPException
+from http.client import HTTPConnection, HTTPException, HTTPResponse
 from typing import Any, Final
 from urllib.parse import urlencode
 
@@ -37,11 +37,16 @@ class OperationState:
 
 @dataclass(frozen=True, slots=True)
 class HttpResponse:
-    """A complete HTTP response. The names of its headers are in lower case."""
+    """A complete HTTP response. The names of its headers are in lower case.
+
+    The values of a repeated header are joined with commas.
+    """
 
     status: int
     headers: Mapping[str, str]
     body: bytes
+    cookies: Mapping[str, str] = field(default_factory=dict)
+    """The value of each cookie that the response sets."""
 
     @property
     def text(self) -> str:
@@ -132,8 +137,7 @@ class HttpHandle(Handle):
             try:
                 connection.request(method, path, body, sent)
                 raw = connection.getresponse()
-                received = {name.lower(): value for name, value in raw.getheaders()}
-                response = HttpResponse(raw.status, received, raw.read())
+                response = _read(raw)
             except (OSError, HTTPException) as error:
                 raise HttpError(f"{what}: no response from {self.node.name}: {error}") from error
         status = response.status
@@ -166,6 +170,15 @@ class HttpHandle(Handle):
     def delete(self, path: str, **options: Any) -> HttpResponse:  # noqa: ANN401 - as for `request`
         """Send a DELETE request. See `request`."""
         return self.request("DELETE", path, **options)
+
+
+def _read(raw: HTTPResponse) -> HttpResponse:
+    headers = {name.lower(): raw.getheader(name, "") for name in raw.headers}
+    pairs = (
+        each.partition(";")[0].partition("=") for each in raw.headers.get_all("set-cookie", [])
+    )
+    cookies = {name.strip(): value.strip() for name, _, value in pairs}
+    return HttpResponse(raw.status, headers, raw.read(), cookies)
 
 
 def _encoded(

@@ -1,12 +1,14 @@
 """Read the services of a `Procfile`, and the variables of a `.env` file."""
 
+import os
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from io import StringIO
 from pathlib import Path
 from typing import Final
 
 from gong.harness.errors import InputError
+from gong.harness.stack.references import FromFile, referenced
 
 _ENTRY: Final = re.compile(r"([A-Za-z][\w-]*):\s*(\S.*)", re.ASCII)
 _SERVER: Final = re.compile(
@@ -30,19 +32,30 @@ def read_procfile(path: Path) -> dict[str, str]:
 
 def read_env_file(path: Path) -> dict[str, str]:
     """Return the variables that the file sets. Raises InputError."""
-    from dotenv import dotenv_values, parser  # noqa: PLC0415 - few runs need it
+    from dotenv import parser, variables  # noqa: PLC0415 - few runs need it
 
-    text = _text_of(path)
-    for binding in parser.parse_stream(StringIO(text)):
+    values: dict[str, str] = {}
+    for binding in parser.parse_stream(StringIO(_text_of(path))):
         if binding.error:
             raise InputError(f"{path}, line {binding.original.line}: expected NAME=VALUE")
-    values = dotenv_values(stream=StringIO(text))
-    return {name: value for name, value in values.items() if value is not None}
+        if binding.key is not None and (value := binding.value) is not None:
+            # python-dotenv would expand `${NAME}` in single quotes, unlike Compose and the shell.
+            if not binding.original.string.partition("=")[2].lstrip().startswith("'"):
+                known = os.environ | values
+                value = "".join(part.resolve(known) for part in variables.parse_variables(value))
+            values[binding.key] = FromFile(value)
+    return values
 
 
-def outside_servers(variables: Mapping[str, str]) -> list[str]:
+def outside_servers(
+    variables: Mapping[str, str], fields: Mapping[str, Collection[str]]
+) -> list[str]:
     """Return the variables that hold the URL of a database or a broker that gong does not start."""
-    return [name for name, value in variables.items() if _SERVER.match(value) and "{" not in value]
+    return [
+        name
+        for name, value in variables.items()
+        if _SERVER.match(value) and not referenced([value], fields)
+    ]
 
 
 def _text_of(path: Path) -> str:

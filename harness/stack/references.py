@@ -19,11 +19,22 @@ ADDRESSES: Final = ("url", "address", "host", "port")
 _PLACEHOLDER: Final = re.compile(r"(?<!\$)\{(\w+)(?:\.(\w+))?\}")
 
 
+class FromFile(str):
+    """A value from the application's own `.env` file, which was not written for gong.
+
+    Only a valid reference to a role is replaced. `{name}` is more likely a part of a log format.
+    """
+
+    __slots__ = ()
+
+
 def referenced(texts: Iterable[str], fields: Mapping[str, Collection[str]]) -> list[str]:
     """Return the roles to which the texts refer. `fields` says what each offers. Raises InputError."""
     found = []
-    for match in (match for text in texts for match in _PLACEHOLDER.finditer(text)):
+    for text, match in ((t, m) for t in texts for m in _PLACEHOLDER.finditer(t)):
         role, field = match.groups()
+        if isinstance(text, FromFile) and field not in fields.get(role, ()):
+            continue
         if role not in fields:
             if field in ADDRESSES:
                 raise InputError(f"{match[0]} names no role; the roles are {', '.join(fields)}")
@@ -39,4 +50,9 @@ def referenced(texts: Iterable[str], fields: Mapping[str, Collection[str]]) -> l
 
 def filled(text: str, value_of: ValueOf) -> str:
     """Replace each placeholder for which `value_of(name, field)` returns a value."""
-    return _PLACEHOLDER.sub(lambda match: value_of(match[1], match[2]) or match[0], text)
+
+    def replacement(match: re.Match[str]) -> str:
+        is_kept = isinstance(text, FromFile) and match[2] is None
+        return match[0] if is_kept else value_of(match[1], match[2]) or match[0]
+
+    return _PLACEHOLDER.sub(replacement, text)

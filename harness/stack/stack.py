@@ -6,8 +6,8 @@ import shlex
 import shutil
 import subprocess
 import sys
+import time
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from functools import partial
 from math import inf
 from os import PathLike, pathsep
@@ -156,6 +156,9 @@ class Stack(WithRoles, Configurable):
             if "." in name and name.partition(".")[0] not in self._parts:
                 raise ValueError(f"{name} names no role; the roles are {', '.join(self._parts)}")
         super().use_settings(settings)
+        for role, part in self._parts.items():
+            if isinstance(part, Dependency):
+                part.adapter(self._settings_of(role))  # this refuses invalid ones
 
     def _settings_of(self, role: str) -> dict[str, str]:
         """Return the settings that name the role. Those of the role "" name none."""
@@ -186,10 +189,12 @@ class Stack(WithRoles, Configurable):
         if isinstance(part, System):
             part.set_up(alone(node))
         elif node.number == layout.roles[layout.stages[bool(layout.dependencies)][0]][0]:
+            # The limit comes just before that of the caller, which knows nothing of migrations.
+            deadline = time.monotonic() + max(self.start_timeout_s - 1, 0.8 * self.start_timeout_s)
             for command in self._migrations:
-                self._migrate(command, node)
+                self._migrate(command, node, deadline)
 
-    def _migrate(self, command: str, node: Node) -> None:
+    def _migrate(self, command: str, node: Node, deadline: float) -> None:
         """Run a migration under a keeper, which ends it if gong exits. It bypasses the proxies."""
         value_of = partial(self._value_of, node, is_direct=True)
         log = node.data.parents[1] / "logs" / f"{MIGRATE}.log"
@@ -201,8 +206,14 @@ class Stack(WithRoles, Configurable):
             env=inherited_environment() | _environment(variables, value_of),
             start_new_session=True,
         )
-        with process, suppress(subprocess.TimeoutExpired):  # the caller has reported it by then
-            process.wait(self.start_timeout_s + 1)
+        with process:
+            try:
+                process.wait(deadline - time.monotonic())
+            except subprocess.TimeoutExpired:
+                raise StartError(
+                    f"the migration `{command}` did not finish in time; raise the stack's "
+                    f"`start_timeout_s`, which is {self.start_timeout_s:g}: {excerpt(log, logged)}"
+                ) from None
         if process.returncode:
             raise StartError(
                 f"the migration `{command}` exited with status {process.returncode}: "
@@ -237,14 +248,18 @@ class Stack(WithRoles, Configurable):
             if name == "port":
                 return str(node.port())
             return {"host": node.host, "name": node.name, "data": str(node.data)}.get(name)
-        if (part := self._parts.get(name)) is None:
+        if (part := self._parts.get(name)) is None or name not in self.layout.listening:
             return None
         other = node.all[self.layout.partner(node.number, name) - 1]
         address = other.address() if is_direct else node.way_to(other)
         host, _, port = address.rpartition(":")
-        url, fields = (_HTTP, {}) if isinstance(part, Service) else (part.url, part.fields)
+        url, fields = self._url_of(name), {} if isinstance(part, Service) else part.fields
         values = {"url": url.format(address), "address": address, "host": host, "port": port}
         return {**values, **fields}.get(field)
+
+    def _url_of(self, role: str) -> str:
+        part = self._parts[role]
+        return _HTTP if isinstance(part, Service) else part.url_with(self._settings_of(role))
 
     def is_healthy(self, node: Node) -> bool:
         """Return whether the node serves. A service without a port only has to run."""
@@ -260,11 +275,9 @@ class Stack(WithRoles, Configurable):
         state, handles = OperationState(), dict[str, Handle]()
         for role, part in self._parts.items():
             if role in self.layout.listening:
-                kind, url = (
-                    (HttpHandle, _HTTP) if isinstance(part, Service) else (part.handle, part.url)
-                )
+                kind = HttpHandle if isinstance(part, Service) else part.handle
                 partner = node.all[self.layout.partner(node.number, role) - 1]
-                handles[role] = kind(partner, url, state)
+                handles[role] = kind(partner, self._url_of(role), state)
         return self._client._create(handles, state)  # noqa: SLF001 - hidden from workloads
 
     @property
@@ -325,4 +338,5 @@ def _environment(variables: Mapping[str, object], value_of: ValueOf) -> dict[str
         "PATH": _path_of_services(),
         "PYTHONUNBUFFERED": "1",  # a kill would lose the last lines of the log
     }
-    return defaults | {name: filled(str(value), value_of) for name, value in variables.items()}
+    texts = {name: v if isinstance(v, str) else str(v) for name, v in variables.items()}
+    return defaults | {name: filled(text, value_of) for name, text in texts.items()}

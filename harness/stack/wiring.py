@@ -49,7 +49,7 @@ def wire(
         mentioned = referenced([*from_file.values(), *env.values()], fields)
     mentioned += (role for roles in own.values() for role in roles)
     shared = {**from_file, **dict(_conventional(parts, mentioned, from_file, env)), **env}
-    for name in outside_servers(from_file):
+    for name in outside_servers(from_file, fields):
         if name not in env and shared[name] == from_file[name]:
             if not all(name in service.env for service in services.values()):
                 raise InputError(

@@ -219,6 +219,8 @@ class RunningSystem(ManualFaults):
         if problem := await tested.fit(workload, keys=keys, nodes=sorted(running) or [1]):
             advice = "; begin the load before the fault" * self._has_active_fault()
             raise NotJudged(f"cannot run the workload: {problem}{advice}")
+        if not self._has_active_fault() and (problem := await tested.read_initially()):
+            raise NotJudged(problem)
         self._observed.client = observed.client
         load = numbered_from(next(self._first_values), tested.workload.load)
         tested.workload = replace(tested.workload, load=load)

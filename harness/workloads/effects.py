@@ -6,23 +6,33 @@
     at most once      0 or 1           0           0 or 1
 
 Requests with the same ID are attempts of one request, as with an idempotency key. They count as
-acknowledged if one of them was, and as refused if all were.
+acknowledged if one of them was, and as refused if all were. Rows that existed before the load are
+no effects. Any other row must be explained by a request.
 """
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from itertools import takewhile
+from math import inf
 from typing import Any, Final
 
 from gong.checker.counterexamples import Line
 from gong.checker.values import show
 from gong.harness.errors import UserCodeError
 from gong.harness.plurals import count_of, times
+from gong.harness.workloads.effect_counts import Counts, id_text, outcome_of
 from gong.harness.workloads.load import require_one_argument
-from gong.history import History, Operation, Outcome
+from gong.history import Event, History, Ok, Operation, Outcome, Recorder
+from gong.history.analysis import NS_PER_S
 
 _ATTEMPTS_SHOWN: Final = 6
 _IDS_SHOWN: Final = 8
+_INITIAL: Final = "effects-before-load"
+"""The annotation that has the IDs which a method listed before the load."""
+_SILENT_REQUESTS: Final = 10
+_SILENT_S: Final = 15.0
+"""If this many last requests have no effect, over this long, a worker may never have recovered."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,6 +64,9 @@ class Effects:
     request: str
     effects: str
     id: Callable[[Operation], Any] | None
+    other_sources: bool = False
+    siblings: "tuple[Effects, ...]" = ()
+    """The invariants of the same workload whose requests add to the same list."""
 
     def __post_init__(self) -> None:
         if not all(isinstance(name, str) for name in (self.request, self.effects)):
@@ -70,47 +83,94 @@ class Effects:
 
     def __call__(self, history: History) -> Iterator[Violation | Summary]:
         """Yield one example of each anomaly. Raises UserCodeError if the test has a mistake."""
+        initial = self._initial(history)
+        counts = self._count(history, initial or Counter())
+        found = {
+            "duplicate effect": [name for name in counts.attempts if counts.new[name] > 1],
+            "effect of a refused request": [
+                *filter(counts.new.get, counts.with_outcome(Outcome.FAILED))
+            ],
+            "lost effect": counts.lost,
+        }
+        allowed = {"at least once": "duplicate effect", "at most once": "lost effect"}
+        violations = [
+            self._explain(anomaly, names, counts)
+            for anomaly, names in found.items()
+            if names and anomaly != allowed.get(self.guarantee)
+        ]
+        if not any(each.is_permanent for each in violations):
+            self._require_whole_list(history, counts)
+        # A duplicate may have an ID of its own, if that is not the request's value.
+        is_open = self.other_sources or (self.guarantee == "at least once" and self.id is not None)
+        if counts.unmatched.total() > counts.anonymous and not is_open:
+            surplus = self._surplus(counts)
+            if initial is not None:
+                violations.append(surplus)
+            elif not violations:
+                raise UserCodeError(
+                    f"{surplus.summary}, and gong could not read {self.effects} before the load to "
+                    "see whether they are old; make that read succeed, or pass other_sources=True"
+                )
+        if not violations:
+            self._require_late_effects(history, counts)
+        yield from violations
+        yield self._summary(counts)
+
+    def _count(self, history: History, initial: Counter[str]) -> Counts:
         sent = [each for each in history.operations if each.f == self.request]
         if not sent:
             raise UserCodeError(f"{self.__name__} counts {self.request!r}, which no client sent")
         read = self._last_read(history, sent[-1])
-        counts = Counter(map(_text, self._rows(read)))
+        listed = Counter(self.ids_in(read.output))
+        new = listed - initial
         attempts: dict[str, list[Operation]] = {}
-        for each in sent:
-            if (known := self._id_of(each)) is not None:
-                attempts.setdefault(_text(known), []).append(each)
-        self._require_matches(attempts, counts)
-        outcomes = {name: _outcome(each) for name, each in attempts.items()}
-        found = {
-            "duplicate effect": [name for name in attempts if counts[name] > 1],
-            "effect of a refused request": [
-                name for name in attempts if counts[name] and outcomes[name] is Outcome.FAILED
-            ],
-            "lost effect": [
-                name for name in attempts if not counts[name] and outcomes[name] is Outcome.OK
-            ],
-        }
-        allowed = {"at least once": "duplicate effect", "at most once": "lost effect"}
-        for anomaly, names in found.items():
-            if names and anomaly != allowed.get(self.guarantee):
-                yield self._explain(anomaly, names, attempts[names[0]], read, counts)
-        tally = Counter(outcomes.values())
-        applied = sum(bool(counts[n]) for n, each in outcomes.items() if each is Outcome.UNKNOWN)
-        others = sum(count for name, count in counts.items() if name not in attempts)
-        yield Summary(
-            f"Requests of {self.request}: {tally[Outcome.OK]:,} acknowledged, "
-            f"{tally[Outcome.FAILED]:,} refused, and {tally[Outcome.UNKNOWN]:,} with an unknown "
-            f"outcome, of which {applied:,} took effect. {self.effects} listed "
-            f"{count_of(counts.total(), 'effect')}"
-            f"{f', of which {others:,} matched no request' if others else ''}."
+        unmatched, anonymous = new.copy(), 0
+        invariants = {each.request: each for each in (*self.siblings, self)}
+        for operation in (each for each in history.operations if each.f in invariants):
+            if (name := invariants[operation.f].id_of(operation)) is None:
+                anonymous += outcome_of(operation) is Outcome.UNKNOWN
+                continue
+            del unmatched[name]
+            if operation.f == self.request:
+                attempts.setdefault(name, []).append(operation)
+        if attempts and unmatched == new and unmatched.total() > anonymous:
+            raise UserCodeError(
+                f"{self.effects} listed IDs such as {next(iter(new)):.60}, but none is that of "
+                f"any {self.request}, such as {next(iter(attempts)):.60}"
+            )
+        if not new and self.guarantee == "at most once":
+            raise UserCodeError(f"too quiet: {self.effects} listed no effect at all")
+        return Counts(
+            read=read,
+            attempts=attempts,
+            listed=listed,
+            new=new,
+            unmatched=unmatched,
+            anonymous=anonymous,
         )
 
-    def _id_of(self, operation: Operation) -> object:
+    def _initial(self, history: History) -> Counter[str] | None:
+        """Return the IDs that were listed before the first request, if gong could read them."""
+        first = next((o.call_time for o in history.operations if o.f == self.request), inf)
+        for event in (each for each in history.annotations if each.f == _INITIAL):
+            value: Any = event.value
+            if value["read"] == self.effects and (event.time or 0) < first:
+                return Counter(value["listed"])
+        return None
+
+    def id_of(self, operation: Operation) -> str | None:
+        """Return the ID of a request, or None if only its missing response would have had it."""
+        is_acknowledged = outcome_of(operation) is Outcome.OK
         if self.id is None:
             known = operation.key if operation.value is None else operation.value
         else:
-            known = self.id(operation)
-        if isinstance(known, dict) or (known is None and operation.outcome is Outcome.OK):
+            try:
+                known = self.id(operation)
+            except (TypeError, AttributeError):  # as in `operation.output["id"]`
+                if is_acknowledged:
+                    raise
+                return None
+        if isinstance(known, dict) or (known is None and is_acknowledged):
             problem = (
                 f'found {show(known)}; send gong.Request("{self.request}", value=context.serial), '
                 "or pass id=FUNCTION"
@@ -120,7 +180,7 @@ class Effects:
             raise UserCodeError(
                 f"{self.__name__} needs an ID for each {self.request}, but {problem}"
             )
-        return known
+        return None if known is None or known is False else id_text(known)
 
     def _last_read(self, history: History, last_sent: Operation) -> Operation:
         for each in reversed(history.operations):
@@ -131,34 +191,71 @@ class Effects:
             "but the history has none"
         )
 
-    def _rows(self, read: Operation) -> list[object]:
+    def ids_in(self, rows: object) -> list[str]:
         """Return the IDs that a read has returned. A row with one column stands for its value."""
-        rows = read.output
         if not isinstance(rows, list | tuple) or any(isinstance(row, dict) for row in rows):
             raise UserCodeError(
                 f"{self.effects} returned {show(rows):.100}, but {self.__name__} needs a list with "
                 f"the ID of a {self.request} for each effect"
             )
-        return [row[0] if isinstance(row, list | tuple) and len(row) == 1 else row for row in rows]
+        return [id_text(r[0] if isinstance(r, list | tuple) and len(r) == 1 else r) for r in rows]
 
-    def _require_matches(self, attempts: dict[str, list[Operation]], counts: Counter[str]) -> None:
-        if counts and attempts and counts.keys().isdisjoint(attempts):
+    def _require_whole_list(self, history: History, counts: Counts) -> None:
+        """An API may limit a list without saying so. A query that the test has written does not."""
+        is_query = counts.read.node in history.header.get("dependencies", ())
+        if counts.has_page_size and counts.looks_cut_off and not is_query:
             raise UserCodeError(
-                f"{self.effects} listed IDs such as {next(iter(counts)):.60}, but none is that of "
-                f"any {self.request}, such as {next(iter(attempts)):.60}"
+                f"{self.effects} listed exactly {counts.listed.total():,} effects, and those of "
+                f"{len(counts.lost):,} acknowledged requests are missing, so it probably returns "
+                "only one page; let it fetch all pages. If it does, those effects were lost"
             )
-        if not counts and self.guarantee == "at most once":
-            raise UserCodeError(f"too quiet: {self.effects} listed no effect at all")
 
-    def _explain(
-        self,
-        anomaly: str,
-        names: Sequence[str],
-        attempts: Sequence[Operation],
-        read: Operation,
-        counts: Counter[str],
-    ) -> Violation:
-        name, count = names[0], counts[names[0]]
+    def _require_late_effects(self, history: History, counts: Counts) -> None:
+        """A system that may lose some requests must still take up its work after the faults."""
+        newest = reversed(counts.with_outcome(Outcome.OK))
+        silent = takewhile(lambda name: not counts.listed[name], newest)
+        times = [counts.attempts[name][0].call_time for name in silent]
+        seconds = (times[0] - times[-1]) / NS_PER_S if times and history.has_times else 0
+        if len(times) >= _SILENT_REQUESTS and seconds >= _SILENT_S:
+            raise UserCodeError(
+                f"too quiet: none of the last {len(times):,} accepted requests of {self.request}"
+                f", sent over {seconds:.0f} s, took effect, so a worker may never have recovered"
+            )
+
+    def _summary(self, counts: Counts) -> Summary:
+        unknown, others = counts.with_outcome(Outcome.UNKNOWN), counts.unmatched.total()
+        old = counts.listed.total() - counts.new.total()
+        return Summary(
+            f"Requests of {self.request}: {len(counts.with_outcome(Outcome.OK)):,} acknowledged, "
+            f"{len(counts.with_outcome(Outcome.FAILED)):,} refused, and {len(unknown):,} with an "
+            f"unknown outcome, of which {sum(name in counts.new for name in unknown):,} took effect"
+            f". {self.effects} listed {count_of(counts.new.total(), 'effect')}"
+            + f", of which {others:,} matched no request" * bool(others)
+            + f", and {count_of(old, 'row')} from before the load" * bool(old)
+            + "."
+            + f" {count_of(counts.anonymous, 'further request')} had an unknown outcome and no ID, "
+            "so as many duplicates could go unnoticed." * bool(counts.anonymous)
+        )
+
+    def _surplus(self, counts: Counts) -> Violation:
+        others = counts.unmatched.total()
+        extra, unknown = others - counts.anonymous, count_of(counts.anonymous, "request")
+        listed = f"listed {count_of(others, 'new effect')} with the ID of no {self.request}"
+        return Violation(
+            anomaly="surplus effect",
+            summary=f"{self.effects} listed {count_of(extra, 'effect')} more than the requests of "
+            f"{self.request} can explain",
+            lines=[(counts.read, f"{self.effects} {listed}: {_some([*counts.unmatched])}")],
+            reason=f"{unknown} without a response may have caused one each. "
+            * bool(counts.anonymous)
+            + "If the server chooses the IDs, work that is repeated gets a new one. If anything "
+            f"else adds to this list, pass other_sources=True to {self.__name__}.",
+            count=extra,
+            is_permanent=True,
+        )
+
+    def _explain(self, anomaly: str, names: Sequence[str], counts: Counts) -> Violation:
+        name, count = names[0], counts.new[names[0]]
         subject = f"{self.request} {name}"
         if anomaly == "duplicate effect":
             summary = f"{subject} took effect {times(count)}"
@@ -170,9 +267,11 @@ class Effects:
             summary = f"{subject} was acknowledged, but had no effect"
             reason = (
                 "The application accepted the work, and then dropped it or left it waiting."
-                if counts
+                if counts.new
                 else f"No {self.request} took effect at all, so look at the workers' logs first."
             )
+            if counts.looks_cut_off or counts.has_page_size:
+                reason += f" Also check that {self.effects} does not return only one page."
         else:
             summary = f"{subject} was refused, but took effect"
             reason = (
@@ -180,10 +279,8 @@ class Effects:
                 "not promise that nothing happened, let the client treat it as unknown."
             )
         if len(names) > 1:
-            more = " and others" * (len(names) > _IDS_SHOWN)
-            reason += (
-                f" This happened to {len(names):,} requests: {', '.join(names[:_IDS_SHOWN])}{more}."
-            )
+            reason += f" This happened to {len(names):,} requests: {_some(names)}."
+        attempts, read = counts.attempts[name], counts.read
         shown = sorted(attempts, key=lambda each: each.outcome is not Outcome.OK)[:_ATTEMPTS_SHOWN]
         listed = f"listed {count_of(count, 'effect') if count else 'no effect'} of {subject}"
         return Violation(
@@ -199,19 +296,39 @@ class Effects:
         )
 
 
-def _text(known: object) -> str:
-    """Return a form in which 7 equals "7", because a database may return either."""
-    if isinstance(known, list | tuple):
-        return f"[{', '.join(map(_text, known))}]"
-    return str(known)
+def with_siblings(invariants: Sequence[Any]) -> tuple[Any, ...]:
+    """Return the invariants of a workload, such that those with the same list know each other."""
+    counting = [each for each in invariants if isinstance(each, Effects)]
+
+    def introduced(one: Effects) -> Effects:
+        others = (each for each in counting if each.request != one.request)
+        return replace(one, siblings=tuple(each for each in others if each.effects == one.effects))
+
+    return tuple(introduced(each) if isinstance(each, Effects) else each for each in invariants)
 
 
-def _outcome(attempts: Sequence[Operation]) -> Outcome:
-    outcomes = {each.outcome for each in attempts}
-    return next(each for each in (Outcome.OK, Outcome.UNKNOWN, Outcome.FAILED) if each in outcomes)
+def record_initial(
+    invariants: Sequence[object], reads: Sequence[Event], recorder: Recorder
+) -> str | None:
+    """Record what these reads have listed before the load. Describe a result that cannot be used."""
+    results = {each.f: each.value for each in reads if isinstance(each, Ok)}
+    counting = {each.effects: each for each in invariants if isinstance(each, Effects)}
+    for f in (f for f in counting if f in results):
+        try:
+            listed = counting[f].ids_in(results[f] or [])  # an empty list is often null
+        except UserCodeError as mistake:
+            return str(mistake)
+        recorder.annotate("nemesis", _INITIAL, {"read": f, "listed": listed})
+    return None
+
+
+def _some(names: Sequence[str]) -> str:
+    return ", ".join(names[:_IDS_SHOWN]) + " and others" * (len(names) > _IDS_SHOWN)
 
 
 def _ending(operation: Operation) -> str:
+    if operation.output is False:
+        return "returned False"
     if operation.outcome is Outcome.OK:
         return "was acknowledged"
     ending = "was refused" if operation.outcome is Outcome.FAILED else "had an unknown outcome"
@@ -223,6 +340,7 @@ def exactly_once(
     effects: str,
     *,
     id: Callable[[Operation], Any] | None = None,  # noqa: A002 - the natural name
+    other_sources: bool = False,
 ) -> Effects:
     """Return the invariant that each acknowledged request has exactly one effect.
 
@@ -234,8 +352,10 @@ def exactly_once(
             it to the workload's final reads.
         id: returns the ID of a request, or None if it is unknown. By default, the ID is the
             request's value, or else its key.
+        other_sources: whether anything but these requests adds to the list during the run.
+            Otherwise a new effect that no request explains is a violation.
     """
-    return Effects("exactly once", request, effects, id)
+    return Effects("exactly once", request, effects, id, other_sources)
 
 
 def at_least_once(
@@ -243,9 +363,10 @@ def at_least_once(
     effects: str,
     *,
     id: Callable[[Operation], Any] | None = None,  # noqa: A002 - as above
+    other_sources: bool = False,
 ) -> Effects:
     """Return an invariant like `exactly_once` that allows duplicates."""
-    return Effects("at least once", request, effects, id)
+    return Effects("at least once", request, effects, id, other_sources)
 
 
 def at_most_once(
@@ -253,6 +374,7 @@ def at_most_once(
     effects: str,
     *,
     id: Callable[[Operation], Any] | None = None,  # noqa: A002 - as above
+    other_sources: bool = False,
 ) -> Effects:
     """Return an invariant like `exactly_once` that allows an acknowledged request to be lost."""
-    return Effects("at most once", request, effects, id)
+    return Effects("at most once", request, effects, id, other_sources)

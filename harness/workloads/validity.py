@@ -13,7 +13,7 @@ def too_few_successes(
     operations: Sequence[Operation], wanted: Iterable[str], *, at_least: int = 1
 ) -> str | None:
     """Require each operation in `wanted` to have succeeded at least `at_least` times."""
-    succeeded = Counter(operation.f for operation in operations if _has_succeeded(operation))
+    succeeded = Counter(operation.f for operation in operations if has_succeeded(operation))
     for f in wanted:
         if succeeded[f] < at_least:
             count = f"only {succeeded[f]}" if succeeded[f] else "no"
@@ -26,7 +26,7 @@ def too_few_successes(
     return None
 
 
-def _has_succeeded(operation: Operation) -> bool:
+def has_succeeded(operation: Operation) -> bool:
     """Return whether the operation succeeded. A cas mismatch or a refused lock does not count."""
     is_refused = operation.output is False and operation.f != "contains"
     return operation.outcome is Outcome.OK and not is_refused

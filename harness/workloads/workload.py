@@ -9,7 +9,7 @@ from typing import Any, Final, TypeAlias
 
 from gong.checker import Model
 from gong.harness.user_code import compared_strings
-from gong.harness.workloads.effects import Effects
+from gong.harness.workloads.effects import Effects, with_siblings
 from gong.harness.workloads.load import (
     Around,
     Context,
@@ -93,7 +93,7 @@ class Workload:
         vars(self).update(
             load=load_of(load),
             model=_model(model),
-            invariants=invariants,
+            invariants=with_siblings(invariants),
             final=_final(final, tuple(required)),
             name=name,
             operations=tuple(operations),

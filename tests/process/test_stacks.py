@@ -20,7 +20,8 @@ class Shop(gong.StackClient):
         self.api.post(f"/orders/{number}")
 
     def charges(self):
-        return self.queue.command("LRANGE", "charges", 0, -1)
+        """Return bytes, as most libraries for Redis do."""
+        return [each.encode() for each in self.queue.command("LRANGE", "charges", 0, -1)]
 
 
 def order(context):
@@ -92,6 +93,34 @@ def test_a_job_that_is_redelivered_after_an_hour_is_late_and_not_lost(run):
     assert "only after gong had advanced all clocks by 1 h" in str(finished.result["warnings"])
 
 
+def test_an_api_that_never_reconnects_fails(run):
+    finished = run(shop(env={"STALE": "api"}, settle_s=2, start_timeout_s=5), ["kill:queue"])
+    assert finished.outcome == "failed"
+    assert ("no recovery", "order") in kinds_of(finished)
+
+
+def test_a_later_kill_does_not_hide_that_a_worker_never_reconnects(run):
+    env = {"STALE": "worker", "LEASE_S": 1}
+    stack = shop(worker=gong.Service([*SHOP, "worker"]), env=env, settle_s=3)
+    finished = run(stack, ["kill:queue", "kill:worker"], nemesis_interval_s=3)
+    assert [each["fault"] for each in finished.result["coverage"]] == ["kill:queue", "kill:worker"]
+    assert "Lost effect" in str(finished)
+    assert "repeated these outages after healing: restarted queue." in str(finished)
+
+
+def test_refused_requests_and_an_unused_dependency_are_no_pass(run):
+    env = {"LIMIT": 4, "REDIS_URL": "{queue.url}", "CACHE_URL": "{cache.url}"}
+    cache = gong.Redis(settings={"requirepass": "p@{ss}"})
+    finished = run(shop(cache=cache, env=env, settle_s=2), ["kill:cache"])
+    assert finished.outcome == "undecided"
+    assert kinds_of(finished) >= {("no success", "order"), ("unused role", "cache")}
+    assert ("unused role", "queue") not in kinds_of(finished)
+
+
+def kinds_of(finished):
+    return {(each["kind"], each["subject"]) for each in finished.result["findings"]}
+
+
 def test_a_backlog_that_outlasts_the_limit_is_undecided(run):
     finished = run(shop(env={"WORK_S": 3}, drain_limit_s=10), [])
     assert finished.outcome == "undecided"
@@ -109,6 +138,7 @@ def test_an_exit_fails_the_run_if_the_service_is_not_to_be_restarted(run):
     [
         ({"worker": gong.Service("no-such-worker")}, "worker did not start: "),
         ({"migrate": "echo no table; exit 3"}, "exited with status 3: no table"),
+        ({"migrate": "sleep 9", "start_timeout_s": 4}, "`sleep 9` did not finish in time; raise"),
     ],
 )
 def test_a_stack_that_cannot_start_is_undecided(run, changes, message):

@@ -3,6 +3,7 @@
     python shop.py api|worker
 
 BUG=double charges before it ends the job, and BUG=lost ends the job before it charges.
+STALE names a role that never reconnects. The API refuses the orders from LIMIT on.
 """
 
 # ruff: noqa: T201, TID251 - this is an application, which has a log and a wall clock
@@ -10,12 +11,14 @@ import os
 import socket
 import sys
 import time
+from functools import cache
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from urllib.parse import urlsplit
 
 BUG = os.environ.get("BUG", "")
 LEASE_S = float(os.environ.get("LEASE_S", "30"))
 WORK_S = float(os.environ.get("WORK_S", "0.1"))
+LIMIT = float(os.environ.get("LIMIT", "inf"))
 CLAIM = """
 local job = redis.call('ZRANGEBYSCORE', 'jobs', 0, ARGV[1], 'LIMIT', 0, 1)[1]
 if job then redis.call('ZADD', 'jobs', ARGV[2], job) end
@@ -40,8 +43,10 @@ def connect():
 
 class Api(BaseHTTPRequestHandler):
     def do_POST(self):
-        connect()("ZADD", "jobs", time.time(), self.path.rpartition("/")[2])
-        self.send_response(201)
+        order = int(self.path.rpartition("/")[2])
+        if order < LIMIT:
+            connect()("ZADD", "jobs", time.time(), order)
+        self.send_response(201 if order < LIMIT else 429)
         self.end_headers()
 
 
@@ -62,6 +67,9 @@ def work():
 
 
 if __name__ == "__main__":
+    if os.environ.get("STALE") == sys.argv[1]:
+        connect = cache(connect)
+        sys.excepthook = lambda *_: time.sleep(1e6)
     if sys.argv[1] == "api":
         HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Api).serve_forever()
     work()

@@ -6,6 +6,7 @@ or too often. It never changes the bytes that are relayed.
 """
 
 import re
+from collections import Counter
 from typing import Final, NamedTuple
 
 ENCRYPTED: Final = "encrypted data"
@@ -19,7 +20,16 @@ _POSITION_MAX: Final = 4
 _FIRST_WORDS_MAX: Final = 40
 _NEXT_WORDS_MAX: Final = 12
 """Further words in one position are probably data, such as the names of customers."""
-_PREFIXES_MAX: Final = 2000
+_RECURRENCES: Final = 8
+_RECURRING_MAX: Final = 48
+"""A further word that keeps recurring is probably a name, such as that of a route or a queue."""
+_BEFORE_VALUES: Final = re.compile(
+    r"(?i)(?:# )?(?:insert|update|delete from|select|replace|merge|with|call)\b"
+    r"(?!.*\bvalues\b)[^=/]*"
+)
+"""In this part of a SQL statement, all words are names of tables and columns."""
+_TABLES_MAX: Final = 300
+_PREFIXES_MAX: Final = 4000
 
 _HEADER: Final = re.compile(rb"\A.\0\0..", re.DOTALL)
 """A type and a length, in either order. A byte of the length may happen to be a letter."""
@@ -128,6 +138,7 @@ class Vocabulary:
 
     def __init__(self) -> None:
         self._following: dict[str, set[str]] = {}
+        self._refused: Counter[str] = Counter()
 
     def bounded(self, name: Name) -> Name:
         """Return the name, or the part of it that the link still has room for."""
@@ -141,9 +152,20 @@ class Vocabulary:
         for end in sorted({len(words), *(word.end() for word in _WORD.finditer(words))}):
             known, step = self._following.get(words[:start], set()), words[start:end]
             if step not in known:
-                is_full = len(known) >= (_NEXT_WORDS_MAX if start else _FIRST_WORDS_MAX)
-                if is_full or len(self._following) >= _PREFIXES_MAX:
+                if not self._has_room(words[:end], len(known), is_first=not start):
                     return words[:start] + CUT
                 self._following[words[:start]] = known | {step}
             start = end
         return words
+
+    def _has_room(self, words: str, alternatives: int, *, is_first: bool) -> bool:
+        """Return whether to keep the last of these words, which has not been kept before."""
+        if len(self._following) >= _PREFIXES_MAX or alternatives >= _TABLES_MAX:
+            return False
+        limit = _FIRST_WORDS_MAX if is_first else _NEXT_WORDS_MAX
+        if alternatives < limit or _BEFORE_VALUES.fullmatch(words):
+            return True
+        if len(self._refused) >= _PREFIXES_MAX:
+            self._refused.clear()
+        self._refused[words] += 1
+        return self._refused[words] >= _RECURRENCES and alternatives < _RECURRING_MAX

@@ -132,6 +132,7 @@ class CallCoverage(PointCoverage):
                 "callee": call.callee,
                 "request": str(call.name),
                 "seen": self.calls[call],
+                "may_write": not is_minor(call),
                 "tried": self._tries_at(call),
             }
             for call in ordered

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from gong.harness.cluster.assertions import DELAY_MAX_S, Assertion
+from gong.harness.cluster.client_assertions import is_sdk_unknown
 from gong.harness.cluster.log_excerpt import WIDTH_MAX
 from gong.harness.plurals import count_of
 from gong.harness.report.coverage import Fault, faults_of
@@ -28,6 +29,11 @@ def check_assertions(run: EndedRun) -> Iterator[Finding]:
                 f"gong cannot read: {each.details[:80]!r}. If the node has several processes, give "
                 "each its own file; see docs/running/assertions.md",
             )
+    if is_sdk_unknown():
+        yield Finding(
+            Level.WARNING,
+            "gong cannot read the assertions of clients with this version of the Antithesis SDK",
+        )
     faults = faults_of(run.history) if broken else []
     for message, reports in broken.items():
         excuses = {each: _excuse(each, run.options.known_failure, faults) for each in reports}

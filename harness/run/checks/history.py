@@ -175,4 +175,4 @@ def _check_invariants(
     except UserCodeError as mistake:
         return Undecided(str(mistake))
     has_time = isinstance(verdict, Invalid) and verdict.counterexample.operations
-    return with_faults(verdict, history) if has_time else verdict
+    return with_faults(verdict, history, is_of_state=True) if has_time else verdict

@@ -1,0 +1,95 @@
+"""Check that an application has recovered, and that a pass rests on work that it has done."""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, Final
+
+from gong.harness.plurals import count_of
+from gong.harness.report.coverage import faults_of
+from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.result import FindingKind
+from gong.harness.workloads.effects import Effects
+from gong.harness.workloads.validity import has_succeeded
+
+_REQUESTS_MIN: Final = 10
+_SUCCESSES_MIN: Final = 0.2
+"""The share of successes below which a run warns."""
+_LEVELS: Final = {"broken": Level.FAILURE, "unclear": Level.INCONCLUSIVE, "untested": Level.WARNING}
+_CALLS_SHOWN: Final = 5
+
+
+def check_recovery(run: EndedRun) -> Iterator[Finding]:
+    """After healing, each operation of the load must be served again."""
+    for each in run.observed.unserved:
+        place = f"{each.f} at {each.node}" if each.node else each.f
+        errors = f"{count_of(each.attempts, 'attempt')} in a row failed, the last with {each.error}"
+        if each.state == "broken":
+            text = (
+                f"no recovery: {place} still failed {each.waited_s:.0f} s after healing; {errors}"
+                "\n    If the application needs longer to recover, raise the stack's `settle_s`."
+            )
+        elif each.state == "unclear":
+            text = f"{place} may not have recovered: {errors}"
+        else:
+            why = errors if each.attempts else "the load had no further such request"
+            text = f"no {each.f} succeeded after healing, so its recovery was not tested: {why}"
+        level = _LEVELS[each.state]
+        outcomes = (*UNLESS_FAILED, level.outcome)
+        yield Finding(level, text, outcomes, kind=FindingKind.NO_RECOVERY, subject=each.f)
+
+
+def check_refusals(run: EndedRun) -> Iterator[Finding]:
+    """Faults test nothing if the application turns away the requests."""
+    faults, workload = faults_of(run.history), run.test.own_workload
+    start, since = (faults[0].start, " after the first fault had begun") if faults else (0, "")
+    invariants = workload.invariants if workload else ()
+    counted = {each.request for each in invariants if isinstance(each, Effects)}
+    later = [
+        o for o in run.history.operations if o.call_time >= start and o.f in run.observed.asked
+    ]
+    for f in run.observed.asked:
+        sent = [each for each in later if each.f == f]
+        errors = Counter(str(o.error or "the result False") for o in sent if not has_succeeded(o))
+        served = len(sent) - errors.total()
+        if len(sent) >= _REQUESTS_MIN and served < _SUCCESSES_MIN * len(sent):
+            is_empty = not served and (f in counted or not any(map(has_succeeded, later)))
+            yield Finding(
+                Level.INCONCLUSIVE if is_empty else Level.WARNING,
+                f"{'too quiet: ' * is_empty}{f'only {served:,}' if served else 'none'} of "
+                f"{len(sent):,} requests of {f} succeeded{since}; the most common error was "
+                f"{errors.most_common(1)[0][0]}",
+                UNLESS_FAILED,
+                kind=FindingKind.NO_SUCCESS if is_empty else FindingKind.TOO_QUIET,
+                subject=f,
+            )
+
+
+def check_roles(run: EndedRun) -> Iterator[Finding]:
+    """A role whose address no service uses is not a part of the test."""
+    for role in run.observed.unused if run.history.operations else ():
+        yield Finding(
+            Level.WARNING,
+            f"no service connected to {role}, so faults there test nothing; check that the "
+            f"application reads the variable or the argument that holds {{{role}.url}}",
+            kind=FindingKind.UNUSED_ROLE,
+            subject=role,
+        )
+
+
+def check_calls(run: EndedRun) -> Iterator[Finding]:
+    """Name the calls that may change something, but that no fault has hit."""
+    if text := untried_calls([run.observed.fault_stats.calls.as_json()]):
+        yield Finding(Level.WARNING, text, ["passed"], kind=FindingKind.UNTRIED_CALLS)
+
+
+def untried_calls(of_runs: Iterable[Mapping[str, Any] | None]) -> str | None:
+    """Return a warning about the calls that no fault has hit, given the field `calls` of results."""
+    was_hit: dict[str, bool] = {}
+    for call in (call for each in of_runs if each for call in each["calls"] if call["may_write"]):
+        name = f"{call['caller']} → {call['callee']}: {call['request']}"
+        was_hit[name] = was_hit.get(name) or bool(call["tried"])
+    if not (untried := [call for call, is_hit in was_hit.items() if not is_hit]):
+        return None
+    total, more = count_of(len(was_hit), "call"), len(untried) - _CALLS_SHOWN
+    heading = f"no fault hit {len(untried)} of the {total} that may change something:"
+    return "\n    ".join((heading, *untried[:_CALLS_SHOWN], *[f"and {more} more"] * (more > 0)))

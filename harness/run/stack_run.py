@@ -1,0 +1,97 @@
+"""What the run of a stack adds to that of any adapter: the application must show that it recovers."""
+
+from typing import Final
+
+import trio
+
+from gong.harness.cluster.clients import Client, closing_all
+from gong.harness.cluster.network.proxies import Proxies
+from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.cluster.roles import CLIENTS_ROLE, Layout
+from gong.harness.errors import StartError
+from gong.harness.report.coverage import faults_of
+from gong.harness.run.adapter_run import AdapterRun
+from gong.harness.run.masked_outages import masked_outages
+from gong.harness.run.quiet import patience_for
+from gong.harness.run.recovery import Recovery, answer_of
+from gong.harness.run.system_under_test import RunContext
+from gong.harness.workloads import Load, Request, Worker, play
+from gong.history import Response, load
+
+_PATIENCE_MAX_S: Final = 300.0
+"""Failing requests cost CPU time, so gong sends them for less time than it waits for lost work."""
+
+
+class StackRun(AdapterRun):
+    """The services of one run, and the clients of its load."""
+
+    def __init__(self, cluster: SystemCluster, context: RunContext, layout: Layout) -> None:
+        super().__init__(cluster, context)
+        self._layout = layout
+        self._recovery = Recovery()
+        self._entries = [role for caller, role in layout.calls if caller == CLIENTS_ROLE]
+        self._stuck: str | None = None
+
+    def _paced(self, load: Load) -> Load:
+        return super()._paced(self._recovery.following(load))
+
+    def _worker(self, client: Client) -> Worker:
+        worker, stats = super()._worker(client), self._context.observed.fault_stats
+        route = tuple(self._layout.partner(client.node.number, role) for role in self._entries)
+
+        async def perform(request: Request) -> Response:
+            response = await worker(request)
+            answer = answer_of(response, client.last_error)
+            self._recovery.note(response, answer, route=route, has_faults=bool(stats.faults))
+            return response
+
+        return perform
+
+    async def read_finally(self, *, has_faults: bool = False) -> str | None:
+        """Also report a node that has not come back from a repeated outage."""
+        problem = await super().read_finally(has_faults=has_faults)
+        return self._stuck or problem
+
+    async def _check_recovery(self) -> bool:
+        context, recovery, system = self._context, self._recovery, self._system
+        if not context.observed.fault_stats.faults or recovery.rest is None:
+            return False
+        self._stuck = await self._repeat_masked_outages()
+        if self._stuck:
+            return True
+        patience = patience_for(system, is_virtual=context.options.virtual_time)
+        wait_s = patience.settle_s or min(patience.broken_s, _PATIENCE_MAX_S)
+        probes = recovery.probes(trio.current_time(), system.start_timeout_s + wait_s)
+        async with closing_all(self._regulars):
+            workers = [self._counted(self._worker(client)) for client in self._regulars]
+            await play(probes, workers, random=context.random, log=self._log, played=self.played)
+        context.observed.unserved += recovery.unserved()
+        return True
+
+    async def _repeat_masked_outages(self) -> str | None:
+        """Return the problem if a node does not come back."""
+        context, layout = self._context, self._layout
+        faults = faults_of(load(context.directory.history))
+        outages = masked_outages(layout, faults, context.observed.fault_stats.traits)
+        if not (described := outages.describe(layout)):
+            return None
+        context.recorder.annotate("nemesis", "repeat-outages", {"outages": described})
+        context.observed.notes.append(
+            "A restart can hide that a service never reconnects, so gong repeated these outages "
+            f"after healing: {described}."
+        )
+        try:
+            await outages.repeat(self.cluster)
+        except StartError as error:
+            return str(error)
+        return await self.wait_serving()
+
+    def end(self) -> None:
+        """Also note the roles to which no service has connected, if the network shows that."""
+        super().end()
+        layout, network = self._layout, self.cluster.network
+        if isinstance(network, Proxies):
+            used = {layout.role_of(target) for source, target in network.connected if source}
+            used.update(self._entries)
+            called = dict.fromkeys(role for _, role in layout.calls)
+            self._context.observed.unused = [role for role in called if role not in used]

@@ -1,0 +1,82 @@
+"""After healing, errors that never end are a failure, but stale connections and refusals are not."""
+
+from itertools import chain, repeat
+from random import Random
+
+import pytest
+import trio
+
+import gong
+from gong.harness.run.checks.application import untried_calls
+from gong.harness.run.recovery import Recovery, answer_of
+from gong.harness.stack.handles import HttpResponse
+from gong.harness.workloads import play
+from gong.harness.workloads.load import load_of
+from gong.history import Info, Ok
+
+
+async def states(*routes, before_faults=(), load=lambda _: gong.Request("order")):
+    """Each route yields the statuses or the exceptions with which one client is answered."""
+    recovery = Recovery()
+
+    def respond(route, status, *, has_faults=True):
+        is_http = isinstance(status, int)
+        error = gong.HttpError("", HttpResponse(status, {}, b"")) if is_http else status
+        response = (Ok if status == 200 else Info)(process=0, f="order")
+        recovery.note(response, answer_of(response, error), route=route, has_faults=has_faults)
+        return response
+
+    async def worker(request):
+        await trio.sleep(0.01)
+        return respond(request.client, next(routes[request.client]))
+
+    for route in range(len(routes)):
+        for status in (200, *before_faults):
+            respond(route, status, has_faults=False)
+    recovery.rest = load_of(load)
+    await play(recovery.probes(trio.current_time(), 60), [worker] * len(routes), random=Random(0))
+    return [each.state for each in recovery.unserved()]
+
+
+@pytest.mark.parametrize(
+    ("answer", "found"),
+    [
+        (200, []),
+        (500, ["broken"]),
+        (ConnectionError(), ["broken"]),
+        (409, ["untested"]),
+        (429, ["untested"]),
+        (RuntimeError("sold out"), ["unclear"]),
+    ],
+)
+async def test_only_lasting_errors_show_that_it_has_not_recovered(autojump_clock, answer, found):
+    assert await states(repeat(answer)) == found
+
+
+async def test_each_connection_of_a_large_pool_may_fail_once(autojump_clock):
+    assert await states(chain([500] * 100, repeat(200))) == []
+
+
+async def test_a_working_node_does_not_hide_a_broken_one(autojump_clock):
+    assert await states(repeat(200), repeat(500)) == ["broken"]
+
+
+async def test_errors_that_began_before_the_faults_are_no_failure_to_recover(autojump_clock):
+    assert await states(repeat(500), before_faults=[500] * 5) == ["unclear"]
+
+
+async def test_a_load_that_ends_proves_nothing(autojump_clock):
+    assert await states(repeat(500), load=gong.Request("order")) == ["untested"]
+
+
+def test_a_search_names_the_calls_that_none_of_its_runs_has_hit():
+    def run(hit):
+        call = {"caller": "api", "callee": "db"}
+        return {
+            "calls": [
+                call | {"request": r, "tried": r == hit, "may_write": r < "d"} for r in "abcd"
+            ]
+        }
+
+    assert untried_calls([run("a"), None, run("b")]).endswith("something:\n    api → db: c")
+    assert untried_calls(map(run, "abc")) is None
