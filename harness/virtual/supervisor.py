@@ -14,6 +14,7 @@ from typing import Final
 import msgspec
 
 from gong.harness.shared_cache import shared
+from gong.harness.virtual.supervised import VARIABLE, is_supervised as is_supervised  # noqa: PLC0414
 
 MOUNT_POINT: Final = Path("/dev/shm/gong-run")  # noqa: S108 - the run has its own /dev/shm
 """Where the processes of a run see its directory, so that their paths are the same in every run."""
@@ -24,7 +25,6 @@ START: Final = 1000 * 10**9
 DATE_VARIABLE: Final = "GONG_DATE"
 """Holds the day on which a pytest test in virtual time has started."""
 
-_MARK: Final = "GONG_VIRTUAL_TIME"
 _OF_THE_SESSION: Final = re.compile(
     r"_|PWD|OLDPWD|SHLVL|LINES|COLUMNS|WINDOWID|STY|DISPLAY|LS_COLORS|COLORTERM|INVOCATION_ID"
     r"|JOURNAL_STREAM|MAKEFLAGS|MAKELEVEL|MFLAGS|GPG_TTY|PS1|PYTHONHASHSEED"
@@ -103,11 +103,6 @@ def next_date() -> date:
     return datetime.now(UTC).date() + timedelta(days=1)
 
 
-def is_supervised() -> bool:
-    """Return whether this process runs in virtual time."""
-    return _MARK in os.environ
-
-
 def program() -> Path | None:
     """Return the supervisor, or None if it was not built."""
     native = find_spec("gong.node._native")
@@ -146,7 +141,7 @@ def environment() -> dict[str, str]:
     kept.pop("PYTHONDONTWRITEBYTECODE", None)
     # OpenSSL and BoringSSL must not use rdrand or rdseed, which only some processors can hide.
     kept.setdefault("OPENSSL_ia32cap", "~0x4000000000000000:~0x40000")
-    return dict(sorted((kept | {_MARK: "1"}).items()))
+    return dict(sorted((kept | {VARIABLE: "1"}).items()))
 
 
 def python_command(program: str, *, name: str) -> list[str]:

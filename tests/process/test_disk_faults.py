@@ -181,15 +181,11 @@ async def test_a_directory_that_exists_is_not_touched(tmp_path):
 
 async def test_a_disk_whose_process_is_killed_is_reported_and_cleaned_up(tmp_path):
     async def lose_the_disk():
-        async with open_disks({1: tmp_path / "n1"}, tmp_path / "log") as disks:
+        async with open_disks({1: tmp_path / "n1"}, tmp_path / "log"):
             (tmp_path / "n1" / "file").write_text("data")
-            process = disks[1]._process
             # This includes fusermount3, which does not always unmount the disk if it survives.
-            for pid in sorted(
-                processes_naming(tmp_path / "n1"), key=lambda pid: pid == process.pid
-            ):
+            for pid in sorted(processes_naming(tmp_path / "n1"), reverse=True):
                 os.kill(pid, signal.SIGKILL)
-            await process.wait()
 
     with pytest.raises(DiskError, match="its process has ended"):
         await lose_the_disk()

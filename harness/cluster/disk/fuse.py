@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple
 
 from gong.harness.cluster.disk.contents import PAGE_BYTES
 from gong.harness.cluster.disk.inodes import Inode
-from gong.harness.virtual.supervisor import is_supervised
+from gong.harness.virtual.supervised import is_supervised
 
 ROOT: Final = 1
 NAME_BYTES_MAX: Final = 255

@@ -3,14 +3,15 @@
 import json
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
 from collections import ChainMap, Counter
 from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import ExitStack, asynccontextmanager, closing
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import trio
 
@@ -90,7 +91,11 @@ def _why_mount_fails(place: Path) -> str:
     with scratch:
         (directory := Path(scratch.name, "disk")).mkdir()
         tried = subprocess.run(  # noqa: S603
-            [*_PROGRAM, directory, "ext4"], input="", capture_output=True, text=True, check=False
+            [*_PROGRAM, "ext4", directory, "0", "1"],
+            input="",
+            capture_output=True,
+            text=True,
+            check=False,
         )
     return "" if tried.stdout else _reason(tried.stderr)
 
@@ -102,10 +107,17 @@ def _reason(log: str) -> str:
     return next((line for line in lines if line.startswith("fuse")), lines[-1])
 
 
+class _Pipes(NamedTuple):
+    """The input and output of one disk's process."""
+
+    stdin: "trio.lowlevel.FdStream"
+    stdout: "trio.lowlevel.FdStream"
+
+
 class Disk:
     """A mounted disk. Created by `open_disks`."""
 
-    def __init__(self, directory: Path, process: trio.Process, log: Path) -> None:
+    def __init__(self, directory: Path, process: _Pipes, log: Path) -> None:
         self._directory = directory
         self._process = process
         self._log = log
@@ -250,15 +262,15 @@ async def open_disks(
     Raises:
         DiskError: a disk could not be mounted, or its process ended within the block.
     """
-    async with AsyncExitStack() as stack:
-        disks = {
-            node: await stack.enter_async_context(_open_disk(directory, log, model))
-            for node, directory in directories.items()
-        }
+    async with _serving([*directories.values()], log, model) as pipes:
+        disks = {node: Disk(place, pipes[place], log) for node, place in directories.items()}
         for disk in disks.values():
             await disk._ask()  # noqa: SLF001 - the first response says that it is mounted
         try:
             yield disks
+            with trio.CancelScope(shield=True):
+                for disk in disks.values():
+                    await disk.unsupported()  # or a server would be blamed for a disk that has died
         finally:
             if notes is not None:
                 named = {directories[node].name: disk for node, disk in disks.items()}
@@ -274,32 +286,48 @@ async def open_disks(
 
 
 @asynccontextmanager
-async def _open_disk(directory: Path, log: Path, model: str) -> AsyncIterator[Disk]:
-    await trio.Path(directory).mkdir(parents=True)
-    with log.open("ab") as output:
+async def _serving(
+    directories: Sequence[Path], log: Path, model: str
+) -> AsyncIterator[dict[Path, _Pipes]]:
+    if not directories:
+        yield {}
+        return
+    pipes, arguments, passed = dict[Path, _Pipes](), list[str](), list[int]()
+    with ExitStack() as ours, ExitStack() as theirs:
+        for directory in directories:
+            directory.mkdir(parents=True)
+            (commands, stdin), (stdout, responses) = os.pipe(), os.pipe()
+            streams = (closing(trio.lowlevel.FdStream(each)) for each in (stdin, stdout))
+            pipes[directory] = _Pipes(*map(ours.enter_context, streams))
+            theirs.callback(os.close, commands)
+            theirs.callback(os.close, responses)
+            passed += commands, responses
+            arguments += str(directory), str(commands), str(responses)
         process = await trio.lowlevel.open_process(
-            [*_PROGRAM, directory, model],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=output,
+            [*_PROGRAM, model, *arguments],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            stderr=theirs.enter_context(log.open("ab")),
+            pass_fds=passed,
             start_new_session=True,  # Ctrl-C in the terminal is for gong to handle
         )
-    assert process.stdin is not None
-    assert process.stdout is not None
-    try:
-        disk = Disk(directory, process, log)
-        yield disk
-        if process.poll() is not None:  # otherwise the server would be blamed for failing
-            raise disk._failure()  # noqa: SLF001
-    finally:
-        with trio.CancelScope(shield=True):
-            await process.stdin.aclose()
-            with trio.move_on_after(_TIMEOUT_S):
-                await process.wait()
-            process.kill()
-            if await process.wait():
-                # `auto_unmount` can miss a killed process. This fails harmlessly if it did not.
-                await trio.run_process([*UNMOUNT, directory], capture_stderr=True, check=False)
-                if (backing := backing_directory(directory, process.pid)).exists():
-                    await trio.to_thread.run_sync(shutil.rmtree, backing)
-            await process.stdout.aclose()
+        theirs.close()
+        try:
+            yield pipes
+        finally:
+            for each in pipes.values():
+                each.stdin.close()
+            with trio.CancelScope(shield=True):
+                await _wait_unmounted(process, directories)
+
+
+async def _wait_unmounted(process: trio.Process, directories: Sequence[Path]) -> None:
+    with trio.move_on_after(_TIMEOUT_S):
+        await process.wait()
+    if process.poll() is None:
+        os.killpg(process.pid, signal.SIGKILL)
+    for directory in directories if await process.wait() else ():
+        # `auto_unmount` can miss a killed process. This fails harmlessly if it did not.
+        await trio.run_process([*UNMOUNT, directory], capture_stderr=True, check=False)
+        if (backing := backing_directory(directory, process.pid)).exists():
+            await trio.to_thread.run_sync(shutil.rmtree, backing)

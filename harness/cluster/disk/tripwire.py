@@ -8,6 +8,7 @@ import os
 import re
 from collections import Counter
 from collections.abc import Callable, Collection
+from functools import cache, lru_cache
 from pathlib import PurePosixPath
 from typing import Final
 
@@ -62,6 +63,7 @@ class Tripwire:
         self._previous = ""
         self._is_recovering = False
         self._names: dict[str, set[str]] = {}
+        self._general = lru_cache(self._generalize)
 
     def aim(self, points: Collection[str], *, is_inverted: bool, pattern: str = "") -> None:
         """Stop as `Disk.aim` describes. A server that is held elsewhere may go on."""
@@ -100,7 +102,7 @@ class Tripwire:
         """Return the signature of a request, or None if the server changes nothing with it."""
 
         def path(*names: str, node: int = request.node) -> str:
-            return self._generalize(inode_of(node).path(*names))
+            return self._general(inode_of(node).path(*names))
 
         match request.operation, request.arguments:
             # A store to a mapping has already happened, and survives the death of its process.
@@ -128,9 +130,15 @@ class Tripwire:
         return printable(general[1:])
 
 
+@cache
+def harness_session() -> int:
+    """Return gong's session. The process that gong has started must be the first to call this."""
+    return os.getsid(os.getppid())
+
+
 def _is_from_harness(thread: int) -> bool:
     """Return whether a thread is gong's or an adapter's. Each server has a session of its own."""
     try:
-        return bool(thread) and os.getsid(thread) == os.getsid(os.getppid())
+        return bool(thread) and os.getsid(thread) == harness_session()
     except ProcessLookupError:
         return False
