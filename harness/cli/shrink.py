@@ -11,6 +11,7 @@ import msgspec
 from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import jobs_option, out_option
 from gong.harness.cli.numbers import POSITIVE
+from gong.harness.faults.plan import Moment
 from gong.harness.plurals import count_of
 from gong.harness.report.text import visible
 from gong.harness.shrink.candidates import size_of
@@ -176,14 +177,17 @@ def _fault(fault: Mapping[str, Any]) -> str:
     names = {
         None: "",
         "leader": " on the leader",
+        "leader-or-any": " on the leader or any node",
         "follower": " on a follower",
         "others": " on the other nodes",
     }
     where = names.get(target, f" on node {target}")
-    if call := fault.get("call"):
-        action = visible(f"{call['action']} at {call['call']}")
-        return f"{fault['kind']} from {fault['start_s']:g} s: {action}"
-    if crashes := fault.get("crashes"):
-        points = "; then ".join(visible(f"{each['how']} {each['point']}") for each in crashes)
-        return f"{fault['kind']}{where} from {fault['start_s']:g} s: {points}"
+    if steps := fault.get("steps"):
+        described = "; then ".join(map(_step, steps))
+        return f"{fault['kind']}{where} from {fault['start_s']:g} s: {described}"
     return f"{fault['kind']}{where} at {fault['start_s']:g} s, for {fault['length_s']:g} s"
+
+
+def _step(step: Mapping[str, Any]) -> str:
+    action, at = step.get("options", {}).get("how", step["kind"]), step.get("at")
+    return visible(f"{action} at {msgspec.convert(at, Moment).place}" if at else action)

@@ -1,8 +1,13 @@
-"""Fault injection: a run generates a plan of faults from its seed, and then carries it out.
+"""Fault injection. The faults of a run are a list of steps: a moment, an action, a target, a length.
 
-`fault` is the interface of all faults, `traits` is what they declare, `control` is what they can do,
-and `kinds` lists the built-in ones. `planning` generates a `plan`, which `schedule` carries out, one
-`injection` for each entry.
+    plan            the steps as data
+    moments/        when a step happens: log lines, leaders, messages, calls and file operations
+    actions/        what it does, through `control`
+    strategies/     what proposes steps, guided by `coverage/`
+    execution/      what performs and records them
+
+`fault` is the interface of actions and strategies, and `traits` is what they declare. `kinds` lists
+the built-in ones, and `selection`, `aimed` and `when` interpret the names in `--faults`.
 """
 
 from gong.harness.cluster.network.interface import Ability as Ability
@@ -13,6 +18,7 @@ from gong.harness.faults.fault import (
     Need as Need,
     Placement as Placement,
     Role as Role,
+    Strategy as Strategy,
 )
 from gong.harness.faults.interface import (
     FaultStats as FaultStats,
@@ -21,3 +27,5 @@ from gong.harness.faults.interface import (
     Target as Target,
 )
 from gong.harness.faults.kinds import KINDS as KINDS
+from gong.harness.faults.moments.watch import Choice as Choice
+from gong.harness.faults.plan import Moment as Moment, Step as Step

@@ -4,13 +4,12 @@ An aimed fault is a copy of an ordinary one whose `among` and `links` confine it
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from copy import copy
 
 from gong.harness.cluster.network.interface import CLIENTS
 from gong.harness.cluster.roles import CLIENTS_ROLE, Layout, Link
 from gong.harness.errors import InputError
-from gong.harness.faults.fault import Kind, Need, Placement
-from gong.harness.faults.kinds import AT_EVERY_LINK, AT_EVERY_ROLE, KINDS
+from gong.harness.faults.fault import Kind, Need, Placement, is_built_in, variant
+from gong.harness.faults.kinds import AT_EVERY_LINK, AT_EVERY_ROLE
 from gong.harness.faults.when import When
 
 
@@ -45,18 +44,18 @@ def kinds_of_stack(
         if name not in registry and is_aimed(name):
             registry[name] = aimed(name, layout, registry)
     for when in (kind for kind in registry.values() if isinstance(kind, When)):
-        when.fault = (
-            registry[when.name.partition("@")[0]] if when.target else _for_stack(when.fault, layout)
-        )
+        if when.target:
+            when.bind(registry[when.name.partition("@")[0]])
+        else:
+            when.fault = _for_stack(when.fault, layout)
     return registry
 
 
 def confined_needs(kinds: Sequence[Kind]) -> dict[object, Collection[int]]:
     """Return the nodes for each need that only faults have which are aimed at roles."""
-    faults = [kind.fault if isinstance(kind, When) else kind for kind in kinds]
     confined: dict[object, Collection[int]] = {}
     for need in Need:
-        targets = [fault.among for fault in faults if need in fault.needs]
+        targets = [(k.fault if isinstance(k, When) else k).among for k in kinds if need in k.needs]
         if targets and all(targets):
             confined[need] = sorted({node for nodes in targets for node in nodes})
     return confined
@@ -70,8 +69,7 @@ def _aimed_in_all(layout: Layout) -> Iterator[str]:
 
 def _for_stack(kind: Kind, layout: Layout) -> Kind:
     """Return a kind that may hit any node or link, and that `all` has only if it suits a stack."""
-    is_built_in = kind.name in KINDS
-    in_all = kind.in_stacks if is_built_in else kind.in_all
+    in_all = kind.in_stacks if is_built_in(kind) and not isinstance(kind, When) else kind.in_all
     placement = [each for each in kind.placement if in_all or each is not Placement.EVERY_SWARM]
     links = tuple(layout.links) if kind.acts_on_links else ()
     return _changed(kind, in_all=in_all, placement=tuple(placement), links=links)
@@ -130,9 +128,4 @@ def _why_no_target(kind: Kind, target: str, layout: Layout) -> str:
 
 def _changed(kind: Kind, **traits: object) -> Kind:
     """Return a copy of the kind with other traits. Nothing in a stack fails over."""
-    traits = {"name": kind.name, "tests_failover": False, **traits}
-    if isinstance(kind, type):
-        return type(kind.__name__, (kind,), {"__module__": kind.__module__, **traits})
-    changed = copy(kind)
-    vars(changed).update(traits)
-    return changed
+    return variant(kind, tests_failover=False, **traits)

@@ -1,9 +1,11 @@
 """What a fault can do to a cluster. Each action is recorded, and is undone when the fault ends."""
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+import os
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from signal import SIGKILL
 from sys import maxsize
 from typing import Any, Final
 
@@ -20,9 +22,13 @@ from gong.harness.cluster.roles import layout_of
 from gong.harness.cluster.session import Session
 from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.moments.events import Events
+from gong.harness.faults.moments.leaders import has_leaders
+from gong.harness.faults.moments.watch import Choice, Event
+from gong.harness.faults.plan import Step
 from gong.harness.faults.record import FaultRecord
 from gong.harness.faults.traits import Traits
 from gong.harness.user_code import user_code
+from gong.harness.waiting import notify
 from gong.harness.workloads.steering import Burst, Steering
 
 ELECTION_TIMEOUT_S: Final = 10.0
@@ -59,6 +65,8 @@ class ClusterControl(FaultRecord):
 
     background: trio.Nursery
     """Runs tasks from `inject` until the fault is healed."""
+    perform: Callable[[Iterable[Step | Choice]], Awaitable[list[Event]]]
+    """Performs and records the steps of a `Strategy`, and returns the events that it has reached."""
 
     def __init__(
         self,
@@ -81,6 +89,8 @@ class ClusterControl(FaultRecord):
         self.events, self.store_event = Events(run), run.store_event
         self.store_call = run.store_call
         self._paused: list[int] = []
+        self._unconfirmed: list[int] = []
+        """The nodes whose start was interrupted before they were healthy."""
         self._may_exit: list[int] = []
         self._counted: tuple[Ability, int] | None = None
         self._sessions: list[Session] = []
@@ -120,9 +130,7 @@ class ClusterControl(FaultRecord):
     @property
     def has_leaders(self) -> bool:
         """Whether gong can tell which node leads, even if none does at the moment."""
-        if isinstance(self._cluster, SystemCluster):
-            return self._cluster.has_leaders
-        return any(map(self.leads, self._cluster.nodes))
+        return has_leaders(self._cluster)
 
     def leadership(self, *nodes: int) -> Leadership:
         """Return what the nodes lead now, with which a fault can wait for their successors."""
@@ -225,15 +233,32 @@ class ClusterControl(FaultRecord):
     ) -> None:
         """Send SIGKILL to those of the nodes that are running, or only to their main processes."""
         running = self.running(*nodes)
+        held = [] if only_main else await self._kill_held(running)
         for node in running:
             if self._cluster.is_up(node):  # it may have shared a process with another node
                 (self._cluster.kill_main if only_main else self._cluster.kill)(node)
             self._hit([node])
             self._state.restarted.discard(node)
             self._state.keeps_down = self._state.causes_failover = True
+        for node in held:
+            self._cluster.allow_exit(node, is_allowed=node in self._may_exit)
         await self._cluster.settle()
         for node in running:
             self._annotate_start("kill", [node], details)
+
+    async def _kill_held(self, nodes: Sequence[int]) -> list[int]:
+        """Kill the nodes that a disk may hold. They cannot exit until it drops their system calls."""
+        disks = self._run.disks
+        held = [node for node in self.colocated(*nodes) if node in disks and disks[node].is_aimed]
+        for node in held:
+            self._cluster.allow_exit(node, is_allowed=True)
+        for process in [process for node in held for process in self.processes(node)]:
+            with suppress(ProcessLookupError):
+                os.kill(process, SIGKILL)
+        with trio.CancelScope(shield=True):
+            for node in held:
+                await disks[node].note_crash()
+        return held
 
     async def terminate(self, *nodes: int) -> None:
         """Send SIGTERM to those of the nodes that are running, and wait until they have ended."""
@@ -253,10 +278,19 @@ class ClusterControl(FaultRecord):
         if down := [node for node in nodes if not self.running(node)]:
             began = trio.current_time()
             self._state.restarted.update(down)
-            await self._cluster.start(*down, grace_s=grace_s)
+            try:
+                await self._cluster.start(*down, grace_s=grace_s)
+            except trio.Cancelled:
+                self._unconfirmed += down
+                raise
             self.stats.restarts_s.append(trio.current_time() - began)
-        for node in down:
+        started = dict.fromkeys([*down, *filter(self._cluster.is_up, self._unconfirmed)])
+        self._unconfirmed = []
+        for node in started:
             self._annotate_end("restart", [node])
+        for node in self.colocated(*started):
+            if node in self._run.disks and self._run.disks[node].is_recovering:
+                await self._run.disks[node].note_recovered()
 
     async def remove_node(self, node: int) -> None:
         """Remove the node from the cluster; raises ChangeRefused. The fault must add it again."""
@@ -337,6 +371,13 @@ class ClusterControl(FaultRecord):
 
     async def restore(self) -> None:
         """Undo all actions, and end the fault. gong calls this after the fault's `heal`."""
+        await self.undo()
+        if self._state in self._run.active:
+            self._run.active.remove(self._state)
+            notify()
+
+    async def undo(self) -> None:
+        """Restore the links, and resume and restart the nodes. The fault may then go on."""
         await self.set_links(None)
         await self.resume()
         while self._may_exit:
@@ -348,8 +389,6 @@ class ClusterControl(FaultRecord):
             )
             await self.start(*(node for node in self._cluster.nodes if node not in held))
         self.end()
-        if self._state in self._run.active:
-            self._run.active.remove(self._state)
 
     async def close_clients(self) -> None:
         """Close the fault's clients. gong calls this even if the run is interrupted."""

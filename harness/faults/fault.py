@@ -1,15 +1,33 @@
 """The interface that built-in faults and users' own faults implement."""
 
 import re
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+from copy import copy
 from random import Random
 from typing import TypeAlias
 
 from gong.harness.errors import InputError
 from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.moments.watch import Choice
+from gong.harness.faults.plan import Step
 from gong.harness.faults.traits import Family, Lacks, Need, Needs, Placement, Role, Traits
 
-__all__ = ["Family", "Fault", "Kind", "Lacks", "Need", "Needs", "Placement", "Role"]
+__all__ = [
+    "Action",
+    "Actions",
+    "Family",
+    "Fault",
+    "Kind",
+    "Lacks",
+    "Need",
+    "Needs",
+    "Placement",
+    "Role",
+    "Strategy",
+    "instance_of",
+    "is_built_in",
+    "variant",
+]
 
 
 class Fault(Traits):
@@ -48,3 +66,57 @@ class Fault(Traits):
 
 Kind: TypeAlias = Fault | type[Fault]
 """A kind of fault. If it is a class, each injection gets a new instance."""
+Action: TypeAlias = Kind | Callable[..., Awaitable[None]]
+Actions: TypeAlias = Mapping[str, Action]
+
+
+class Strategy(Fault):
+    """A fault of several steps. It proposes them, and gong performs and records them.
+
+    A replay performs the recorded steps instead of the proposed ones, and shrinking removes some of
+    them. Each injection gets its own copy of the strategy.
+    """
+
+    marks_start = is_momentary = True
+
+    @property
+    def actions(self) -> Actions:
+        """What its steps can name in addition to the built-in faults.
+
+        An action is a fault, or a Trio function that takes the arguments of `inject` and the step's
+        `options`. It must work without the steps before it.
+        """
+        return {}
+
+    def propose(self, cluster: ClusterControl, random: Random) -> Iterable[Step | Choice]:
+        """Yield steps, without blocking and without changing the cluster.
+
+        After each, `cluster.event` is its event or None, and `cluster.targets` are its targets.
+        """
+        raise NotImplementedError
+
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Perform the steps. Override this to set something up that lasts for all of them."""
+        await cluster.perform(self.propose(cluster, random))
+
+
+def instance_of(kind: Kind) -> Fault:
+    """Return the fault for one injection."""
+    if isinstance(kind, type):
+        return kind()
+    return copy(kind) if isinstance(kind, Strategy) else kind
+
+
+def is_built_in(kind: Kind) -> bool:
+    """Return whether gong defines the fault."""
+    return kind.__module__.startswith("gong.")
+
+
+def variant(kind: Kind, **attributes: object) -> Kind:
+    """Return a copy of a kind with other attributes."""
+    attributes = {"name": kind.name, **attributes}
+    if isinstance(kind, type):  # each injection must still get a new instance
+        return type(kind.__name__, (kind,), {"__module__": kind.__module__, **attributes})
+    changed = copy(kind)
+    vars(changed).update(attributes)
+    return changed

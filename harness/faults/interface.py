@@ -18,7 +18,7 @@ from gong.harness.faults.coverage.calls import CallCoverage
 from gong.harness.faults.coverage.crashes import CrashCoverage
 from gong.harness.faults.coverage.events import EventCoverage
 from gong.harness.faults.coverage.points import PointCoverage
-from gong.harness.faults.plan import CallFault, Crash, FaultTimes, PlannedFault
+from gong.harness.faults.plan import CallFault, Crash, FaultTimes, Moment, PlannedFault, Step
 from gong.harness.faults.traits import Traits
 from gong.harness.workloads.steering import Steering
 from gong.history import Recorder
@@ -79,9 +79,9 @@ class FaultStats:
         self.effects[fault] = self.effects.get(fault, 0) + times
 
     def note_missed(
-        self, fault: str, crashes: Sequence[Crash | CallFault], advice: str = ""
+        self, fault: str, crashes: Sequence[Moment | Crash | CallFault], advice: str = ""
     ) -> None:
-        """Warn that a replay has not repeated these crashes, or this fault at a call."""
+        """Warn that a replay has not reached these points."""
         if crashes:
             warning = f"the replay did not reach {crashes[0].place}{advice}"
             self.caveats[warning] = warning
@@ -225,6 +225,8 @@ class Target:
     """The entry of the plan that the nemesis carries out."""
     hold: Callable[[ActiveFault], Awaitable[None]] | None = None
     """Waits until a planned fault is due to end."""
+    store_steps: Callable[[tuple[Step, ...]], None] = lambda _: None
+    """Adds the steps so far to the stored form of `planned`."""
     store_crashes: Callable[[tuple[Crash, ...]], None] = lambda _: None
     """Adds the crashes so far to the stored form of `planned`."""
     store_event: Callable[[str], None] = lambda _: None

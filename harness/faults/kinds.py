@@ -1,9 +1,14 @@
 """The registry of the built-in faults."""
 
+from inspect import signature
 from typing import Final
 
+from msgspec import ValidationError, convert
+
+from gong.harness.errors import InputError
 from gong.harness.faults.actions import clock, disk, links, maintenance, process
-from gong.harness.faults.fault import Fault
+from gong.harness.faults.fault import Action, Fault, Kind, Strategy
+from gong.harness.faults.plan import Step
 from gong.harness.faults.strategies import (
     at_call,
     at_event,
@@ -71,9 +76,28 @@ AT_EVERY_ROLE: Final = (process.KillOne, process.PauseOne)
 """The kinds that `all` aims at each role of a stack, in the order of their turns."""
 AT_EVERY_LINK: Final = (links.AnyPartition, links.Break, links.Slow)
 """The kinds that `all` aims at each link of a stack, in the order of their turns."""
-AT_POINTS: Final[dict[str, type[Fault]]] = {
-    process.KillOne.name: crash_points.KillPoints,
-    disk.PowerCut.name: crash_points.PowerCutPoints,
-    **{kind.name: kind for kind in (disk.DiskFull, disk.DiskWriteError, disk.DiskSyncError)},
+AT_POINTS: Final[dict[Kind, Kind]] = {
+    process.KillOne: crash_points.KillPoints,
+    disk.PowerCut: crash_points.PowerCutPoints,
 }
-"""For each kind that can be aimed at a crash point, the fault that then injects it."""
+"""At a crash point, these faults become strategies, which go on to crash the recovery."""
+
+
+def action_of(strategy: Fault, step: Step) -> Action:
+    """Return the action that a step of a strategy names. Raises InputError if the step is invalid."""
+    known: dict[str, Action] = {n: k for n, k in KINDS.items() if not issubclass(k, Strategy)}
+    known = {**known, **strategy.actions} if isinstance(strategy, Strategy) else known
+    if (action := known.get(step.kind)) is None:
+        raise InputError(f"the action {step.kind!r} is not one of {', '.join(known)}")
+    if isinstance(action, Fault | type):
+        if step.options:
+            raise InputError(f"the action {step.kind} has no options")
+        return action
+    try:
+        (parameters := signature(action, eval_str=True)).bind(None, None, **step.options or {})
+        for name, value in (step.options or {}).items():
+            if (each := parameters.parameters.get(name)) and each.annotation is not each.empty:
+                convert(value, each.annotation)
+    except (TypeError, ValidationError) as why:
+        raise InputError(f"the options of the action {step.kind} are invalid: {why}") from why
+    return action

@@ -1,14 +1,21 @@
-"""A plan: the faults of one run as plain data, which a run directory stores in `plan.json`."""
+"""The faults of one run as plain data, which a run directory stores in `plan.json`.
 
-from typing import Annotated, Final, Literal, TypeAlias, get_args
+A step is a moment, an action, a target and a length. A plan is a list of steps. If the action of one
+is a strategy, the run adds to it the steps that the strategy has proposed.
+"""
+
+from typing import Annotated, Any, Final, Literal, TypeAlias, get_args
 
 from msgspec import UNSET, Meta, Struct, UnsetType
+from msgspec.structs import replace
 
 Seconds: TypeAlias = Annotated[float, Meta(ge=0)]
-Aim: TypeAlias = Annotated[int, Meta(ge=1)] | Literal["leader", "follower", "others"] | None
+Aim: TypeAlias = (
+    Annotated[int, Meta(ge=1)] | Literal["leader", "leader-or-any", "follower", "others"] | None
+)
 """The target of a fault. It is the number of a node, "leader" for the node that leads at the time,
-"follower" for any other, "others" for all nodes that no active fault has hit, or None if the fault
-chooses from its seed."""
+"leader-or-any" if any node will do while none leads, "follower" for any other, "others" for all nodes
+that no active fault has hit, or None if the fault chooses from its seed."""
 WAIT_S: Final = 10.0
 """How long a fault waits for a moment of its own, unless its `wait_s` says otherwise."""
 REPLAY_WAIT_S: Final = 20.0
@@ -18,10 +25,74 @@ Action: TypeAlias = Literal[
     "lose-response", "kill-caller", "pause-caller", "hold-request", "late-request"
 ]
 ACTIONS: Final[tuple[Action, ...]] = get_args(Action)
+Source: TypeAlias = Literal[
+    "log", "leader", "sent", "received", "election", "role", "file", "request", "response"
+]
+
+
+class Moment(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
+    """The next event from a source. See `gong.harness.faults.moments`."""
+
+    source: Source
+    point: str = ""
+    """The name of the event, as `result.json` lists it. By default, any event will do."""
+    pattern: str = ""
+    """A regular expression that is searched in the text of the event."""
+    nodes: Literal["any", "same", "others"] = "any"
+    """Whose events count, relative to the targets of the previous step."""
+    skip: Annotated[int, Meta(ge=0)] = 0
+    """The number of events of the source that pass first, whatever their names."""
+    recovery: Literal["during", "after"] | None = None
+    """Whether the wait ends, or only begins, when the previous step has been undone."""
+    within_s: Seconds | None = None
+    """The limit on the wait, apart from the time limit of the run."""
+    idle_s: Seconds | None = None
+    """The wait also ends after this long without a file operation, or without an election."""
+    is_optional: bool = False
+    """Whether the step is performed at the end of the wait even if the event did not occur."""
+    outlasts_load: bool = False
+    """Whether in virtual time the wait goes on for `within_s`, even beyond the time limit."""
+
+    @property
+    def holds_node(self) -> bool:
+        """Whether the node waits at the event until the action is in place."""
+        return self.source in {"file", "request", "response"}
+
+    @property
+    def place(self) -> str:
+        """The event, for messages."""
+        text = self.point or self.pattern
+        if self.holds_node:
+            return f"the {'crash point' if self.source == 'file' else 'call'} {text}".strip()
+        return f'the event "{self.source}:{text}"' if text else f'the event "{self.source}"'
+
+
+class Step(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
+    """One action at one moment. Any step can be left out of a list."""
+
+    kind: str
+    """The action: a name that `gong run --faults` accepts, or one of the strategy's `actions`."""
+    start_s: Seconds = 0.0
+    """When the step is due. In a strategy, this counts from the action of the previous step."""
+    length_s: Seconds = 0.0
+    """The time after which the action is undone."""
+    target: Aim = None
+    """By default, the target is the node that had the event, or else that of the previous step."""
+    seed: int = 0
+    """The seed for the action's own choices, such as the sides of a partition."""
+    at: Moment | UnsetType = UNSET
+    """The event for which the step waits once it is due."""
+    options: dict[str, Any] | UnsetType = UNSET
+    """The keyword arguments of one of the strategy's `actions`."""
+    stays: bool | UnsetType = UNSET
+    """Whether the action has no length of its own, and is undone with a later step of the strategy."""
+
+    def __hash__(self) -> int:
+        return hash((self.kind, self.seed))
 
 
 class Crash(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """One crash at a crash point."""
+    """One crash at a crash point, as `cluster.store_crashes` and earlier versions store it."""
 
     point: str
     how: Literal["kill", "power cut"]
@@ -32,11 +103,6 @@ class Crash(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     changes_since_recovery: Annotated[int, Meta(ge=1)] | UnsetType = UNSET
     """If the crash closely follows a complete recovery, the least number of changes in between."""
 
-    def __str__(self) -> str:
-        return f"{self.how} {self.point}" + (
-            ", soon after a recovery" if self.changes_since_recovery else ""
-        )
-
     @property
     def place(self) -> str:
         """The point, for messages."""
@@ -44,7 +110,7 @@ class Crash(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
 
 
 class CallFault(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """One fault at a call from one service to another."""
+    """One fault at a call, as `cluster.store_call` and earlier versions store it."""
 
     action: Action
     call: str
@@ -60,32 +126,35 @@ class CallFault(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
         return f"the call {self.call}"
 
 
-class PlannedFault(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """One fault. It does not depend on the other faults, so any of them can be left out."""
+class PlannedFault(Step, frozen=True, kw_only=True, omit_defaults=False):
+    """A step of the plan itself. Its `start_s` counts from the first successful response."""
 
-    kind: str
-    """A name that `gong run --faults` accepts."""
     start_s: Seconds
-    """The time from the first successful response to the start of the fault."""
     length_s: Seconds
-    target: Aim = None
-    seed: int = 0
-    """The seed for the fault's own choices, such as the sides of a partition."""
     awaits_failover: bool = False
     """Whether the fault is lengthened if the system does not fail over in time. See `schedule`."""
     wait_s: Annotated[float, Meta(gt=0)] | UnsetType = UNSET
     """How long the fault may wait for its moment, if other kinds of fault need the time too."""
+    awaits_recovery: bool | UnsetType = UNSET
+    """Whether the fault starts as soon as the system serves again, whatever its `start_s`."""
+    ends_early: bool | UnsetType = UNSET
+    """Whether the fault ends once the other nodes have taken over and served for a while."""
+    steps: tuple[Step, ...] | UnsetType = UNSET
+    """The steps of a strategy. The run fills this in, and a replay performs the same ones."""
     crashes: tuple[Crash, ...] | UnsetType = UNSET
-    """The crashes that the fault caused. The run fills this in, and a replay aims at the same points."""
     event: str | UnsetType = UNSET
-    """The signature of the event that the fault chose, or "" if none came. A replay waits for it."""
     call: CallFault | UnsetType = UNSET
-    """What the fault did at a call. The run fills this in, and a replay aims at the same call."""
+    """These three are what a fault has stored for itself. See `strategies.old_plans`."""
 
     @property
-    def points(self) -> tuple[Crash | CallFault, ...]:
-        """What the fault did at crash points or at a call, which a replay must repeat."""
-        return (self.call,) if self.call else self.crashes or ()
+    def points(self) -> tuple[Moment | Crash | CallFault, ...]:
+        """The crash points and calls that the fault has chosen, which a replay must reach."""
+        chosen = [s.at for s in self.steps or () if s.at and s.at.holds_node and s.at.point]
+        return (self.call,) if self.call else self.crashes or tuple(chosen)
+
+    def fixed(self) -> "PlannedFault":
+        """Return the fault with times that a run does not adapt to the system."""
+        return replace(self, awaits_failover=False, awaits_recovery=UNSET, ends_early=UNSET)
 
     @property
     def end_s(self) -> float:

@@ -6,8 +6,9 @@ from typing import Final
 from msgspec import to_builtins
 
 from gong.harness.faults.interface import ActiveFault, Target
-from gong.harness.faults.moments.events import Event
+from gong.harness.faults.moments.watch import Event
 from gong.harness.faults.traits import Traits
+from gong.harness.waiting import notify
 
 _RECORDED: Final = ("family", "is_confined", "tests_failover", "excuses_crashes", "stops_gradually")
 """The traits that are needed to interpret a history. `gong.harness.report.declared` reads them."""
@@ -29,7 +30,7 @@ class FaultRecord:
         self.results: dict[str, object] = {}
         """What the fault turned out to do, for the annotation of its end."""
         self.event: Event | None = None
-        """The event at which `gong.When` has injected the fault."""
+        """The event at which the current step is performed, if any."""
         self._name, self._traits, self._state = name, traits, state
         self._run, self._cluster = run, run.cluster
         self._aim = {"leader": True} if aims_at_leader else {}
@@ -81,7 +82,9 @@ class FaultRecord:
             self.stats.count(self._name)
             self.stats.traits[self._name] = self._traits
             self._state.number = sum(self.stats.faults.values())
+        if self._state not in self._run.active:
             self._run.active.append(self._state)
+            notify()
 
     def _annotate_start(
         self,
@@ -96,7 +99,7 @@ class FaultRecord:
         if is_step:
             declares["family"] = ""  # a fault that kills may also have a partition as a step
         identity = {"nemesis": self._name, "starts": self._state.number, "declares": declares}
-        if self.event is not None:
+        if self.event is not None and not {"event", "crash_point"} & {*(details or ())}:
             identity["event"] = self.event.describe(self.name_of(self.event.node))
         self._annotate(f, nodes, {**self._aim, **(details or {}), **identity})
         self._state.began.set()

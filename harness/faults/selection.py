@@ -1,17 +1,18 @@
 """Choose the kinds of fault that a run injects, and say why each of the others is left out."""
 
-from collections.abc import Iterable, Mapping, Sequence
-from random import Random
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, get_args
 
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.errors import InputError
-from gong.harness.faults.fault import Fault, Kind, Need, Role
+from gong.harness.faults.fault import Fault, Kind, Need, Role, Strategy, instance_of, variant
 from gong.harness.faults.interface import FaultStats
-from gong.harness.faults.kinds import KINDS
-from gong.harness.faults.plan import Plan
+from gong.harness.faults.kinds import KINDS, action_of
+from gong.harness.faults.moments.sources import SOURCES
+from gong.harness.faults.plan import Plan, PlannedFault
 from gong.harness.faults.traits import Family, Lacks, Placement, why_not
-from gong.harness.faults.when import When
+from gong.harness.faults.when import When, checked_pattern, is_standing
+from gong.harness.streams import stream
 
 ALL: Final = "all"
 SWARM: Final = "swarm"
@@ -43,6 +44,11 @@ def _validated(kind: Kind) -> type[Fault]:
     cls = inner if isinstance(inner, type) else type(inner)
     if cls.inject is Fault.inject:
         raise InputError(f"the fault {cls.__name__} does not implement inject(cluster, random)")
+    if issubclass(cls, Strategy) and (cls.inject, cls.propose) == (
+        Strategy.inject,
+        Strategy.propose,
+    ):
+        raise InputError(f"the strategy {cls.__name__} does not implement propose(cluster, random)")
     if not str(kind.name)[:1].isalpha() or "," in str(kind.name):
         raise InputError(
             f"the fault {cls.__name__} is called {kind.name!r}; expected a name that starts "
@@ -132,7 +138,7 @@ def not_drawn(names: Sequence[str], available: Mapping[str, Kind], seed: int) ->
     """Return the kinds that a swarm leaves out, if `names` ask for one, each with the reason."""
     if SWARM not in names:
         return {}
-    random = Random(f"swarm {seed}")
+    random = stream(seed, "swarm")
     choices = [
         name
         for name, kind in available.items()
@@ -151,16 +157,48 @@ def never_injected(
     return {name: special.get(name, reason) for name in kinds if not stats.faults.get(name)}
 
 
-def check_plan(plan: Plan, registry: Mapping[str, Kind], lacks: Lacks, nodes: int) -> None:
-    """Raise InputError if a stored plan has a fault that cannot be injected."""
+def with_needs_of(plan: Plan, registry: Mapping[str, Kind], nodes: int) -> dict[str, Kind]:
+    """Return the kinds, with what the steps of an edited plan need in addition.
+
+    Raises InputError if a step is invalid.
+    """
+    kinds = dict(registry)
     for number, fault in enumerate(plan, start=1):
-        if fault.kind not in registry:
-            problem = f"expected one of {', '.join(registry)}"
-        elif isinstance(fault.target, int) and fault.target > nodes:
-            problem = f"its target is node {fault.target}, but there are {nodes} nodes"
-        elif fault.target == "leader" and Need.LEADER in lacks:
-            problem = lacks[Need.LEADER]
-        else:
-            problem = why_not(registry[fault.kind], lacks)
-        if problem:
+        try:
+            if (kind := kinds.get(fault.kind)) is None:
+                raise InputError(f"expected one of {', '.join(registry)}")  # noqa: TRY301
+            if more := [need for need in _needs_of(fault, kind, nodes) if need not in kind.needs]:
+                kinds[fault.kind] = variant(kind, needs=(*kind.needs, *dict.fromkeys(more)))
+        except InputError as why:
+            raise InputError(f"fault {number} of the plan, {fault.kind}: {why}") from why
+    return kinds
+
+
+def _needs_of(fault: PlannedFault, kind: Kind, nodes: int) -> Iterator[Need | Ability]:
+    if fault.options or fault.stays:
+        raise InputError("only the steps of a strategy can have `options` or `stays`")
+    if fault.at and fault.at.holds_node and is_standing(kind):
+        raise InputError("to wait for a crash point or a call, remove the event from its `kind`")
+    for step in (fault, *(fault.steps or ())):
+        if isinstance(step.target, int) and step.target > nodes:
+            raise InputError(f"its target is node {step.target}, but there are {nodes} nodes")
+        if step.at:
+            checked_pattern(step.at.pattern)
+            yield from SOURCES[step.at.source].needs
+    if fault.steps:
+        strategy = instance_of(kind.fault if isinstance(kind, When) else kind)
+        if not isinstance(strategy, Strategy):
+            raise InputError("only a strategy can have `steps`")
+        for step in fault.steps:
+            if isinstance(action := action_of(strategy, step), Fault | type):
+                yield from instance_of(action).needs
+
+
+def check_plan(plan: Plan, registry: Mapping[str, Kind], lacks: Lacks) -> None:
+    """Raise InputError if the run lacks something that a fault of a stored plan needs."""
+    for number, fault in enumerate(plan, start=1):
+        has_leader = any(step.target == "leader" for step in (fault, *(fault.steps or ())))
+        if problem := (has_leader and lacks.get(Need.LEADER)) or why_not(
+            registry[fault.kind], lacks
+        ):
             raise InputError(f"fault {number} of the plan, {fault.kind}: {problem}")

@@ -17,10 +17,11 @@ from gong.harness.faults.fault import Lacks, Need
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import ALL, SWARM
+from gong.harness.faults.strategies.old_plans import upgraded
 from gong.harness.faults.strategies.planning import Settings, make_plan
 from gong.harness.faults.strategies.stack_planning import LEASE_S, plan_for_stack
 from gong.harness.faults.traits import why_not as why_not_kind
-from gong.harness.faults.when import standing_plan, with_parsed
+from gong.harness.faults.when import standing_plan, with_moments, with_parsed
 from gong.harness.run.options import RunOptions
 from gong.harness.run.system_under_test import SystemFactory
 from gong.harness.virtual.supervisor import is_supervised
@@ -59,7 +60,10 @@ def select_faults(
     if plan is None:
         selection.requested(options.nemesis, registry)  # the system plans only known kinds
         plan = system.plan(options, registry)
-    planned = list(dict.fromkeys(each.kind for each in plan or () if each.kind in registry))
+    if plan is not None:
+        plan = upgraded(plan, registry)
+        registry = selection.with_needs_of(plan, registry, options.replicas)
+    planned = list(dict.fromkeys(each.kind for each in plan or ()))
     if plan is not None:
         has_all = bool(plan) and options.mixes_faults
         options = replace(options, nemesis=_names_for(planned, options.nemesis, has_all=has_all))
@@ -68,7 +72,7 @@ def select_faults(
     )
     asked = selection.requested(mix, registry)
     lacks = _lacks(options, system, network, _needs([*asked, *planned], registry))
-    selection.check_plan(plan or (), registry, lacks, options.replicas)
+    selection.check_plan(plan or (), registry, lacks)
     skipped = selection.unavailable(mix, registry, lacks, options.replicas)
     available = {name: registry[name] for name in asked if name not in skipped}
     skipped |= selection.not_drawn(mix, available, options.seed)
@@ -145,10 +149,15 @@ def plan_for(
         is_dense=SWARM in options.nemesis or bool(options.drawn_faults),
         named=tuple(name for name in options.nemesis if name in kinds),
         overlaps=options.mixes_faults if options.overlap is None else options.overlap,
+        is_paced=options.vary and options.nemesis_interval_s is None,
+        may_end_early=lease_s is None and not options.progress_within_s,
     )
     if lease_s is not None:
-        return (*standing, *plan_for_stack(kinds, settings, registry, lease_s))
-    return (*standing, *make_plan(kinds, settings, registry))
+        return (
+            *standing,
+            *with_moments(plan_for_stack(kinds, settings, registry, lease_s), registry),
+        )
+    return (*standing, *with_moments(make_plan(kinds, settings, registry), registry))
 
 
 def _names_for(planned: Sequence[str], names: Sequence[str], *, has_all: bool) -> tuple[str, ...]:

@@ -5,8 +5,6 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
-from msgspec.structs import replace
-
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST, OWN, SYSTEMS
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import Plan
@@ -65,7 +63,7 @@ def replayed_plan(run: Path, options: Mapping[str, Any], plan: Plan | None) -> P
     aimed = {fault.kind for fault in plan if fault.points}
     plan = tuple(fault for fault in plan if fault.points or fault.kind not in aimed)
     return tuple(
-        replace(fault, awaits_failover=False)
+        fault.fixed()
         for fault in plan
         if limit_s >= stored.time_limit_s or fault.start_s <= limit_s
     )

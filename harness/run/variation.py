@@ -14,9 +14,11 @@ from typing import Any, Final
 from gong.harness.cluster.network.opening import Kind as NetworkKind
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.faults.selection import SWARM, requested
+from gong.harness.faults.strategies.planning import log_uniform
 from gong.harness.run.fault_selection import available_kinds, registry_for
 from gong.harness.run.options import OPTIONS, RunOptions, validate
 from gong.harness.run.system_under_test import SystemFactory
+from gong.harness.streams import stream
 from gong.harness.workloads.write_once import count_for
 
 
@@ -79,7 +81,7 @@ def varied(given: Mapping[str, Any], system: SystemFactory) -> dict[str, Any]:
         return dict(given)
     validate({"seed": given.get("seed")})
     seed = OPTIONS["seed"].default() if given.get("seed") is None else given["seed"]
-    random, advice = Random(f"variation {seed}"), system.recommended
+    random, advice = stream(seed, "variation"), system.recommended
     given = system.varied({**given, "seed": seed}, random)
     if "drawn_faults" in given:  # the system has drawn everything itself
         return given
@@ -154,5 +156,4 @@ def _some(kinds: Sequence[Kind], most: int, random: Random) -> list[str]:
 
 def _between(bounds: tuple[float, float], random: Random) -> float:
     """Return a number with two significant digits that is uniform on a logarithmic scale."""
-    low, high = bounds
-    return float(f"{low * (high / low) ** random.random():.2g}")
+    return float(f"{log_uniform(bounds, random):.2g}")

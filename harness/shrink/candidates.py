@@ -24,7 +24,7 @@ class Candidate(Struct, frozen=True, kw_only=True):
     time_limit_s: float
 
     def is_within(self, other: "Candidate") -> bool:
-        """Return whether this has no fault, crash, client or second that `other` lacks."""
+        """Return whether this has no fault, step, client or second that `other` lacks."""
         return (
             self.clients <= other.clients
             and self.time_limit_s <= other.time_limit_s
@@ -32,7 +32,7 @@ class Candidate(Struct, frozen=True, kw_only=True):
         )
 
     def has_faults_of(self, other: "Candidate") -> bool:
-        """Return whether this has every fault and crash of `other`, at whatever times."""
+        """Return whether this has every fault and step of `other`, at whatever times."""
         return _identities(other.faults) <= _identities(self.faults)
 
 
@@ -66,13 +66,14 @@ def _proposals(run: Candidate, failed_at_s: float | None) -> Iterator[Candidate]
     if failed_at_s is not None:
         yield _cut(run, failed_at_s + MARGIN_S)
     yield _without_gaps(run)
-    yield replace(run, faults=tuple(map(_without_recovery_crashes, run.faults)))
+    yield replace(run, faults=tuple(map(_only_first_step, run.faults)))
     # Remove each half of the faults, then each quarter, and so on, as delta debugging does.
     size = ceil(len(run.faults) / 2)
     while size:
         for start in range(0, len(run.faults), size):
             yield replace(run, faults=run.faults[:start] + run.faults[start + size :])
         size = ceil(size / 2) if size > 1 else 0
+    yield from _without_one_step(run)
     yield _cut(run, run.time_limit_s / 2)
     yield replace(run, clients=ceil(run.clients / 2))
     yield _cut(run, run.time_limit_s * 3 / 4)
@@ -102,26 +103,37 @@ def _without_gaps(run: Candidate) -> Candidate:
 
 def _wait_s(fault: PlannedFault) -> float:
     """Return the time to allow for a crash point or an event, which the planned length omits."""
-    return WAIT_S if fault.points or fault.event else 0.0
+    waits = fault.points or fault.event or any(step.at for step in (fault, *(fault.steps or ())))
+    return WAIT_S if waits else 0.0
 
 
-def _without_recovery_crashes(fault: PlannedFault) -> PlannedFault:
-    return replace(fault, crashes=fault.crashes[:1]) if fault.crashes else fault
+def _only_first_step(fault: PlannedFault) -> PlannedFault:
+    return replace(fault, steps=fault.steps[:1]) if fault.steps else fault
+
+
+def _without_one_step(run: Candidate) -> Iterator[Candidate]:
+    for index, fault in enumerate(run.faults):
+        steps = fault.steps or ()
+        for number in reversed(range(len(steps) if steps[1:] else 0)):
+            fewer = replace(fault, steps=steps[:number] + steps[number + 1 :])
+            yield replace(run, faults=(*run.faults[:index], fewer, *run.faults[index + 1 :]))
 
 
 def _identities(faults: tuple[PlannedFault, ...]) -> Counter[object]:
     return Counter(
-        (fault.kind, fault.target, fault.seed, crash)
+        (fault.kind, fault.target, fault.seed, step)
         for fault in faults
-        for crash in fault.points or (None,)
+        for step in fault.steps or (None,)
     )
 
 
 def size_of(run: Mapping[str, Any]) -> str:
     """Describe the faults, clients and seconds of a candidate in its JSON form."""
     faults, clients = count_of(len(run["faults"]), "fault"), count_of(run["clients"], "client")
-    if later := sum(len(fault.get("crashes", ())[1:]) for fault in run["faults"]):
-        faults += f" and {later} more during recovery"
+    if (steps := sum(len(each.get("steps") or [each]) for each in run["faults"])) > len(
+        run["faults"]
+    ):
+        faults += f" in {steps} steps"
     if "operations" in run:
         faults += f", {count_of(run['operations'], 'operation')}"
     return f"{faults}, {clients}, {run['time_limit_s']:g} s"

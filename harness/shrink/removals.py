@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from math import ceil, inf
 from typing import Final
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.harness.faults.plan import Plan, PlannedFault
@@ -23,7 +24,7 @@ class Removal:
     """What a candidate lacks."""
 
     parts: frozenset[Hashable] = frozenset()
-    """The names of requests and faults."""
+    """The names of requests, of faults, and of the steps of strategies."""
     end_s: float = inf
     """The time at which the load ends."""
 
@@ -59,14 +60,17 @@ class Parts:
         return len({each.client for each in self.requests})
 
     @property
-    def size(self) -> tuple[int, int, float]:
+    def size(self) -> tuple[int, int, int, float]:
         """Of two failing runs, the one with the lesser size is preferred."""
-        return len(self.faults), len(self.requests), self.load_s
+        return len(self.faults), len(self._steps), len(self.requests), self.load_s
+
+    @property
+    def _steps(self) -> list[Hashable]:
+        return [name for fault in self.faults for name in _step_names(fault)]
 
     def remainder(self, removal: Removal) -> Removal:
         """Return the part of a removal that this run still has."""
-        names = {*(each.name for each in self.requests), *map(_name, self.faults)}
-        names |= {_recovery(each) for each in self.faults if len(each.crashes or ()) > 1}
+        names = {*(each.name for each in self.requests), *map(_name, self.faults), *self._steps}
         return Removal(removal.parts & names, removal.end_s if self._is_early(removal) else inf)
 
     def _is_early(self, removal: Removal) -> bool:
@@ -94,8 +98,11 @@ class Parts:
         cause = [_name(each) for each in self.faults if each.end_s >= self.cause_after_s][:1]
         yield Removal(frozenset(faults) - frozenset(cause or faults[-1:]))
         yield Removal(frozenset(faults))
-        yield Removal(frozenset(map(_recovery, self.faults)))
+        yield Removal(frozenset(name for each in self.faults for name in _step_names(each)[1:]))
         yield from _halves(faults)
+        yield from _halves(
+            [n for each in self.faults if len(each.steps or ()) > 1 for n in _step_names(each)]
+        )
         if self.failed_at_s is None or self.failed_at_s > self.load_s:
             last_s = max((each.end_s for each in self.requests), default=0)
             yield _ending(max([last_s, *(each.start_s for each in self.faults)]))
@@ -127,7 +134,7 @@ class Parts:
         kept = tuple(each for each in self.requests if each.name not in names)
         changes = replace(changes, kept=kept, removed=changes.removed + removed)
         times = [each.response_time or self.began for each in removed]
-        if hit := [each for each in self.faults if {_name(each), _recovery(each)} & names]:
+        if hit := [each for each in self.faults if {_name(each), *_step_names(each)} & names]:
             changes = replace(changes, faults=tuple(_remaining(self.faults, names)))
             times.append(self.began + round(hit[0].start_s * NS_PER_S))
         if seed is None:
@@ -140,16 +147,23 @@ def _name(fault: PlannedFault) -> Hashable:
     return fault.kind, fault.seed
 
 
-def _recovery(fault: PlannedFault) -> Hashable:
-    """Return the name of the crashes that a fault causes while a node recovers from its first."""
-    return fault.kind, fault.seed, "recovery"
+def _step_names(fault: PlannedFault) -> list[Hashable]:
+    return [(_name(fault), step.kind, step.seed) for step in fault.steps or ()]
 
 
 def _remaining(faults: Plan, names: Collection[Hashable]) -> Iterator[PlannedFault]:
+    """Up to the first removal, the faults start as they did. The later ones keep their times."""
+    is_changed = False
     for fault in faults:
-        if _name(fault) not in names:
-            is_cut = fault.crashes and _recovery(fault) in names
-            yield replace(fault, crashes=(fault.crashes or ())[:1]) if is_cut else fault
+        kept = replace(
+            fault.fixed(), awaits_recovery=UNSET if is_changed else fault.awaits_recovery
+        )
+        if fault.steps:
+            named = zip(fault.steps, _step_names(fault), strict=True)
+            kept = replace(kept, steps=tuple(step for step, name in named if name not in names))
+        is_changed |= _name(fault) in names or kept.steps != fault.steps
+        if _name(fault) not in names and kept.steps != ():
+            yield kept
 
 
 def _ending(after_s: float) -> Removal:

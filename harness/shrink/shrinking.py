@@ -12,7 +12,7 @@ import msgspec
 import trio
 
 from gong.harness.errors import InputError
-from gong.harness.faults.when import When
+from gong.harness.faults.when import is_standing
 from gong.harness.futures import processors
 from gong.harness.interrupts import until_signal
 from gong.harness.report.text import visible
@@ -54,7 +54,7 @@ def shrink(
         found = ExactShrinking(
             run=run,
             failure=failure,
-            standing={name for name, kind in prepared.kinds.items() if isinstance(kind, When)},
+            standing={name for name, kind in prepared.kinds.items() if is_standing(kind)},
             directory=directory,
             jobs=jobs or processors(),
             say=say,

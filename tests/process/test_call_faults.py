@@ -84,8 +84,10 @@ def test_a_correct_shop_passes_and_its_replay_has_the_calls_that_were_tried(tmp_
     calls = finished.result["calls"]["calls"]
     assert {each["caller"] for each in calls} == {"clients", "worker"}
     assert {each["caller"] for each in calls if each["tried"]} == {"worker"}
-    stored = [fault.call for fault in prepare_replay(finished.path, {}).plan]
-    assert {f"call: {each.action} at {each.call}" for each in stored} == {*finished.result["tried"]}
+    stored = [fault.steps[0] for fault in prepare_replay(finished.path, {}).plan]
+    assert {f"call: {each.kind} at {each.at.point}" for each in stored} == {
+        *finished.result["tried"]
+    }
     assert "UPSERT #" in (finished.path / "report.html").read_text()
 
 
@@ -100,3 +102,10 @@ def test_a_replay_warns_of_a_call_that_did_not_come(tmp_path):
     result = run("idempotent", tmp_path, planned("lose-response", CHARGE), time_limit_s=2).result
     assert result["outcome"] == "undecided"
     assert f"did not reach the call worker → store: {CHARGE}" in str(result["warnings"])
+
+
+def test_any_fault_can_wait_for_a_call(tmp_path):
+    options = {"nemesis": "kill:worker@call:CHARGE", "nemesis_interval_s": 2, "time_limit_s": 3}
+    result = run("careless", tmp_path, **options).result
+    assert result["outcome"] == "failed"
+    assert result["coverage"][0]["moment"].endswith(f"worker → store: {CHARGE}")

@@ -2,6 +2,7 @@
 
 import json
 import sys
+from pathlib import Path
 from xmlrpc.client import ServerProxy
 
 import msgspec
@@ -66,7 +67,7 @@ def test_a_correct_store_passes_and_its_replay_has_the_points_that_were_tried(tm
     tried = {each["point"] for each in finished.result["crash_points"]["points"] if each["tried"]}
     assert any(point.endswith("during recovery") for point in tried)
     plan = prepare_replay(finished.path, {}).plan
-    assert {crash.point for fault in plan for crash in fault.crashes} == tried
+    assert {step.at.point for fault in plan for step in fault.steps} == tried
     assert {*finished.result["tried"]} == {f"crash point: {point}" for point in tried}
 
 
@@ -83,17 +84,18 @@ def test_a_stored_point_is_hit_and_the_finding_names_it(tmp_path):
     assert result["outcome"] == "failed", json.dumps(result)
     assert f"kill {GAP}" in result["counterexample"]["explanation"]
     assert f"kill {GAP}" in result["notes"][0]
+    plan = prepare_replay(Path(result["run"]), {}).plan
     size = {"faults": msgspec.to_builtins(plan), "clients": 2, "time_limit_s": 8}
     search = dict.fromkeys(["reproduced", "attempts", "failures", "measured"], 1)
     shrunk = {"anomaly": "", "original": size, "smallest": size, "stopped_by": None, "replay": ""}
-    assert f"kill {GAP}" in summary(search | shrunk)
+    assert f"kill at the crash point {GAP}" in summary(search | shrunk)
 
 
 @pytest.mark.parametrize(("fault", "how"), [("kill", "kill"), ("power-cut", "power cut")])
 def test_a_crash_can_be_aimed_at_one_point(tmp_path, fault, how):
     finished = run_aimed("WithGap", tmp_path, f"{fault}@point:after `remove .*`$")
     plan = prepare_replay(finished.path, {}).plan
-    assert {(c.how, c.point) for each in plan for c in each.crashes or ()} == {(how, GAP)}
+    assert {(s.options["how"], s.at.point) for each in plan for s in each.steps} == {(how, GAP)}
 
 
 def test_a_disk_error_can_be_aimed_at_one_point(tmp_path):
@@ -109,6 +111,19 @@ def test_a_pattern_that_matches_no_point_makes_the_run_undecided(tmp_path, fault
     assert result["outcome"] == "undecided"
     assert "no crash point matched" in result["reason"]
     assert result["crash_points"]["seen"]
+
+
+class Evict(gong.Fault):
+    def inject(self, cluster, _random):
+        cluster.kill(*cluster.targets)
+
+
+def test_a_users_fault_acts_while_the_server_is_held_at_a_point(tmp_path):
+    faults = [gong.When(Evict(), point=GAP, length_s=0.1)]
+    test = gong.Test(WithGap, faults=faults, time_limit_s=3, rate=40, clients=2)
+    result = launch(prepare({"out": tmp_path, "nemesis_interval_s": 3}, test=test)).result
+    assert result["outcome"] == "failed"
+    assert result["coverage"][0]["moment"] == GAP
 
 
 async def test_an_adapters_own_writes_are_not_crash_points(tmp_path):

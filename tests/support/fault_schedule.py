@@ -10,6 +10,7 @@ from gong.harness.cluster.network.direct import Direct
 from gong.harness.faults import KINDS, FaultStats, Target
 from gong.harness.faults.execution.schedule import Schedule
 from gong.harness.faults.plan import PlannedFault
+from gong.harness.waiting import notify
 from gong.harness.workloads.gate import Gate
 from gong.history import Recorder
 
@@ -73,8 +74,16 @@ class Cluster:
         pass
 
 
+async def _announce_changes():
+    while True:
+        await trio.sleep(0.02)
+        notify()
+
+
 class Run:
     def __init__(self, cluster, *plan, writes=trio.current_time, required=(), kinds=KINDS, **more):
+        if writes is not trio.current_time or "successes" in more:  # they are functions of the time
+            trio.lowlevel.spawn_system_task(_announce_changes)
         self.stored = plan
         self._recorder = Recorder(None, lambda: int(trio.current_time() * 1e9), keep_events=True)
         self.stats, self.gate = FaultStats(), Gate()

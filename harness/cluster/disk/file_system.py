@@ -1,6 +1,7 @@
 """Serve the kernel's requests and gong's commands, one at a time."""
 
 import errno
+import os
 import struct
 import threading  # noqa: TID251 - blocking reads of the FUSE device are the fastest way to serve it
 from dataclasses import asdict
@@ -13,7 +14,7 @@ from gong.harness.cluster.disk.fuse import ROOT, Connection, Request
 from gong.harness.cluster.disk.inodes import CallError, Inode
 from gong.harness.cluster.disk.operations import Operations
 from gong.harness.cluster.disk.syncs import Syncs
-from gong.harness.cluster.disk.tripwire import Tripwire
+from gong.harness.cluster.disk.tripwire import BELL, Tripwire
 from gong.harness.cluster.disk.usage import Usage
 from gong.harness.cluster.disk.volume import Volume
 
@@ -86,6 +87,8 @@ class FileSystem:
         """Execute a request and respond. Every change that the server makes passes through here."""
         try:
             if may_hold and self._tripwire.holds(request, self._operations.inode):
+                if not self._held:
+                    os.write(1, BELL)
                 self._held.append(request)
                 threading.Timer(_HOLD_MAX_S, self._give_up, [request]).start()
                 return
@@ -193,7 +196,8 @@ class FileSystem:
         match command, arguments:
             case "crash-points", ():
                 return dict(self._tripwire.seen)
-            case "aim", (points, is_inverted, pattern):
+            case "aim", (points, is_inverted, pattern, skip):
+                self._tripwire.to_skip = skip
                 self._aim(points, is_inverted=is_inverted, pattern=pattern)
             case "reached", ():
                 return self._tripwire.reached

@@ -26,9 +26,11 @@ from gong.harness.cluster.disk.notes import (
     warn_of_usage,
 )
 from gong.harness.cluster.disk.process import backing_directory
+from gong.harness.cluster.disk.tripwire import BELL
 from gong.harness.cluster.disk.usage import Usage
 from gong.harness.cluster.disk.volume import Loss
 from gong.harness.shared_cache import shared
+from gong.harness.waiting import move_on_when, notify
 
 _PROGRAM: Final = (sys.executable, "-P", "-m", "gong.harness.cluster.disk.process")
 _DEVICE: Final = Path("/dev/fuse")
@@ -126,6 +128,12 @@ class Disk:
         """What each power cut has discarded."""
         self._faults: set[str] = set()
         """The kinds of fault that the disk has been given."""
+        self.aiming = trio.Lock()
+        """A disk has one aim, so a step holds this lock while it waits for a crash point."""
+        self.is_aimed = self.is_recovering = False
+        self._has_rung = False
+        self._commands = 0
+        """The number of commands that have no response yet."""
 
     async def sync(self) -> None:
         """Make everything durable."""
@@ -190,17 +198,27 @@ class Disk:
         return Counter(await self._ask("crash-points"))
 
     async def aim(
-        self, points: Sequence[str], *, is_inverted: bool = False, pattern: str = ""
+        self, points: Sequence[str], *, is_inverted: bool = False, pattern: str = "", skip: int = 0
     ) -> None:
         """Hold the server at these crash points, or at all others. Elsewhere, let it go on.
 
-        The regular expression `pattern` must match a point too.
+        The regular expression `pattern` must match a point too. The next `skip` points are passed.
         """
         self._faults.add("crash-points")
-        await self._ask("aim", points, is_inverted, pattern)
+        self.is_aimed = True
+        await self._ask("aim", points, is_inverted, pattern, skip)
+        self.is_aimed = is_inverted or bool(points)
+
+    async def wait_reached(self) -> None:
+        """Wait until the server has been stopped at a crash point since the last call of `reached`."""
+        while not self._has_rung:
+            async with self._in_use:
+                with move_on_when(lambda: self._commands or self._has_rung):
+                    await self._receive()
 
     async def reached(self) -> str | None:
         """Return the crash point at which the server is being held, if any."""
+        self._has_rung = False
         point: str | None = await self._ask("reached")
         return point
 
@@ -211,30 +229,40 @@ class Disk:
     async def note_crash(self) -> None:
         """Discard the held operations of a server that has been sent SIGKILL, and stop aiming."""
         await self._ask("crashed")
+        self.is_aimed, self.is_recovering = False, True
 
     async def note_recovered(self) -> None:
         """End the recovery that began with `note_crash`, which has its own crash points."""
         await self._ask("recovered")
+        self.is_recovering = False
 
     async def _ask(self, *command: object) -> Any:  # noqa: ANN401 - JSON
         """Send a command, if there is one, and return the next response."""
-        requests, responses = self._process.stdin, self._process.stdout
-        assert requests is not None
-        assert responses is not None
+        assert self._process.stdin is not None
         line = b""
-        async with self._in_use:
-            # The shield keeps a response from being left for the next command.
-            with trio.move_on_after(_TIMEOUT_S, shield=True):
-                try:
+        self._commands += 1
+        notify()
+        try:
+            async with self._in_use:
+                # The shield keeps a response from being left for the next command.
+                with trio.move_on_after(_TIMEOUT_S, shield=True):
                     if command:
-                        await requests.send_all(json.dumps(command).encode() + b"\n")
-                except trio.BrokenResourceError as error:
-                    raise self._failure() from error
-                while not line.endswith(b"\n") and (data := await responses.receive_some()):
-                    line += data
-        if not line.endswith(b"\n"):
+                        await self._process.stdin.send_all(json.dumps(command).encode() + b"\n")
+                    while not line.endswith(b"\n"):
+                        line += await self._receive()
+                    return json.loads(line)
+        except trio.BrokenResourceError as error:
+            raise self._failure() from error
+        finally:
+            self._commands -= 1
+        raise self._failure()
+
+    async def _receive(self) -> bytes:
+        assert self._process.stdout is not None
+        if not (data := await self._process.stdout.receive_some()):
             raise self._failure()
-        return json.loads(line)
+        self._has_rung |= BELL in data
+        return bytes(data).replace(BELL, b"")
 
     def _write_log(self, sentence: str) -> None:
         with self._log.open("a", encoding="utf-8") as log:

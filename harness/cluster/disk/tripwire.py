@@ -18,6 +18,8 @@ from gong.harness.cluster.disk.notes import printable
 from gong.harness.cluster.disk.operations import SET_SIZE
 
 IN_RECOVERY: Final = " during recovery"
+BELL: Final = b"\a"
+"""A disk prints this when it begins to hold its server. JSON never contains this byte."""
 POINTS_MAX: Final = 2000
 _NAMES_MAX: Final = 32
 """Further names in one directory are probably random or made from keys, so they count as one."""
@@ -60,6 +62,8 @@ class Tripwire:
         self._points: Collection[str] = ()
         self._is_inverted = False
         self._pattern = ""
+        self.to_skip = 0
+        """How many more points the server passes, whether or not they are wanted."""
         self._previous = ""
         self._is_recovering = False
         self._names: dict[str, set[str]] = {}
@@ -90,7 +94,9 @@ class Tripwire:
         point += IN_RECOVERY * self._is_recovering
         if previous and not self.reached and (point in self.seen or len(self.seen) < POINTS_MAX):
             self.seen[point] += 1
-            if self._wants(point):
+            if self.to_skip:
+                self.to_skip -= 1
+            elif self._wants(point):
                 self.reached = point
         return self.reached is not None
 

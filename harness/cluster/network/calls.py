@@ -17,6 +17,7 @@ from typing import Final, Literal, NamedTuple, Protocol, TypeAlias
 import trio
 
 from gong.harness.cluster.network.call_names import CUT, Name, Namer, Vocabulary
+from gong.harness.waiting import notify, until
 
 CALLS_MAX: Final = 300
 _PAUSE_S: Final = 0.02
@@ -73,13 +74,6 @@ class Stop:
     """Set this to deliver the held bytes."""
 
 
-@dataclass(slots=True, eq=False)
-class _Aim:
-    wants: Callable[[Request, Side], bool]
-    stop: Stop | None = None
-    is_reached: trio.Event = field(default_factory=trio.Event)
-
-
 class Calls:
     """The calls of all links."""
 
@@ -91,7 +85,8 @@ class Calls:
         """The number of responses from each role."""
         self._role_of = role_of
         self._vocabularies: dict[tuple[str, str], Vocabulary] = defaultdict(Vocabulary)
-        self._aims: list[_Aim] = []
+        self.holders: list[Callable[[Stop], bool]] = []
+        """Each is offered every request and response. If it returns true, it must release the stop."""
 
     def forget(self) -> None:
         """Forget the calls so far, such as those of a migration."""
@@ -100,18 +95,24 @@ class Calls:
 
     async def stop_at(self, wants: Callable[[Request, Side], bool]) -> Stop:
         """Hold the first request or response that is wanted. The fault must release or reset it."""
-        aim = _Aim(wants)
-        self._aims.append(aim)
+        stops: list[Stop] = []
+
+        def holds(stop: Stop) -> bool:
+            if is_wanted := not stops and wants(stop.request, stop.side):
+                stops.append(stop)
+                notify()
+            return is_wanted
+
+        self.holders.append(holds)
         try:
-            await aim.is_reached.wait()
+            await until(lambda: stops)
         except trio.Cancelled:
-            if aim.stop is not None:
-                aim.stop.released.set()
+            for stop in stops:
+                stop.released.set()
             raise
         finally:
-            self._aims.remove(aim)
-        assert aim.stop is not None
-        return aim.stop
+            self.holders.remove(holds)
+        return stops[0]
 
     def count(self, source: int, target: int, name: Name) -> Request:
         """Count a request."""
@@ -127,12 +128,10 @@ class Calls:
         self, request: Request, side: Side, connection: Connection, data: bytes
     ) -> None:
         """Return at once, unless a fault wants to hold the connection here."""
-        for aim in self._aims:
-            if aim.stop is None and aim.wants(request, side):
-                aim.stop = Stop(request, side, connection, data)
-                aim.is_reached.set()
-                await aim.stop.released.wait()
-                return
+        if self.holders:
+            stop = Stop(request, side, connection, data)
+            if any(holds(stop) for holds in self.holders):
+                await stop.released.wait()
 
 
 class Conversation:
@@ -163,3 +162,4 @@ class Conversation:
         if data and request is not None:
             await self._calls.let_pass(request, "response", self._connection, data)
             self._calls.responses[request.call.callee] += 1
+            notify()

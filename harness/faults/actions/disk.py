@@ -5,9 +5,6 @@ a failure. When the fault ends, the disk is repaired and the node is restarted. 
 ends long before that, so the restart reveals what a server that carried on has done to its files.
 """
 
-from collections import Counter
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from random import Random
 from typing import ClassVar, Final
 
@@ -18,13 +15,14 @@ from gong.harness.errors import StartError
 from gong.harness.faults.actions.process import KillAll, KillOne, NodeFault
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Need, Needs, Role
+from gong.harness.faults.moments.watch import FILE
 
 _SYNC_DELAYS_S: Final = (0.02, 0.05, 0.15, 0.5)
 _TRANSIENT_SHARE: Final = 0.6
 _SPARED_READS: Final = (0, 1, 2, 4, 8)
 """A recovery may get this far before its reads fail."""
-_LOOK_AGAIN_S: Final = 0.05
-NO_MATCH: Final = "no crash point matched in time; result.json lists them under crash_points"
+_QUEUE_MAX_S: Final = 0.05
+"""At a crash point, the operation fails only after a while, so that concurrent requests queue up."""
 
 
 class PowerCut(KillOne):
@@ -77,30 +75,20 @@ class _Failure(NodeFault):
     errors: ClassVar[tuple[DiskFault, ...]] = ()
     retry_may_fail = False
     """Whether a transient error may hit a second call, even if the first is not a short write."""
-    pattern = ""
-    """If this regular expression is set, the errors begin at a crash point that it matches."""
     _flipped_bits = 0
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Make the targets' disks return errors."""
         if not (nodes := cluster.running(*cluster.targets)):
             return
-        if not self.pattern:
-            await self._fail(cluster, random, nodes)
-            return
-        async with _holding(cluster, nodes, self.pattern) as held:
-            if held:
-                await self._fail(cluster, random, held)
-            else:
-                cluster.stats.not_injected[self.name] = NO_MATCH
-
-    async def _fail(self, cluster: ClusterControl, random: Random, nodes: list[int]) -> None:
+        if is_at_point := cluster.event is not None and cluster.event.source == FILE:
+            await trio.sleep(random.uniform(0, _QUEUE_MAX_S))
         cluster.allow_exit(*nodes)
         error = random.choice(self.errors)
         is_transient = random.random() < _TRANSIENT_SHARE
         is_read = error == "read-error"
         # A fault that looks for a write to cut short could let the aimed one pass.
-        may_be_short = error in ("full", "write-error") and not self.pattern
+        may_be_short = error in ("full", "write-error") and not is_at_point
         is_short = may_be_short and random.choice([False, True])
         # The kernel retries a failed read, and most libraries retry the rest of a short write.
         times_max = 2 if is_short or self.retry_may_fail else 1
@@ -180,31 +168,6 @@ class Corrupt(_Failure):
                 self._flipped_bits = 1
                 cluster.note("flipped-bit", node, file=place[0], offset=place[1])
             await _try_to_run(cluster, [node], "refused-damaged-data")
-
-
-@asynccontextmanager
-async def _holding(
-    cluster: ClusterControl, nodes: list[int], pattern: str
-) -> AsyncIterator[list[int]]:
-    """Wait for a matching crash point, and hold the server there until the block ends.
-
-    Yield the nodes, or none if the time limit comes first.
-    """
-    disks = cluster.disks(*nodes)
-    try:
-        for disk in disks:
-            await disk.aim((), is_inverted=True, pattern=pattern)
-        with trio.move_on_at(cluster.deadline) as waiting:
-            while not any([await disk.reached() for disk in disks]):  # noqa: ASYNC110
-                await trio.sleep(_LOOK_AGAIN_S)
-        if waiting.cancelled_caught and not cluster.stats.crash_points.seen:
-            counts = [await disk.crash_points() for disk in disks]
-            cluster.stats.crash_points.seen = sum(counts, Counter())
-        yield [] if waiting.cancelled_caught else nodes
-    finally:
-        with trio.CancelScope(shield=True):  # a server that is held cannot even be killed
-            for disk in disks:
-                await disk.aim(())
 
 
 async def _try_to_run(cluster: ClusterControl, nodes: list[int], refusal: str) -> None:

@@ -240,7 +240,7 @@ class Lag(Links):
         cluster.background.start_soon(self._grow, cluster)
 
     async def _grow(self, cluster: ClusterControl) -> None:
-        while True:
+        while trio.current_time() < self._began + LAG_MAX_S:
             await trio.sleep(_LAG_STEP_S)
             self._change_all(cluster.network)
 

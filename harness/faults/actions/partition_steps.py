@@ -2,9 +2,10 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
+from random import Random
 
 from gong.harness.cluster.network.interface import CLIENTS
-from gong.harness.cluster.network.partitions import Cut, cut_links
+from gong.harness.cluster.network.partitions import Cut, alone, cut_links
 from gong.harness.faults.control import ClusterControl
 
 
@@ -19,6 +20,12 @@ async def partition_step(
     await cluster.set_links(partial(cut_links, cuts))
     described = {**describe_cuts(cluster, shape, cuts), **(details or {})}
     cluster.begin(*nodes, details=described, step=f"partition-{shape}")
+
+
+async def isolate(cluster: ClusterControl, _random: Random) -> None:
+    """Isolate the target, and reconnect the nodes that an earlier step has cut off."""
+    for node in map(cluster.host_of, cluster.targets[:1]):
+        await partition_step(cluster, "one", [node], alone(node, cluster.nodes))
 
 
 def describe_cuts(cluster: ClusterControl, shape: str, cuts: Iterable[Cut]) -> dict[str, object]:

@@ -21,11 +21,10 @@ class CrashCoverage(PointCoverage):
     unrecovered: str = ""
     """A description of the last crash, until its nodes are healthy again."""
 
-    def spared(self, waited_s: float) -> list[str]:
-        """Return the points that are not worth a crash yet. The first of the others is taken."""
+    def delays_under_load_s(self) -> dict[str, float]:
+        """Return `delays_s` for the known points outside recoveries."""
         known = [p.removesuffix(IN_RECOVERY) for p in (*self.seen, *self.earlier)]
-        delays_s = self.delays_s({point: self.seen[point] for point in known}, uneventful(known))
-        return [point for point, delay_s in delays_s.items() if waited_s < delay_s]
+        return self.delays_s({point: self.seen[point] for point in known}, uneventful(known))
 
     @property
     def untried(self) -> int:

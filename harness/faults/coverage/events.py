@@ -22,9 +22,11 @@ class EventCoverage(PointCoverage):
     kind = "event"
     log_offsets: dict[int, int] = field(default_factory=dict)
     """How far each node's log has been counted."""
+    logged_at: dict[tuple[int, str], float] = field(default_factory=dict)
+    """When each node last logged each line, as far as gong was watching for changes of role."""
 
-    def chooser(self, random: Random) -> Callable[[str, float], bool]:
-        """Return a test of whether a signature is worth a fault after some share of the wait.
+    def chooser(self, random: Random) -> Callable[[str], float]:
+        """Return a function that says for which share of a wait a signature is spared.
 
         Some of the rare events that have been tried least qualify at once. The others follow.
         """
@@ -32,14 +34,14 @@ class EventCoverage(PointCoverage):
         least = min(tries)
         share = max(_WANTED_SHARE, _CHOICES_MIN / tries.count(least))
 
-        def is_wanted(signature: str, waited: float) -> bool:
+        def spared(signature: str) -> float:
             if self.tries(signature) > least:
-                return waited >= 0.9
+                return 0.9
             if self.seen[signature] >= _COMMON:
-                return waited >= 0.8
-            return waited >= 0.6 or Random(f"{salt} {signature}").random() < share
+                return 0.8
+            return 0.0 if Random(f"{salt} {signature}").random() < share else 0.6
 
-        return is_wanted
+        return spared
 
     def notes(self) -> list[str]:
         """Return the sentences that accompany a verdict."""

@@ -9,6 +9,7 @@ from typing import Final, TypeAlias
 
 import trio
 
+from gong.harness.waiting import notify, until
 from gong.history.analysis import UNAVAILABLE_S
 
 _SHARE_MAX: Final = 0.47
@@ -19,10 +20,16 @@ _MARGIN: Final = 1.25
 """A fault may cost this many times as much as expected."""
 _RECOVERY_MAX_S: Final = 15.0
 """After this long without a fault or a success, the load has ended or the system is stuck."""
-_LOOK_AGAIN_S: Final = 0.02
+_RESOLUTION_S: Final = 0.05
+"""Successes that follow each other more closely than this are noted together."""
 
 Kinds: TypeAlias = tuple[str, ...]
 """The kinds of some faults that overlap."""
+
+
+async def wait_change(count: Callable[[], int], before: int) -> None:
+    """Wait until a count of operations has changed."""
+    await until(lambda: count() != before)
 
 
 class Downtime:
@@ -37,16 +44,17 @@ class Downtime:
         self._kinds: Kinds | None = None
         """The faults from which the system has yet to recover."""
 
-    async def measure(self, done: trio.Event) -> None:
-        """Add up the outages until `done` is set."""
-        seen = self._successes()
-        while not done.is_set():
-            await trio.sleep(_LOOK_AGAIN_S)
-            if seen != (seen := self._successes()):
-                gap_s, self._served_at = trio.current_time() - self._served_at, trio.current_time()
-                if self._kinds is not None and gap_s > UNAVAILABLE_S:
-                    self._total_s += gap_s
-                    self._latest_s += gap_s
+    async def measure(self) -> None:
+        """Add up the outages until this is cancelled."""
+        while True:
+            seen = self._successes()
+            await trio.sleep(_RESOLUTION_S)
+            await wait_change(self._successes, seen)
+            gap_s, self._served_at = trio.current_time() - self._served_at, trio.current_time()
+            if self._kinds is not None and gap_s > UNAVAILABLE_S:
+                self._total_s += gap_s
+                self._latest_s += gap_s
+            notify()
 
     async def wait_recovered(self) -> None:
         """Wait for the first success after a fault has been healed."""
@@ -54,8 +62,7 @@ class Downtime:
             return
         healed = trio.current_time()
         with trio.move_on_at(min(self._end, healed + _RECOVERY_MAX_S)):
-            while self._served_at <= healed:  # noqa: ASYNC110 - the clients only count
-                await trio.sleep(_LOOK_AGAIN_S)
+            await until(lambda: self._served_at > healed)
         self._worst_s[kinds] = max(self._worst_s.get(kinds, 0.0), self._latest_s)
         self._kinds, self._latest_s = None, 0.0
 

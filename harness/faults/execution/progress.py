@@ -10,6 +10,7 @@ from typing import Final
 import trio
 
 from gong.harness.faults.interface import ActiveFault, Target
+from gong.harness.waiting import until
 
 BOUND_DEFAULT_S: Final = 10.0
 """The bound for a system that promises none. Exceeding it is only a warning."""
@@ -19,7 +20,6 @@ _LONG_S: Final = 2.5
 """Shorter faults are meant to end during the election, so only a promise prolongs them."""
 _BRIEF_S: Final = 0.5
 """Shorter faults are never prolonged, so that quick restarts are still tested."""
-_LOOK_AGAIN_S: Final = 0.05
 
 
 class ProgressWait:
@@ -52,6 +52,7 @@ class ProgressWait:
         ):
             return
         with trio.move_on_at(began + self._length_max_s) as waiting:
-            while self._writes() == before and target.active == [fault] and has_time():  # noqa: ASYNC110 - the clients only count
-                await trio.sleep(_LOOK_AGAIN_S)
+            await until(
+                lambda: self._writes() != before or target.active != [fault] or not has_time()
+            )
         self._has_stalled = waiting.cancelled_caught

@@ -11,6 +11,9 @@ A plan assumes a failover time of `planning.FAILOVER_S`. If a system is still fa
 fault is about to end, the lengths of that fault and of everything after it are doubled, repeatedly
 if necessary. Doubling is coarse on purpose: the usual variation of a failover does not change the
 schedule. The stored plan has the final lengths, and a replay does not adjust them.
+
+The faults of a search do not wait for their planned times either. See `PlannedFault.awaits_recovery`
+and `ends_early`. The rest of the plan moves with them, and is stored with the actual times.
 """
 
 import dataclasses
@@ -25,7 +28,7 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.harness.cluster.network.traffic import traffic_of
-from gong.harness.faults.execution.downtime import Downtime
+from gong.harness.faults.execution.downtime import Downtime, wait_change
 from gong.harness.faults.execution.injection import Injection
 from gong.harness.faults.execution.progress import ProgressWait
 from gong.harness.faults.execution.triggers import Triggers
@@ -33,7 +36,10 @@ from gong.harness.faults.fault import Kind, Need, Role
 from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import FaultTimes, Plan, PlannedFault
-from gong.harness.faults.when import When
+from gong.harness.faults.strategies.old_plans import upgraded
+from gong.harness.faults.when import When, is_standing
+from gong.harness.streams import stream
+from gong.harness.waiting import move_on_when, notify, until
 
 _FAILOVER_SHARE: Final = 0.75
 """The share of a fault within which the failover must be over. The new leader serves in the rest."""
@@ -44,7 +50,10 @@ _LENGTH_MIN_S: Final = 0.25
 _GAP_MIN_S: Final = 0.5
 _SETTLE_S: Final = 0.25
 """Writes that succeed this soon after the start of a fault may have been committed before it."""
-_LOOK_AGAIN_S: Final = 0.01
+_MARGIN_S: Final = 0.01
+_SERVED_WRITES: Final = 3
+"""So many writes show that a system has recovered, and give the next fault something to lose."""
+_RECOVERY_MAX_S: Final = 3.0
 
 
 class Schedule:
@@ -77,7 +86,8 @@ class Schedule:
                 are delayed so that the system serves for half of the time.
         """
         self._target = target
-        standing = [fault for fault in plan if isinstance(kinds[fault.kind], When)]
+        plan = upgraded(plan, kinds)
+        standing = [fault for fault in plan if is_standing(kinds[fault.kind])]
         self._standing = standing
         self._plan = sorted((f for f in plan if f not in standing), key=lambda f: f.start_s)
         self._required = required
@@ -90,7 +100,6 @@ class Schedule:
         self._injections: list[Injection] = []
         self._running: list[int] = []
         """The indexes of the faults that have been started and are not over."""
-        self._one_ended = trio.Event()
         self._triggers = Triggers(
             self._injections, lambda: (kinds[self._plan[each].kind] for each in self._running)
         )
@@ -100,7 +109,6 @@ class Schedule:
         """The index of the first fault that has been neither injected nor left out."""
         self._length_max_s = _LENGTH_MAX_S
         self._startup_s = 0.0
-        self._holds: list[trio.CancelScope] = []
         self._has_ended = False
 
     async def run(self, end: float, *, startup_s: float = 0.0) -> None:
@@ -117,35 +125,36 @@ class Schedule:
                 when = self._kinds[fault.kind]
                 assert isinstance(when, When)
                 faults.start_soon(self._triggers.run, when, fault, self._target)
-            done = trio.Event()
-            if self._successes is not None:
-                self._downtime = Downtime(self._successes, end)
-                faults.start_soon(self._downtime.measure, done)
-            for index in range(len(self._plan)):
-                if await self._wait_turn(index, began, end) and not self._has_ended:
-                    self._running.append(index)
-                    faults.start_soon(self._inject, index, began)
-                else:
-                    self._next = index + 1
-                    missed, advice = self._plan[index], " in time; raise --time-limit"
-                    self._target.fault_stats.note_missed(missed.kind, missed.points, advice)
-            done.set()
+            async with trio.open_nursery() as measuring:
+                if self._successes is not None:
+                    self._downtime = Downtime(self._successes, end)
+                    measuring.start_soon(self._downtime.measure)
+                for index in range(len(self._plan)):
+                    if await self._wait_turn(index, began, end) and not self._has_ended:
+                        self._running.append(index)
+                        faults.start_soon(self._inject, index, began)
+                    else:
+                        self._next = index + 1
+                        notify()
+                        missed, advice = self._plan[index], " in time; raise --time-limit"
+                        self._target.fault_stats.note_missed(missed.kind, missed.points, advice)
+                measuring.cancel_scope.cancel()
 
     async def end_early(self) -> None:
         """Start no more planned faults, and wait until those that are in place have been healed."""
         self._has_ended = True
-        while self._running:
-            for hold in self._holds:
-                hold.cancel()
-            await trio.sleep(_LOOK_AGAIN_S)
+        notify()
+        await until(lambda: not self._running)
 
     def redraw(self, random: Random) -> None:
         """Give each fault that has not started a new seed, and let it choose its moment again."""
         for index in range(self._next, len(self._plan)):
             if index not in self._running:
-                self._amend(
-                    index, seed=random.randrange(2**31), crashes=UNSET, event=UNSET, call=UNSET
+                chosen = dict.fromkeys(("steps", "crashes", "event", "call"), UNSET)
+                self._plan[index] = replace(
+                    self._plan[index], seed=random.randrange(2**31), **chosen
                 )
+        self._store(tuple(self._plan))
 
     async def heal(self) -> None:
         """Undo every fault that is still in place. Nodes restart last, on a healed network."""
@@ -166,13 +175,22 @@ class Schedule:
                 if all(map(self._is_background, self._running)):
                     return self._admit(index)
                 return self._affords_restart(fault)
-            self._one_ended = trio.Event()
-            with trio.move_on_after(_LOOK_AGAIN_S if overlaps else _GAP_MIN_S):
-                await self._one_ended.wait()
+            due = self._origin + fault.start_s if overlaps and self._next == index else inf
+            with trio.move_on_at(min(due, latest)):
+                await self._wait_start_or_end()
+
+    async def _wait_start_or_end(self) -> None:
+        before = self._next, len(self._running)
+        await until(lambda: (self._next, len(self._running)) != before)
 
     async def _wait_gap(self, index: int, began: float, latest: float) -> bool:
         """Wait out the quiet time before a fault, and return False if the fault must be left out."""
         fault, now, downtime = self._plan[index], trio.current_time(), self._downtime
+        if fault.awaits_recovery:
+            with trio.move_on_at(min(latest, now + self._share_s(index, now) / 4)):
+                await self._wait_served()
+            self._move(index, trio.current_time() - began - fault.start_s)
+            return trio.current_time() < latest
         # A schedule that is behind catches up by shortening the gaps, but not to nothing.
         gap_s = fault.start_s - max((each.end_s for each in self._plan[:index]), default=0)
         due = max(began + fault.start_s, now + min(gap_s, _GAP_MIN_S))
@@ -184,6 +202,26 @@ class Schedule:
             return False
         await trio.sleep_until(due)
         return self._admit(index)
+
+    async def _wait_served(self) -> None:
+        """Wait for a few successful writes. If the load is too slow for that, ask for one."""
+        before, target = self._writes(), self._target
+        with trio.move_on_after(_SETTLE_S):
+            await until(lambda: self._writes() >= before + _SERVED_WRITES)
+        if self._writes() == before:
+            clients = range(target.clients)
+            burst = target.barrier.steering.send(clients, 1, is_read=False, retries=_SERVED_WRITES)
+            with trio.move_on_after(_RECOVERY_MAX_S):
+                await wait_change(self._writes, before)
+            burst.unsent = burst.retries = 0
+
+    def _move(self, index: int, by_s: float) -> None:
+        """Move a fault and all later ones, but never into an earlier fault."""
+        free_s = max((each.end_s for each in self._plan[:index]), default=0)
+        if rest := self._plan[index:]:
+            by_s = max(by_s, free_s - rest[0].start_s)
+            self._plan[index:] = [replace(f, start_s=round(f.start_s + by_s, 3)) for f in rest]
+        self._store(tuple(self._plan))
 
     def _admit(self, index: int) -> bool:
         """Return whether the run can afford the outage of a fault and of those that overlap it."""
@@ -221,7 +259,8 @@ class Schedule:
     async def _inject(self, index: int, began: float) -> None:
         fault = self._plan[index] = self._without_leader(self._plan[index])
         await self._triggers.wait_turn(self._kinds[fault.kind])
-        target = dataclasses.replace(self._target, random=Random(fault.seed), planned=fault)
+        target = dataclasses.replace(self._target, random=stream(fault.seed), planned=fault)
+        target.store_steps = lambda steps: self._amend(index, steps=steps)
         target.store_crashes = lambda crashes: self._amend(index, crashes=crashes)
         target.store_call = lambda call: self._amend(index, call=call)
         target.store_event = lambda event: self._amend(index, event=event)
@@ -240,7 +279,7 @@ class Schedule:
                 )
         self._next = max(self._next, index + 1)  # the fault may have found no target
         self._running.remove(index)
-        self._one_ended.set()
+        notify()
 
     def _without_leader(self, fault: PlannedFault) -> PlannedFault:
         """Aim a similar fault at any node if Maelstrom nodes turn out to have no leader."""
@@ -262,17 +301,32 @@ class Schedule:
         """Wait until a fault that has just been injected is due to end."""
         began = trio.current_time()
         self._origin, self._next = began - self._plan[index].start_s, index + 1
-        is_on_time = self._share_s(index, began) == inf
-        with trio.move_on_at(self._target.end) as hold:
-            self._holds.append(hold)
-            if self._plan[index].awaits_failover and active.causes_failover and is_on_time:
-                await self._await_failover(index, active, began)
-            length_s = min(self._plan[index].length_s, self._share_s(index, began) / 2)
-            await trio.sleep_until(began + length_s)
-            while self._overlaps_next(index):  # noqa: ASYNC110 - it is only a moment late
-                await trio.sleep(_LOOK_AGAIN_S)
+        notify()
+        with trio.move_on_at(self._target.end), move_on_when(lambda: self._has_ended):
+            async with trio.open_nursery() as holding:
+                if self._plan[index].ends_early and active.causes_failover:
+                    holding.start_soon(self._end_when_served, index, active, holding.cancel_scope)
+                is_on_time = self._share_s(index, began) == inf
+                if self._plan[index].awaits_failover and active.causes_failover and is_on_time:
+                    await self._await_failover(index, active, began)
+                length_s = min(self._plan[index].length_s, self._share_s(index, began) / 2)
+                await trio.sleep_until(began + length_s)
+                holding.cancel_scope.cancel()
+            await until(lambda: not self._overlaps_next(index))
             if self._progress and not self._is_background(index):
                 await self._progress.hold(self._target, active, began, self._has_spare_time)
+
+    async def _end_when_served(
+        self, index: int, active: ActiveFault, hold: trio.CancelScope
+    ) -> None:
+        began = trio.current_time()
+        await self._watch_failover(index, active, trio.Event())
+        await wait_change(self._writes, self._writes())
+        await trio.sleep(_GAP_MIN_S)  # a read from the node that is out may now be stale
+        fault, length_s = self._plan[index], round(trio.current_time() - began, 3)
+        self._plan[index] = replace(fault, length_s=length_s)
+        self._move(index + 1, length_s - fault.length_s)
+        hold.cancel()
 
     def _has_spare_time(self) -> bool:
         """Return whether each required kind still gets its turn if the next fault starts now."""
@@ -312,7 +366,7 @@ class Schedule:
                     break
                 self._double(index, rest=2)
             # A failover that comes too late for another doubling still justifies the earlier ones.
-            with trio.move_on_at(began + self._undisturbed_s(index) - _LOOK_AGAIN_S):
+            with trio.move_on_at(began + self._undisturbed_s(index) - _MARGIN_S):
                 await failed_over.wait()
             watching.cancel_scope.cancel()
         if self._plan == before:
@@ -335,9 +389,7 @@ class Schedule:
             await cluster.leadership(*active.nodes).wait_successors()
         else:
             await trio.sleep(_SETTLE_S)
-            before = self._writes()
-            while self._writes() == before:  # noqa: ASYNC110 - the clients only count
-                await trio.sleep(_LOOK_AGAIN_S)
+            await wait_change(self._writes, self._writes())
         done.set()
 
     def _double(self, index: int, *, rest: int) -> None:

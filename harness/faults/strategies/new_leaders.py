@@ -10,33 +10,45 @@ A replica whose state has diverged shows it only while it leads. The last steps 
 lead to each node in turn, and read through it.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import permutations
 from random import Random
-from typing import Final, Self
+from typing import Annotated, Any, Final, Self, TypeAlias
 
 import trio
-from msgspec import UNSET
+from msgspec import UNSET, Meta, structs
 
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.partitions import Cut, cut_links
 from gong.harness.cluster.network.traffic import traffic_of
 from gong.harness.faults.actions.partition_steps import describe_cuts
 from gong.harness.faults.control import ELECTION_TIMEOUT_S, ClusterControl
-from gong.harness.faults.fault import Family, Fault, Need, Needs, Placement
-from gong.harness.faults.moments.events import LEADER, Event
+from gong.harness.faults.fault import (
+    Actions,
+    Family,
+    Need,
+    Needs,
+    Placement,
+    Strategy,
+)
+from gong.harness.faults.moments.traffic import wait_messages
+from gong.harness.faults.moments.watch import LEADER
+from gong.harness.faults.plan import Moment, Step
 from gong.harness.faults.strategies.late_messages import LateMessages
-from gong.harness.faults.strategies.role_changes import RoleChanges
+from gong.harness.streams import stream
 
 _LATENCIES_S: Final = (0.005, 0.01, 0.02, 0.02, 0.06)
 """The least delay of the links, which gives gong the time to act while a message is on its way. With
 the longest, a leader sends its next heartbeat before the last one has been acknowledged."""
 _SERVING_S: Final = 3.0
 """How long a new leader gets to serve a request."""
-_PATIENCE_S: Final = 1.5
-"""How long a step waits for a change of role if there need be no election."""
+_ELECTION: Final = Moment(
+    "election", nodes="others", within_s=ELECTION_TIMEOUT_S, idle_s=1.5, is_optional=True
+)
+_ROLE_CHANGE: Final = structs.replace(_ELECTION, source="role")
 _SENDING_S: Final = 0.002
 """The time in which idle clients send a burst."""
 _READS: Final = 3
@@ -44,6 +56,8 @@ _RETRIES: Final = 6
 """A client notices only at its next request that a kill has closed its connection."""
 _LONG_BURST: Final = 30
 """More entries than the last steps add, so that a log stays shorter after they have been discarded."""
+
+_Count: TypeAlias = Annotated[int, Meta(ge=0)]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -80,7 +94,7 @@ class _Style:
         )
 
 
-class PartitionNewLeaders(Fault):
+class PartitionNewLeaders(Strategy):
     """Isolates each new leader just after its election, with writes that only it has received."""
 
     nodes_min, variant_of, affects = 3, "partition", "traffic"
@@ -88,14 +102,18 @@ class PartitionNewLeaders(Fault):
     family: Family = "partition"
     needs: Needs = (Ability.CUT, Ability.SLOW)
     placement = (Placement.EVERY_OTHER_ROUND, Placement.ALONE, Placement.AT_ROLE_CHANGES)
-    marks_start = is_momentary = chooses_moment = True
+    chooses_moment = True
     splits_replicas = True
+
+    @property
+    def actions(self) -> Actions:
+        """The actions share the nodes that are out."""
+        return {"isolate": self._isolate_next, "serve": self._serve_next}
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Perform the steps, until the time that the plan allows is over."""
-        self._cluster, self._random = cluster, random
+        self._cluster = cluster
         self._style = style = self._draw_style(random)
-        self._changes = RoleChanges(cluster)
         self._out: list[int] = []
         """The nodes that the last step has taken out."""
         self._struck: set[int] = set()
@@ -109,64 +127,88 @@ class PartitionNewLeaders(Fault):
                 stack.enter_context(trio.move_on_at(end))
                 stack.enter_context(cluster.steering.taken_over(is_quiet=style.is_quiet))
                 if traffic := traffic_of(cluster.network):
-                    self._late = LateMessages(traffic, style.late_share, Random(random.random()))
+                    self._late = LateMessages(
+                        traffic, style.late_share, stream(random.random(), "late messages")
+                    )
                     stack.enter_context(self._late.keeping())
                 await self._cut(())
-                await self._perform_steps()
+                await super().inject(cluster, random)
             await cluster.set_links(None)  # a restart may not finish before this
             cluster.end()
 
     def _draw_style(self, random: Random) -> _Style:
         return _Style.draw(random)
 
-    async def _perform_steps(self) -> None:
-        style, random, has_leaders = self._style, self._random, self._cluster.has_leaders
-        node, event = await self._leader_or_any(), None
-        for step in range(style.steps):
-            leads = event is None or event.source == LEADER
-            if leads and random.random() < (style.serving_share if step else 0.5):
-                await self._let_serve(node)
-            elif event or not has_leaders:
-                await self._let_receive(node)
-            is_last = step == style.steps - 1
-            is_long = random.random() < (0.7 if is_last else 0.05)
-            writes = _LONG_BURST if is_long else random.randint(1, style.burst_max)
-            await self._strike(node, event, writes)
-            self._struck.add(node)
-            node, event = await self._next_node(only_leaders=style.only_leaders or is_last)
-        for _ in self._cluster.nodes[1:] if has_leaders else ():
-            await self._let_serve(node)
-            self._struck.discard(node)
-            await self._isolate(self._side(node, is_bare=True), event)
-            node, event = await self._next_node(only_leaders=True)
-        await self._let_serve(node)
+    def propose(self, cluster: ClusterControl, random: Random) -> Iterator[Step]:
+        """Propose one step for each election."""
+        style, has_leaders = self._style, cluster.has_leaders
+        for number in range(style.steps):
+            peers = max(1, len(cluster.nodes) - len(self._out) - 1)
+            kind, options = self._draw_strike(random, is_last=number == style.steps - 1)
+            options["serves"] = random.random() < (style.serving_share if number else 0.5)
+            options["messages"] = int(random.expovariate(1 / (style.messages_mean * peers)))
+            at = _ELECTION if style.only_leaders else _ROLE_CHANGE
+            yield Step(kind=kind, at=at if number else UNSET, options=options, stays=True)
+        for _ in cluster.nodes[1:] if has_leaders else ():
+            yield Step(kind="serve", at=_ELECTION, options={"then_isolate": True}, stays=True)
+        yield Step(kind="serve", at=_ELECTION)
 
-    async def _next_node(self, *, only_leaders: bool) -> tuple[int, Event | None]:
-        """Wait for a change of role. If none is to be expected, return the leader or any node."""
-        began = trio.current_time()
-        while True:
-            with trio.move_on_after(_PATIENCE_S):
-                event = await self._changes.wait(self._out, only_leaders=only_leaders)
-                return event.node, event
-            is_electing = self._cluster.has_leaders and not await self._leaders()
-            if not is_electing or trio.current_time() > began + ELECTION_TIMEOUT_S:
-                return await self._leader_or_any(), None
+    def _draw_strike(self, random: Random, *, is_last: bool) -> tuple[str, dict[str, Any]]:
+        is_long = random.random() < (0.7 if is_last else 0.05)
+        return "isolate", {
+            "writes": _LONG_BURST if is_long else random.randint(1, self._style.burst_max),
+            "is_bare": random.random() < 0.7,
+            "is_one_way": random.random() < self._style.one_way_share,
+        }
 
-    async def _leaders(self) -> list[int]:
-        hosts = map(self._cluster.host_of, await self._cluster.leaders())
-        return [node for node in hosts if node not in self._out]
+    async def _isolate_next(
+        self,
+        _cluster: ClusterControl,
+        random: Random,
+        *,
+        serves: bool = False,
+        messages: _Count = 0,
+        writes: _Count = 0,
+        is_bare: bool = False,
+        is_one_way: bool = False,
+    ) -> None:
+        node = await self._let_work(random, serves=serves, messages=messages)
+        side = self._side(node, random, is_bare=is_bare)
+        await self._isolate(side, writes=writes, is_one_way=is_one_way)
 
-    async def _leader_or_any(self) -> int:
-        leaders = await self._leaders() if self._cluster.has_leaders else []
-        return self._random.choice(
-            leaders or [n for n in self._cluster.nodes if n not in self._out]
-        )
+    async def _serve_next(
+        self, _cluster: ClusterControl, random: Random, *, then_isolate: bool = False
+    ) -> None:
+        await self._let_serve(node := await self._next_node(random), random)
+        self._struck.discard(node)
+        if then_isolate:
+            await self._isolate(self._side(node, random, is_bare=True))
 
-    async def _let_serve(self, node: int) -> None:
+    async def _next_node(self, random: Random) -> int:
+        """Return the step's target. If it has none of its own, return the leader or any node."""
+        cluster = self._cluster
+        nodes = [node for node in cluster.targets if node not in self._out]
+        if not nodes and cluster.has_leaders:
+            nodes = [n for n in map(cluster.host_of, await cluster.leaders()) if n not in self._out]
+        return random.choice(nodes or [node for node in cluster.nodes if node not in self._out])
+
+    async def _let_work(self, random: Random, *, serves: bool, messages: int) -> int:
+        """Let the next node serve, or return it while the last of a few messages is on its way."""
+        cluster, node = self._cluster, await self._next_node(random)
+        if serves and (cluster.event is None or cluster.event.source == LEADER):
+            await self._let_serve(node, random)
+        elif cluster.event or not cluster.has_leaders:
+            if not cluster.has_leaders:  # an idle node without a leader receives nothing
+                cluster.send_writes(node, 1)
+            await wait_messages(cluster.network, node, messages, self._out)
+        self._struck.add(node)
+        return node
+
+    async def _let_serve(self, node: int, random: Random) -> None:
         """Read and write through the node, and then read from those that have missed the write."""
         cluster = self._cluster
         with trio.move_on_after(_SERVING_S):
-            if self._style.has_flood and self._struck and self._random.random() < 0.6:
+            if self._style.has_flood and self._struck and random.random() < 0.6:
                 self._style = replace(self._style, has_flood=False)
                 for _ in range(_LONG_BURST):  # a leader would batch simultaneous writes
                     cluster.send_writes(node, 1)
@@ -177,35 +219,18 @@ class PartitionNewLeaders(Fault):
             cluster.send_reads(other, _READS, retries=_READS)
             await trio.sleep(_SENDING_S)
 
-    async def _let_receive(self, node: int) -> None:
-        """Wait until a few messages have reached the node, and the next one is on its way."""
-        cluster, random = self._cluster, self._random
-        if not self._cluster.has_leaders:  # an idle node without a leader receives nothing
-            cluster.send_writes(node, 1)
-        peers = max(1, len(cluster.nodes) - len(self._out) - 1)
-        count = int(random.expovariate(1 / (self._style.messages_mean * peers)))
-        await self._changes.wait_messages(node, count, self._out)
-
-    async def _strike(self, node: int, event: Event | None, writes: int) -> None:
-        random = self._random
-        side = self._side(node, is_bare=random.random() < 0.7)
-        is_one_way = random.random() < self._style.one_way_share
-        await self._isolate(side, event, writes=writes, is_one_way=is_one_way)
-
-    def _side(self, node: int, *, is_bare: bool) -> list[int]:
+    def _side(self, node: int, random: Random, *, is_bare: bool) -> list[int]:
         """Return the node and, to leave a bare majority, some of its peers.
 
         The nodes that return are behind, so the next leader is a peer that stays. A former leader
         stays if possible, because it may remember something of its earlier term.
         """
         peers = [each for each in self._cluster.nodes if each != node and each not in self._out]
-        self._random.shuffle(peers)
+        random.shuffle(peers)
         count = (len(self._cluster.nodes) - 1) // 2 if is_bare else 1
         return [node, *sorted(peers, key=self._struck.__contains__)][:count]
 
-    async def _isolate(
-        self, side: list[int], event: Event | None, *, writes: int = 0, is_one_way: bool = False
-    ) -> None:
+    async def _isolate(self, side: list[int], *, writes: int = 0, is_one_way: bool = False) -> None:
         """Cut off `side`, whose first node gets the writes. What is on its way to it still arrives."""
         cluster = self._cluster
         rest = [node for node in cluster.nodes if node not in side]
@@ -214,18 +239,15 @@ class PartitionNewLeaders(Fault):
         await self._cut(outgoing, muted=side)
         shape = "one-way" if is_one_way else "one" if len(side) == 1 else "half"
         details = describe_cuts(cluster, shape, [*outgoing, *incoming])
-        cluster.begin(*side, details=details | self._described(event), step=f"partition-{shape}")
+        cluster.begin(*side, details=details, step=f"partition-{shape}")
         self._note_out(side)
         if writes:
             cluster.send_writes(side[0], writes)
         await trio.sleep(2 * self._style.latency_s)
         await self._cut([*outgoing, *incoming], muted=side)
 
-    def _described(self, event: Event | None) -> dict[str, object]:
-        return {"event": event.describe(self._cluster.name_of(event.node))} if event else {}
-
     def _note_out(self, nodes: list[int]) -> None:
-        self._out = nodes
+        self._out = self._cluster.targets = nodes
         self._cluster.steering.drop_bursts()
 
     async def _cut(self, cuts: Sequence[Cut], *, muted: Collection[int] = ()) -> None:
@@ -248,30 +270,52 @@ class KillNewLeaders(PartitionNewLeaders):
 
     def _draw_style(self, random: Random) -> _Style:
         """Take few steps, because restarts are slow, and strike before much has been stored."""
-        self._kills, self._down = 0, list[int]()
+        self._down = list[int]()
         self._killed_at = trio.current_time()
         steps, mean = random.choice((2, 2, 3)), random.choice((0.3, 0.3, 2))
         return replace(_Style.draw(random), steps=steps, serving_share=0.45, messages_mean=mean)
 
-    async def _strike(self, node: int, event: Event | None, writes: int) -> None:
-        cluster, elapsed_s = self._cluster, trio.current_time() - self._killed_at
-        self._kills += 1
+    @property
+    def actions(self) -> Actions:
+        """The kills, and the partitions of the last steps."""
+        kills: Actions = {
+            "kill": self._kill_next,
+            "kill-others": partial(self._kill_next, hits_others=True),
+        }
+        return {**super().actions, **kills}
+
+    def _draw_strike(self, random: Random, *, is_last: bool) -> tuple[str, dict[str, Any]]:
+        return "kill-others" if is_last and random.random() < 0.9 else "kill", {}
+
+    async def _kill_next(
+        self,
+        cluster: ClusterControl,
+        random: Random,
+        *,
+        hits_others: bool = False,
+        serves: bool = False,
+        messages: _Count = 0,
+    ) -> None:
+        node = await self._let_work(random, serves=serves, messages=messages)
+        elapsed_s = trio.current_time() - self._killed_at
         if self._restarts.child_tasks:  # a node that is starting must not be killed
-            await super()._strike(node, event, writes)
-        elif self._kills < self._style.steps or self._random.random() < 0.1:
-            await self._kill([node], event)
-            await self._cut(())
-            self._note_out([node])
-        else:
-            await self._kill([each for each in cluster.nodes if each != node], event)
+            await self._isolate(
+                self._side(node, random, is_bare=True), writes=self._style.burst_max
+            )
+        elif hits_others:
+            await self._kill([each for each in cluster.nodes if each != node])
             # With a head start, the former leader runs for the term that `node` has won.
             self._restart([each for each in self._down if each not in self._out], elapsed_s / 2)
-            await self._isolate([node], event)
+            await self._isolate([node])
+        else:
+            await self._kill([node])
+            await self._cut(())
+            self._note_out([node])
 
-    async def _kill(self, nodes: Sequence[int], event: Event | None) -> None:
+    async def _kill(self, nodes: Sequence[int]) -> None:
         self._cluster.end()
         self._killed_at = trio.current_time()
-        await self._cluster.kill(*self._cluster.colocated(*nodes), details=self._described(event))
+        await self._cluster.kill(*self._cluster.colocated(*nodes))
         self._down = [*dict.fromkeys([*self._down, *nodes])]
 
     def _note_out(self, nodes: list[int]) -> None:

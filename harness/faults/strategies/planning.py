@@ -8,7 +8,7 @@ for long enough. If the system does not say which node leads, they take out ever
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain, count, cycle, islice, pairwise, takewhile
 from random import Random
@@ -20,6 +20,7 @@ from gong.harness.cluster.network.interface import Ability
 from gong.harness.faults.actions.process import DOWN_MIN_S
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.faults.plan import WAIT_S, Aim, Plan, PlannedFault
+from gong.harness.streams import stream
 
 FAILOVER_S: Final = 2.0
 """The failover time that a plan assumes. The run lengthens the plan for a slower system."""
@@ -66,25 +67,72 @@ class Settings:
     overlaps: bool = False
     is_dense: bool = False
     """Whether all kinds get equal turns with short gaps, as in a swarm."""
+    is_paced: bool = False
+    """Whether a fault starts as soon as the system has recovered from the last, as in a search."""
+    may_end_early: bool = False
+    """Whether most faults of a paced plan also end soon after their failovers."""
 
 
 def make_plan(kinds: Sequence[str], settings: Settings, registry: Mapping[str, Kind]) -> Plan:
     """Return the plan for these kinds of fault. Equal arguments give equal plans."""
+    return plan_of(
+        lambda: _Planner(kinds, settings, registry).episodes(), kinds, settings, registry
+    )
+
+
+def plan_of(
+    episodes: Callable[[], Iterator[list[PlannedFault]]],
+    kinds: Sequence[str],
+    settings: Settings,
+    registry: Mapping[str, Kind],
+) -> Plan:
+    """Return as much of a strategy's endless episodes as a run has time for."""
     if not kinds:
         return ()
     limit_s, scale = settings.time_limit_s, 1.0
     if settings.interval_s is None:
         # Squeeze the plan if the time limit leaves no room for the faults that must be injected.
-        needed = 1 if settings.shuffles else len(kinds)
-        episodes = _Planner(kinds, settings, registry).episodes()
-        last = [next(episodes) for _ in range(needed)][-1]
+        *_, last = islice(episodes(), 1 if settings.shuffles else len(kinds))
         scale = min(1.0, limit_s / last[-1].end_s)
-    episodes = _Planner(kinds, settings, registry).episodes()
-    return tuple(
-        replace(f, start_s=round(f.start_s * scale, 3), length_s=round(f.length_s * scale, 3))
-        for episode in takewhile(lambda each: each[0].start_s * scale <= limit_s, episodes)
-        for f in episode
-    )
+    if settings.is_paced:
+        limit_s *= 2  # the run will probably be ahead of its plan
+    plan: list[PlannedFault] = []
+    for episode in takewhile(lambda each: each[0].start_s * scale <= limit_s, episodes()):
+        if settings.is_paced:
+            _pace(episode, plan[-1] if plan else None, settings, registry)
+        plan += (
+            replace(f, start_s=round(f.start_s * scale, 3), length_s=round(f.length_s * scale, 3))
+            for f in episode
+        )
+    return tuple(plan)
+
+
+def _pace(
+    episode: list[PlannedFault],
+    previous: PlannedFault | None,
+    settings: Settings,
+    registry: Mapping[str, Kind],
+) -> None:
+    # A fault that waits for a point of its own thereby waits for the recovery, or wants to hit it.
+    if previous and Placement.DURING_RECOVERY not in registry[episode[0].kind].placement:
+        episode[0] = replace(episode[0], awaits_recovery=True)
+    # The longest faults and a third of the others keep their lengths, so that a node falls far behind.
+    last, kind = episode[-1], registry[episode[-1].kind]
+    is_usual = FAILOVER_S < last.length_s <= _LONG[1] * FAILOVER_S and kind.is_confined
+    if settings.may_end_early and is_usual and last.seed % 3:
+        episode[-1] = replace(last, ends_early=True)
+
+
+def shuffled(items: Sequence[_Item], random: Random) -> Iterator[_Item]:
+    """Yield all items in a random order, again and again."""
+    while items:
+        yield from random.sample(items, len(items))
+
+
+def log_uniform(bounds: tuple[float, float], random: Random) -> float:
+    """Return a number that is uniform on a logarithmic scale."""
+    low, high = bounds
+    return float(low * (high / low) ** random.random())
 
 
 class _Planner:
@@ -96,7 +144,7 @@ class _Planner:
         self._registry = registry
         self._kinds = kinds
         self._settings = settings
-        self._random = Random(f"plan {settings.seed}")
+        self._random = stream(settings.seed, "plan")
         self._nodes = {name: self._shuffled(range(1, settings.nodes + 1)) for name in kinds}
         self._long_faults, self._healings = count(), count()
         self._measured = Counter[str]()
@@ -302,13 +350,10 @@ class _Planner:
 
     def _seconds(self, failovers: tuple[float, float]) -> float:
         """Return a time in this range of failover times, uniform on a logarithmic scale."""
-        low, high = failovers
-        return round(float(FAILOVER_S * low * (high / low) ** self._random.random()), 2)
+        return round(FAILOVER_S * log_uniform(failovers, self._random), 2)
 
     def _shuffled(self, items: Sequence[_Item]) -> Iterator[_Item]:
-        """Yield all items in a random order, again and again."""
-        while items:
-            yield from self._random.sample(items, len(items))
+        return shuffled(items, self._random)
 
     def _with_role(self, role: Role) -> list[str]:
         return [name for name in self._kinds if self._registry[name].role is role]

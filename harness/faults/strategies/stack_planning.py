@@ -5,7 +5,8 @@ damage. Some pauses and partitions outlast the application's leases and timeouts
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import chain, cycle, islice, takewhile
+from functools import partial
+from itertools import chain, cycle
 from random import Random
 from typing import Final
 
@@ -14,7 +15,8 @@ from msgspec.structs import replace
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.faults.plan import WAIT_S, Plan, PlannedFault
-from gong.harness.faults.strategies.planning import Settings
+from gong.harness.faults.strategies.planning import Settings, log_uniform, plan_of, shuffled
+from gong.harness.streams import stream
 
 LEASE_S: Final = 30.0
 """The lease that a long fault outlasts, unless the stack states its `settle_s`."""
@@ -39,18 +41,8 @@ def plan_for_stack(
     kinds: Sequence[str], settings: Settings, registry: Mapping[str, Kind], lease_s: float
 ) -> Plan:
     """Return the plan for these kinds of fault. Equal arguments give equal plans."""
-    if not kinds:
-        return ()
-    limit_s, scale = settings.time_limit_s, 1.0
-    if settings.interval_s is None:
-        needed = 1 if settings.shuffles else len(kinds)
-        *_, last = islice(_episodes(kinds, settings, registry, lease_s), needed)
-        scale = min(1.0, limit_s / last[-1].end_s)
-    episodes = _episodes(kinds, settings, registry, lease_s)
-    return tuple(
-        replace(f, start_s=round(f.start_s * scale, 3), length_s=round(f.length_s * scale, 3))
-        for episode in takewhile(lambda each: each[0].start_s * scale <= limit_s, episodes)
-        for f in episode
+    return plan_of(
+        partial(_episodes, kinds, settings, registry, lease_s), kinds, settings, registry
     )
 
 
@@ -58,7 +50,7 @@ def _episodes(
     names: Sequence[str], settings: Settings, registry: Mapping[str, Kind], lease_s: float
 ) -> Iterator[list[PlannedFault]]:
     """Yield each fault, preceded by a slow link if one overlaps it."""
-    random, interval_s = Random(f"plan {settings.seed}"), settings.interval_s
+    random, interval_s = stream(settings.seed, "plan"), settings.interval_s
     kinds = [registry[name] for name in names]
     slow = [kind for kind in kinds if Placement.BEFORE_FAILOVER in kind.placement]
     slow = slow if settings.overlaps and len(slow) < len(kinds) else []
@@ -67,7 +59,7 @@ def _episodes(
         turns = chain(named, _mixed([kind for kind in kinds if kind not in slow], random))
     else:
         turns = chain(cycle(kinds))
-    slowed = _shuffled(slow, random)
+    slowed = shuffled(slow, random)
     targets = {
         kind.name: cycle(random.sample(nodes, len(nodes)))
         for kind in kinds
@@ -113,7 +105,7 @@ def _mixed(kinds: Sequence[Kind], random: Random) -> Iterator[Kind]:
     frequent = [kind for kind in kinds if Placement.EVERY_ROUND in kind.placement]
     others = [kind for kind in kinds if kind not in frequent]
     groups = [each for each in (*[frequent] * _FREQUENT_TURNS, others) if each]
-    return chain.from_iterable(zip(*(_shuffled(each, random) for each in groups), strict=True))
+    return chain.from_iterable(zip(*(shuffled(each, random) for each in groups), strict=True))
 
 
 def _stalls(kind: Kind) -> bool:
@@ -130,15 +122,8 @@ def _length(kind: Kind, random: Random, interval_s: float | None) -> float:
     return min(length_s, interval_s / 2) if Need.KILL in kind.needs else interval_s / 2
 
 
-def _shuffled(kinds: Sequence[Kind], random: Random) -> Iterator[Kind]:
-    while kinds:
-        yield from random.sample(kinds, len(kinds))
-
-
 def _between(bounds: tuple[float, float], random: Random) -> float:
-    """Return a time that is uniform on a logarithmic scale."""
-    low, high = bounds
-    return round(float(low * (high / low) ** random.random()), 2)
+    return round(log_uniform(bounds, random), 2)
 
 
 def _seed(random: Random) -> int:

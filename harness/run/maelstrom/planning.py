@@ -14,7 +14,7 @@ from gong.harness.adapters.maelstrom.settings import Settings
 from gong.harness.faults.fault import Kind, Need
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan, PlannedFault
-from gong.harness.faults.when import When
+from gong.harness.faults.when import is_standing
 
 PARTITION: Final = "partition"
 BASIC: Final = (PARTITION, "kill", "kill-all", "pause", "slow", "lose", "duplicate", "reorder")
@@ -87,5 +87,5 @@ def kinds_of(name: str, settings: Settings, registry: Mapping[str, Kind] = KINDS
     return [
         kind
         for kind in kinds
-        if len(settings.nodes) >= registry[kind].nodes_min and not isinstance(registry[kind], When)
+        if len(settings.nodes) >= registry[kind].nodes_min and not is_standing(registry[kind])
     ]

@@ -45,6 +45,10 @@ def test_a_pattern_lets_the_server_pass_all_other_points_even_new_ones():
     assert [holds(tripwire, "remove", name) for name in "cabd"] == [False, False, False, True]
 
 
+def spared(coverage, waited_s):
+    return [point for point, s in coverage.delays_under_load_s().items() if waited_s < s]
+
+
 def after(operation):
     return f"after `{operation}` and before `fsync log`"
 
@@ -53,17 +57,17 @@ def test_untried_points_qualify_at_once_and_the_most_worn_ones_last():
     rare, common, once, twice = map(after, ("remove a", "write log", "remove b", "remove c"))
     seen = Counter({rare: 2, common: 500, once: 2, twice: 2})
     coverage = CrashCoverage(seen, Counter({once: 1, twice: 2}))
-    assert [coverage.spared(s) for s in (0, 5, 9.5)] == [[once, twice], [once, twice], []]
+    assert [spared(coverage, s) for s in (0, 5, 9.5)] == [[once, twice], [once, twice], []]
     coverage.tried.update([rare, common])
-    assert [coverage.spared(s) for s in (4.4, 6)] == [[common, twice], []]
+    assert [spared(coverage, s) for s in (4.4, 6)] == [[common, twice], []]
 
 
 def test_points_that_show_a_recovery_nothing_new_wait_only_for_untried_ones_that_do():
     points = [*map(after, ["create a", "write a", "fsync log", "rename a b", "write log"])]
     coverage = CrashCoverage(Counter(points))
-    assert [coverage.spared(s) for s in (0, 5)] == [points[:3], []]
+    assert [spared(coverage, s) for s in (0, 5)] == [points[:3], []]
     coverage.tried.update(points[3:])
-    assert coverage.spared(0) == points[3:]
+    assert spared(coverage, 0) == points[3:]
 
 
 def test_a_run_spares_what_earlier_runs_have_tried_even_before_it_sees_it():
@@ -73,5 +77,5 @@ def test_a_run_spares_what_earlier_runs_have_tried_even_before_it_sees_it():
     second = CrashCoverage(Counter([new, *recovery]))
     second.remember([*first.tried_names(), f"event: {new}"])
     assert (second.tries(old), second.tries(new), second.tried_names()) == (2, 0, [])
-    assert old in second.spared(0)
+    assert old in spared(second, 0)
     assert second.spared_in_recovery(Random(1)) == [new, *recovery[:2], old]

@@ -3,15 +3,18 @@
 import trio
 
 from gong.harness.faults.execution.downtime import Downtime
+from gong.harness.waiting import notify
 
 
 async def test_an_overdrawn_budget_admits_only_faults_without_an_outage(autojump_clock):
-    began, done = trio.current_time(), trio.Event()
+    began = trio.current_time()
     downtime = Downtime(lambda: int(trio.current_time() > began + 6), began + 10)
     downtime.note_faults(("kill-all",))
     async with trio.open_nursery() as tasks:
-        tasks.start_soon(downtime.measure, done)
+        tasks.start_soon(downtime.measure)
+        await trio.sleep(6.1)
+        notify()
         await downtime.wait_recovered()
-        done.set()
+        tasks.cancel_scope.cancel()
     assert downtime.affords(("lag",), 0.0)
     assert not downtime.affords(("kill",), 1.0)

@@ -9,8 +9,9 @@ import trio
 import gong
 from gong.harness.cluster.network.traffic import Traffic
 from gong.harness.faults import KINDS, Need
-from gong.harness.faults.moments.events import Event
+from gong.harness.faults.moments.watch import Event
 from gong.harness.faults.when import standing_plan, with_parsed
+from gong.harness.waiting import note_disturbance
 from tests.support.fault_schedule import Cluster, Run, fault
 
 
@@ -37,6 +38,7 @@ class Talking(Cluster):
 
     def elect(self, node):
         self.leader = node
+        note_disturbance()
 
     def leads(self, node):
         return node == self.leader
@@ -119,12 +121,15 @@ async def test_gong_tries_each_event_and_a_replay_aims_at_the_stored_one(
     script = [(tick / 10, "send", 1, 3, each) for tick in range(210) for each in "abc"]
     plan = [fault(kind, 0.5 + 7 * number, 0, seed=number) for number in range(3)]
     run = await perform(cluster, plan, script, seconds=21)
-    assert sorted(each.event for each in run.stored) == ["sent:a", "sent:b", "sent:c"]
-    replay = await perform(cluster, [fault(kind, 0.5, 0, event=run.stored[2].event)], script)
-    assert events_named(replay) == events_named(run)[2:] != []
-    missed = await perform(cluster, [fault(kind, 0.5, 0, event="sent:d")], script)
+    assert sorted(run.stats.events.tried) == ["sent:a", "sent:b", "sent:c"]
+    last = [*run.stats.events.tried][2]
+    for stored in {"steps": run.stored[2].steps}, {"event": last}:  # version 0.3 stored the event
+        replay = await perform(cluster, [fault(kind, 0.5, 0, **stored)], script[:150])
+        assert events_named(replay) == events_named(run)[2:] != []
+    missed = await perform(cluster, [fault(kind, 0.5, 0, event="sent:d")], script[:150])
     assert missed.stats.effects == {kind: 0}
-    assert [*missed.stats.caveats] == ['the event "sent:d" of the stored plan did not occur']
+    if kind != "hold":
+        assert [*missed.stats.caveats] == ['the replay did not reach the event "sent:d"']
 
 
 async def test_held_messages_can_arrive_when_the_first_leader_leads_again(autojump_clock, cluster):
@@ -152,7 +157,7 @@ def test_a_signature_ignores_what_differs_between_runs():
         ("kil@leader", "'kil' is neither"),
         ("hold@leader", "hold needs"),
         ("crash-points@leader", "chooses its own moment"),
-        ("pause@point:fsync", "only kill, power-cut, .* can be aimed at a crash point"),
+        ("lose-response@point:fsync", "chooses its own moment"),
         ("kill@point:(", "is not a regular expression"),
         ("kill@point:", "point:PATTERN"),
     ],

@@ -168,6 +168,7 @@ class Electing(Cluster):
     async def start(self, *nodes, grace_s=0):
         if 2 in nodes:
             self._leads_from[2] = trio.current_time() + 1
+        self.down -= set(nodes)
         await super().start(*nodes, grace_s=grace_s)
 
     async def leaders(self):
@@ -188,9 +189,9 @@ async def test_the_voters_die_at_once_and_restart_after_the_old_leader(autojump_
         (2.1, "partition-one", "n3"),
         (2.1, "restart", "n2"),
         (3.1, "restart", "n1"),
-        (4.2, "heal-partition-one", "n3"),
-        (4.2, "partition-bridge", "n3"),
-        (5.2, "heal-partition-bridge", "n3"),
+        (4.1, "heal-partition-one", "n3"),
+        (4.1, "partition-bridge", "n3"),
+        (5.1, "heal-partition-bridge", "n3"),
     ]
     assert run.stats.effects == {"kill-voters": 1}
 

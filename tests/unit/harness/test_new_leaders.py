@@ -2,14 +2,12 @@
 
 from functools import partial
 from random import Random
-from types import SimpleNamespace
 
 import pytest
 import trio
 
 from gong.harness.cluster.network.traffic import Traffic
 from gong.harness.faults.strategies.late_messages import LateMessages
-from gong.harness.faults.strategies.role_changes import RoleChanges
 from gong.harness.workloads import Gate, Request, play
 from gong.harness.workloads.steering import steered
 from gong.history import Fail, Ok
@@ -143,25 +141,3 @@ async def test_kept_messages_wait_for_their_receivers_return_or_for_elections(au
             counts.append(len(arrivals))
     assert counts[:2] == [0, 0]
     assert 0 < counts[2] < counts[3] == counts[4] < 50 < counts[5]
-
-
-async def test_steady_traffic_does_not_cause_a_poll_for_each_message(autojump_clock, nursery):
-    network, polls = SimpleNamespace(taps=[]), []
-
-    async def leaders():
-        polls.append(trio.current_time())
-        return []
-
-    async def talk():
-        while True:
-            await trio.sleep(0.005)
-            for tap in network.taps:
-                tap(1, 2, "")
-
-    nursery.start_soon(talk)
-    cluster = SimpleNamespace(network=network, has_leaders=True, leaders=leaders)
-    with trio.move_on_after(2):
-        await RoleChanges(cluster).wait((), only_leaders=True)
-    assert polls[1] == pytest.approx(0.005)
-    assert polls[-1] > 1.9
-    assert len(polls) < 100

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from gong.harness.cli import main
 from gong.harness.cli.shrink import summary
-from gong.harness.faults.plan import Crash, FaultTimes, PlannedFault
+from gong.harness.faults.plan import FaultTimes, Moment, PlannedFault, Step
 from gong.harness.shrink.attempts import read_failure
 from gong.harness.shrink.candidates import Candidate, smaller
 from gong.harness.shrink.search import Attempt, Search
@@ -64,14 +64,14 @@ async def test_a_late_crash_point_shrinks_to_one_early_crash(autojump_clock, res
             now += restart_s
         return PASSED
 
-    crashes = (Crash(point="under load", how="kill"), Crash(point="in recovery", how="kill"))
-    faults = (replace(f, kind="crash-points", length_s=0.1, crashes=crashes) for f in GIVEN.faults)
+    crashes = tuple(Step(kind="crash", at=Moment("file", p)) for p in ("load", "recovery"))
+    faults = (replace(f, kind="crash-points", length_s=0.1, steps=crashes) for f in GIVEN.faults)
     search = search_for(reaches_the_last_point)
     given = search.best = replace(GIVEN, faults=tuple(faults), time_limit_s=240.0)
     await search.run(1e6)
-    assert [(f.seed, f.start_s, f.crashes) for f in search.best.faults] == [(10, 1, crashes[:1])]
+    assert [(f.seed, f.start_s, f.steps) for f in search.best.faults] == [(10, 1, crashes[:1])]
     assert search.best.time_limit_s == 7
-    assert "11 faults and 11 more during recovery" in summary(result_of(search, given))
+    assert "11 faults in 22 steps" in summary(result_of(search, given))
 
 
 def times_of(faults, late_s=0):

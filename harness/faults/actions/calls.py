@@ -1,0 +1,94 @@
+"""The actions that need a call as their moment. A proxy holds it back until the action returns."""
+
+from random import Random
+from typing import Final
+
+import trio
+
+from gong.harness.cluster.network.call_names import ids_in
+from gong.harness.cluster.network.calls import Stop
+from gong.harness.cluster.network.interface import CLIENTS
+from gong.harness.errors import UserCodeError
+from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.coverage.calls import LONG_PAUSE, point_of
+from gong.harness.faults.moments.traffic import calls_of
+from gong.harness.virtual.supervisor import is_supervised
+from gong.harness.waiting import until
+
+_OVERTAKE_S: Final = 4.0
+"""How much longer a request is held, if no other has passed it yet."""
+_DELIVERY_S: Final = 0.02
+
+
+class _HeldCall:
+    def __init__(self, cluster: ClusterControl, action: str) -> None:
+        if not (cluster.event and cluster.event.stop):
+            raise UserCodeError(f"a step with the action {action} must wait for a call")
+        self._cluster, self._action = cluster, action
+        self.stop: Stop = cluster.event.stop
+        request = self.stop.request
+        self.node = request.target if request.source == CLIENTS else request.source
+        caller = "a client" if request.source == CLIENTS else cluster.name_of(request.source)
+        self.sent = f"{caller} sent {request.call.name} to {cluster.name_of(request.target)}"
+
+    def begin(self, description: str, *, counted_as: str = "", effects: int = 1) -> None:
+        cluster, request = self._cluster, self.stop.request
+        cluster.stats.calls.tried[point_of(counted_as or self._action, request.call)] += 1
+        details = {"event": description, "ids": ids_in(bytes(request.sent))}
+        cluster.begin(self.node, step=self._action, details=details)
+        cluster.count_effect(effects)
+
+
+async def _lose_response(cluster: ClusterControl, _random: Random) -> None:
+    call, seconds = _HeldCall(cluster, "lose-response"), cluster.length_s
+    hang = f"hung for {seconds:g} s and " if seconds else ""
+    call.begin(f"after {call.sent}, the response was lost: the connection {hang}was reset")
+    await cluster.sleep(seconds)
+    call.stop.connection.reset()
+
+
+async def _kill_caller(cluster: ClusterControl, _random: Random) -> None:
+    call = _HeldCall(cluster, "kill-caller")
+    call.begin(f"killed {'before' if call.stop.side == 'request' else 'after'} {call.sent}")
+    await cluster.kill(call.node)
+    call.stop.connection.reset()
+
+
+async def _pause_caller(cluster: ClusterControl, _random: Random) -> None:
+    call, seconds = _HeldCall(cluster, "pause-caller"), cluster.length_s
+    is_long = is_supervised() and trio.current_time() + seconds > cluster.deadline
+    call.begin(
+        f"paused for {seconds:g} s after {call.sent}", counted_as=LONG_PAUSE if is_long else ""
+    )
+    await cluster.pause(call.node)
+    await (trio.sleep if is_long else cluster.sleep)(seconds)
+    # The caller must find the response when it resumes, or it would report a timeout.
+    call.stop.released.set()
+    await trio.sleep(_DELIVERY_S)
+
+
+async def _hold_request(cluster: ClusterControl, _random: Random) -> None:
+    call, seconds = _HeldCall(cluster, "hold-request"), cluster.length_s
+    call.begin(f"when {call.sent}, the request was held back for {seconds:g} s", effects=0)
+    responses, callee = calls_of(cluster.network).responses, call.stop.request.call.callee
+    before = responses[callee]
+    await cluster.sleep(seconds)
+    with trio.move_on_at(min(cluster.deadline, trio.current_time() + _OVERTAKE_S)):
+        await until(lambda: responses[callee] > before)
+        cluster.count_effect()
+
+
+async def _late_request(cluster: ClusterControl, _random: Random) -> None:
+    call, seconds = _HeldCall(cluster, "late-request"), cluster.length_s
+    call.begin(f"when {call.sent}, its connection was reset, and it arrived {seconds:g} s later")
+    call.stop.connection.reset_caller(call.stop.held, call.stop.released)
+    await cluster.sleep(seconds)
+
+
+AT_CALLS: Final = {
+    "lose-response": _lose_response,
+    "kill-caller": _kill_caller,
+    "pause-caller": _pause_caller,
+    "hold-request": _hold_request,
+    "late-request": _late_request,
+}

@@ -1,0 +1,67 @@
+"""Crash the nodes that have reached a crash point."""
+
+from random import Random
+from typing import Final, Literal
+
+import trio
+
+from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.moments.files import wait_any_reached
+from gong.harness.faults.moments.watch import FILE
+
+_GATHER_S: Final = 1.5
+"""How long the first node at a point waits for a majority."""
+_STRAGGLER_S: Final = 0.2
+
+
+async def crash(
+    cluster: ClusterControl,
+    random: Random,
+    *,
+    how: Literal["kill", "power cut"],
+    together: bool = False,
+    survivors: int | None = None,
+    is_relapse: bool = False,
+) -> None:
+    """Crash one node at the point, or all that reach it `together`. Elsewhere, crash the targets.
+
+    `survivors` is the seed for the unsynced data that a power cut keeps. By default, it keeps none.
+    """
+    point = cluster.event.text if cluster.event and cluster.event.source == FILE else ""
+    nodes = await _gather(cluster, point, random, together=together) if point else cluster.targets
+    cluster.targets = nodes = cluster.running(*cluster.colocated(*nodes))
+    if not nodes:
+        return
+    coverage = cluster.stats.crash_points
+    if point:
+        coverage.tried[point] += 1
+    coverage.unrecovered = f"{how} {point}{', soon after a recovery' if is_relapse else ''}".strip()
+    cluster.begin(*nodes, details={"crash_point": coverage.unrecovered})
+    await cluster.kill(*nodes)
+    for disk in cluster.disks(*nodes):
+        # After a kill the kernel writes everything back, so each loss belongs to one crash.
+        await (disk.sync() if how == "kill" else disk.cut_power(survivors))
+
+
+async def _gather(
+    cluster: ClusterControl, point: str, random: Random, *, together: bool
+) -> list[int]:
+    """Return the nodes to crash, which are held at the point, and let the others go on."""
+    replicas = cluster.colocated(*cluster.nodes)
+    disks = {n: d for n, d in zip(replicas, cluster.disks(*replicas), strict=True) if d.is_aimed}
+    for disk in disks.values():
+        await disk.aim([point])
+    deadline = trio.current_time() + (_GATHER_S if together else 0)
+    while True:
+        held = [node for node, disk in disks.items() if await disk.reached()]
+        if 2 * len(held) > len(replicas):
+            deadline = min(deadline, trio.current_time() + _STRAGGLER_S)
+        if len(held) == len(disks) or trio.current_time() >= deadline:
+            break
+        with trio.move_on_at(deadline):
+            await wait_any_reached(disks.values())
+    held = cluster.colocated(*held if together or not held else [random.choice(held)])
+    for node, disk in disks.items():
+        if node not in held:
+            await disk.aim(())
+    return held

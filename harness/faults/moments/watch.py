@@ -1,0 +1,134 @@
+"""The interface between a step that waits and the sources of events.
+
+A source is a task that offers events to a `Watch`. If it can hold a node at the event that is
+accepted, as disks and proxies can, it does so until it is cancelled.
+"""
+
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from math import inf
+from typing import Final, TypeAlias
+
+import trio
+
+from gong.harness.cluster.network.calls import Stop
+from gong.harness.faults.interface import Target
+from gong.harness.faults.plan import Moment, Source, Step
+
+LOG: Final = "log"
+LEADER: Final = "leader"
+SENT: Final = "sent"
+RECEIVED: Final = "received"
+FILE: Final = "file"
+
+_SIGNATURE_WORDS: Final = 20
+_SHOWN: Final = 200
+_VARYING: Final = re.compile(
+    r"(?<![\w/])/[\w./-]+|\b(Mon|Tue|Wed|Thu|Fri|Sat|Sun"
+    r"|Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)\b"
+)
+"""Absolute paths and parts of dates, which differ in a replay."""
+_WORD: Final = re.compile(r"\b[^\W\d]{2,40}\b")
+
+
+@dataclass(frozen=True, slots=True)
+class Event:
+    """Something that one node did."""
+
+    source: Source
+    node: int
+    text: str = ""
+    """The log line, the type of the message, the crash point or the call."""
+    stop: Stop | None = None
+    """At a call, the request and its connection."""
+
+    @property
+    def point(self) -> str:
+        """What the repetitions of the event share. For a log line, that is its words without digits."""
+        if self.source != LOG:
+            return self.text
+        words = _WORD.findall(_VARYING.sub("", self.text[: 2 * _SHOWN]))
+        return " ".join(words[:_SIGNATURE_WORDS])
+
+    @property
+    def signature(self) -> str:
+        """The source and the point."""
+        return LEADER if self.source == LEADER else f"{self.source}:{self.point}"
+
+    def is_at(self, moment: Moment) -> bool:
+        """Return whether the event has the point and matches the pattern of a moment."""
+        texts = [self.text]
+        if self.stop:  # the short name of a call depends on the calls before it
+            texts.append(str(self.stop.request.call._replace(name=self.stop.request.full_name)))
+        has_point = not moment.point or moment.point in (self.point, *texts)
+        return has_point and any(re.search(moment.pattern, text) for text in texts)
+
+    def describe(self, name: str) -> str:
+        """Return a phrase such as `after n2 became the leader`, given the node's name."""
+        text = self.text if len(self.text) <= _SHOWN else f"{self.text[:_SHOWN]}…"
+        if self.source == FILE:
+            return text
+        if self.stop:
+            return f"at the {self.source} of the call {text}"
+        phrases = {LOG: f'logged "{text}"', LEADER: "became the leader"}
+        return f"after {name} {phrases.get(self.source, f'{self.source} {text}')}"
+
+
+Delay: TypeAlias = Callable[[Event], float]
+"""Returns how long a wait must have lasted before it accepts the event, which may be infinite."""
+
+
+def at_once(_: Event) -> float:
+    """Accept every event."""
+    return 0.0
+
+
+@dataclass(frozen=True, slots=True)
+class Choice:
+    """A step that is decided when its event occurs. It is recorded with the point of that event."""
+
+    at: Moment
+    step: Callable[[Event], Step]
+    delay_s: Delay = at_once
+    """It lets a strategy wait for the more promising events first."""
+    also: tuple[Source, ...] = ()
+    """Further sources, in addition to that of the moment."""
+
+
+class Watch:
+    """One wait for an event of some of the run's `hosts`."""
+
+    def __init__(self, run: Target, moment: Moment, hosts: Sequence[int], delay_s: Delay) -> None:
+        self.run, self.moment, self.hosts = run, moment, hosts
+        self.began = trio.current_time()
+        self.to_skip = moment.skip
+        self.event: Event | None = None
+        self.is_over = trio.Event()
+        """Set when an event has been accepted, or when none is to be expected any more."""
+        self.sources = trio.CancelScope()
+        """Cancel this to let a node go on that is held at the event."""
+        self._delay_s = delay_s
+
+    def accepts_from(self, event: Event) -> float:
+        """Return the time from which an event like this one is accepted."""
+        return self.began + self._delay_s(event) if event.is_at(self.moment) else inf
+
+    def offer(self, event: Event) -> bool:
+        """Return whether this is the event that ends the wait."""
+        is_watched = self.run.host_of(event.node) in self.hosts
+        if self.is_over.is_set() or not (is_watched and self.run.cluster.is_up(event.node)):
+            return False
+        if self.to_skip:
+            self.to_skip -= 1
+        elif self.accepts_from(event) <= trio.current_time():
+            self.event = event
+            self.is_over.set()
+        return self.event is not None
+
+    async def wait(self, deadline: float = inf) -> Event | None:
+        """Return the event, or None if it has not occurred by the deadline."""
+        with trio.move_on_at(deadline):
+            await self.is_over.wait()
+        self.is_over.set()
+        return self.event
