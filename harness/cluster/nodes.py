@@ -160,7 +160,7 @@ class SystemCluster(Supervisor):
                 node.data.mkdir(parents=True, exist_ok=True)
                 await prepare(system, system.set_up, node)
             await self.start(*nodes)
-            if layout is not None:
+            if layout is not None and not isinstance(self.network, RoutedProxies):
                 await trio.sleep(_LINKS_OPEN_S)
         if workers := [node for node in self.nodes if not has_port(system, node)]:
             await trio.sleep(_WORKER_START_S)
@@ -354,7 +354,7 @@ class SystemCluster(Supervisor):
 
     def _is_in_reach(self, node: Node) -> bool:
         """Return whether clients can reach the node too: a link opens shortly after its port."""
-        if not has_port(self.system, node.number):
+        if isinstance(self.network, RoutedProxies) or not has_port(self.system, node.number):
             return True
         seen = self.client_places[node.number - 1]
         there, here = (node.host, node.port()), (seen.host, seen.port())
@@ -479,8 +479,6 @@ async def open_system(
             # Health checks run in this process, and may use ports that no client uses.
             if name not in system.peer_ports:
                 network.way(CLIENTS, number, ports[number, name])
-            if isinstance(network, RoutedProxies):
-                network.add_routes(number, free)
         return ports[number, name]
 
     def link(source: Node, target: Node, name: str) -> str:

@@ -15,6 +15,7 @@ from gong.harness.cluster.hosts.network import open_hosts
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.cluster.hosts.transport import find_transport, parse_hosts
 from gong.harness.cluster.interface import System
+from gong.harness.cluster.network.bypasses import bypasses_of
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.cluster.nodes import SystemCluster, open_system
@@ -184,6 +185,8 @@ class Adapted(SystemFactory):
                     await cluster.stop()
                 # Even an interrupted run must report a fault that it could not undo.
                 context.observed.add_problems(cluster.hook_errors)
+                names = [place.name for place in cluster.places]
+                context.observed.warnings += bypasses_of(network).warnings(names)
 
     def _running(self, cluster: SystemCluster, context: RunContext) -> AdapterRun:
         return AdapterRun(cluster, context)

@@ -76,5 +76,5 @@ def _follow_calls(tested: SystemUnderTest, layout: Layout | None) -> Calls:
 
     network = tested.cluster.network
     assert isinstance(network, Proxies), "a run with Need.CALLS has proxies"
-    network.calls = Calls(role_of)
-    return network.calls
+    network.follow_calls(calls := Calls(role_of))
+    return calls

@@ -47,3 +47,7 @@ def test_the_seed_makes_the_choices_of_the_kernel():
     for receivers, other_receivers in zip(first[:2], other[:2], strict=True):
         assert set(receivers) == {"0", "1", "2"}
         assert receivers != other_receivers
+
+
+def test_the_supervisor_applies_the_faults_of_links_to_tcp_and_udp():
+    assert supervised(PROGRAMS.with_name("virtual_links.py")) == ["10 scenarios"]

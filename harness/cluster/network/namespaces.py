@@ -23,6 +23,7 @@ from typing import Any, Final, NamedTuple
 
 import trio
 
+from gong.harness.cluster.network.bypasses import Bypasses
 from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsolate
 from gong.harness.cluster.network.listeners import listening_ports
 from gong.harness.cluster.network.relay import is_listening
@@ -46,6 +47,7 @@ class Namespaces:
     """A `Network` of Linux network namespaces. Created by `open_namespaces`."""
 
     def __init__(self, switch: "_Switch", clients: socket.socket, parts: ExitStack) -> None:
+        self.bypasses = Bypasses()
         self._parts = parts
         self._found: dict[int, dict[int, socket.socket | None]] = {
             node: {} for node in range(1, len(switch.tables) + 1)
@@ -87,10 +89,12 @@ class Namespaces:
     def cut(self, source: int, target: int) -> None:
         """Drop the link's packets. This takes effect within a millisecond."""
         self._tell("cut", source, target)
+        self.bypasses.note_fault(source, target)
 
     def slow(self, source: int, target: int, *, delay_s: float, jitter_s: float = 0.0) -> None:
         """Delay the link's packets, with a precision of one millisecond."""
         self._tell("slow", source, target, delay_s, jitter_s)
+        self.bypasses.note_fault(source, target)
 
     def disturb(
         self,
@@ -103,6 +107,7 @@ class Namespaces:
     ) -> None:
         """Drop, duplicate and reorder packets, choosing them from the seed."""
         self._tell("disturb", source, target, lose, duplicate, reorder)
+        self.bypasses.note_fault(source, target)
 
     def break_connections(self, source: int, target: int) -> None:
         """Send RST to both ends, now or when they next send a packet."""

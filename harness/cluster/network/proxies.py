@@ -16,6 +16,7 @@ from random import Random
 
 import trio
 
+from gong.harness.cluster.network.bypasses import Bypasses
 from gong.harness.cluster.network.calls import Calls, Connection, Conversation
 from gong.harness.cluster.network.direct import LOOPBACK, OnLoopback
 from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsolate
@@ -44,7 +45,8 @@ class Proxies(OnLoopback):
                 link.on_delayed = partial(self._tell_taps, source, target)
         self._ports: dict[tuple[int, int, int], tuple[str, Port]] = {}
         self.calls: Calls | None = None
-        """If this is set, it follows the connections that are opened from then on."""
+        self.bypasses = Bypasses()
+        self._has_connected = trio.Event()
         self.connected: set[tuple[int, int]] = set()
         """Each pair of an end that has opened a connection, and the node that has accepted it."""
         self._nursery = nursery
@@ -69,11 +71,13 @@ class Proxies(OnLoopback):
     def cut(self, source: int, target: int) -> None:
         """Hold back what `source` sends, including on connections that `target` opened."""
         self._links[source, target].cut()
+        self.bypasses.note_fault(source, target)
 
     def slow(self, source: int, target: int, *, delay_s: float, jitter_s: float = 0.0) -> None:
         """Delay each chunk of data that the proxy reads."""
         link = self._links[source, target]
         link.delay_s, link.jitter_s = delay_s, jitter_s
+        self.bypasses.note_fault(source, target)
 
     def break_connections(self, source: int, target: int) -> None:
         """Send RST to both ends."""
@@ -85,6 +89,19 @@ class Proxies(OnLoopback):
         """Restore all links, and deliver the data that was held back."""
         for link in self._links.values():
             link.heal()
+
+    def follow_calls(self, calls: Calls) -> None:
+        """Show `calls` the connections that are opened from now on."""
+        self.calls = calls
+
+    async def wait_connection(self) -> None:
+        """Wait until a connection is opened over any link."""
+        await self._has_connected.wait()
+
+    def _note_connection(self, link: tuple[int, int]) -> None:
+        self.connected.add(link)
+        self._has_connected.set()
+        self._has_connected = trio.Event()
 
     def _tell_taps(self, source: int, target: int) -> None:
         for tap in self.taps:
@@ -109,7 +126,7 @@ class Proxies(OnLoopback):
         return f"{LOOPBACK}:{listener.getsockname()[1]}", carrying
 
     def _follow(self, link: tuple[int, int], connection: Connection) -> Conversation | None:
-        self.connected.add(link)
+        self._note_connection(link)
         return None if self.calls is None else Conversation(self.calls, link, connection)
 
 

@@ -110,7 +110,7 @@ class Port:
         self._target = target
         self._forward = forward
         self._backward = backward
-        self._open: set[_Connection] = set()
+        self._open: set[RelayedConnection] = set()
 
     async def serve(self) -> None:
         """Accept and relay connections until cancelled."""
@@ -193,7 +193,9 @@ class Port:
                     self._stop_listening()
                 _close(accepted, abort=True)
                 return
-            connection = _Connection(self._mover, accepted, target, self._forward, self._backward)
+            connection = RelayedConnection(
+                self._mover, accepted, target, self._forward, self._backward
+            )
             self._open.add(connection)
             try:
                 await connection.run(self._follow)
@@ -201,7 +203,9 @@ class Port:
                 self._open.discard(connection)
 
 
-class _Connection:
+class RelayedConnection:
+    """Relays data between two connected sockets."""
+
     def __init__(
         self,
         mover: Mover,

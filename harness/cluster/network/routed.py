@@ -1,54 +1,178 @@
-"""Proxies for a run in virtual time, where the supervisor routes the nodes' connections.
+"""The links of a run in virtual time, which the supervisor carries.
 
-The supervisor sees every `connect`, and sends one from a node to a port of another node through the
-proxy of that link. Servers therefore use each other's own addresses, as they do in namespaces. Each
-node has a directory with a symbolic link from the number of each such port to that of its proxy.
+The supervisor knows which node has bound each port, so servers use each other's own addresses, as
+they do in namespaces. It relays their TCP connections, and applies the faults to those and to UDP;
+see `harness/virtual/native/network_links.hpp`. This process sees no traffic, unless it follows calls.
+The supervisor then hands it both sockets of each new connection.
 """
 
-from contextlib import suppress
-from pathlib import Path
+import socket
+import struct
+from collections.abc import Callable
+from enum import IntEnum
+from functools import partial
 from random import Random
 from typing import Final
 
 import trio
 
+from gong.harness.cluster.network.calls import Calls
 from gong.harness.cluster.network.direct import LOOPBACK
-from gong.harness.cluster.network.interface import CLIENTS
+from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.network.proxies import Proxies
+from gong.harness.cluster.network.relay import RelayedConnection
 from gong.harness.cluster.network.relay_fast_path import Mover
-from gong.harness.virtual.supervisor import MOUNT_POINT
+from gong.harness.cluster.network.traffic import Tap
 
-_ROUTES: Final = MOUNT_POINT.with_name("gong-routes")
+_LEVEL: Final = int.from_bytes(b"gong")
+"""The level of the socket options through which the supervisor takes orders."""
+_Order = IntEnum("_Order", "OPEN CLOSE ALIAS WATCH CUT SLOW BREAK HEAL", start=0)
+_Notice = IntEnum("_Notice", "CONNECTED DELAYED BYPASSED", start=0)
+_NOTICE_HEAD: Final = struct.Struct("3i")
+_NOTICE_BYTES_MAX: Final = 4096
+_COUNTED: Final = (Ability.CUT, Ability.SLOW, Ability.BREAK)
+_HITS: Final = struct.Struct("3Q")
+
+
+class _Taps(list[Tap]):
+    """A list that reports its changes, so that slow links wake this process only for a tap."""
+
+    def __init__(self, on_change: Callable[[], None]) -> None:
+        self._on_change = on_change
+
+    def append(self, tap: Tap) -> None:
+        super().append(tap)
+        self._on_change()
+
+    def remove(self, tap: Tap) -> None:
+        super().remove(tap)
+        self._on_change()
 
 
 class RoutedProxies(Proxies):
-    """A `Network` of proxies that the nodes use without knowing their addresses."""
+    """A `Network` whose proxy is the supervisor."""
 
     def __init__(self, nodes: int, random: Random, nursery: trio.Nursery, mover: Mover) -> None:
         super().__init__(nodes, random, nursery, mover)
-        self._nodes = range(1, nodes + 1)
+        self.taps = _Taps(self._tell_interests)
+        self._aliases: dict[tuple[int, int], socket.socket] = {}
+        """For each node and port, a socket that reserves the port which the clients use."""
+        self._relayed: dict[RelayedConnection, tuple[int, int]] = {}
+        self._waiting = 0
+        self._hits: dict[Ability, int] = {}
+        self._is_open = True
+        self._channel, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET | socket.SOCK_NONBLOCK)
+        with theirs:
+            self._order(_Order.OPEN, theirs.fileno())
+        nursery.start_soon(self._serve)
+
+    def hits_of(self, ability: Ability) -> int:
+        """Return the part of `hits` that one kind of fault has caused."""
+        if self._is_open and ability in _COUNTED:
+            self._fetch_hits()
+        return super().hits_of(ability) + self._hits.get(ability, 0)
 
     def inside(self, node: int) -> tuple[str, ...]:
         """Return the prefix that tells the supervisor to which node a process belongs."""
-        return ("env", f"GONG_ROUTES={_routes_of(node)}")
+        return ("env", f"GONG_ROUTES={self._channel.fileno()}:{node}")
 
     def way(self, source: int, target: int, port: int) -> str:
-        """Return the address of a proxy for the clients, and of the port itself for a node."""
-        if source == CLIENTS:
-            return super().way(source, target, port)
-        self.add_routes(target, port)
-        return f"{LOOPBACK}:{port}"
+        """Return the port's own address for a node.
 
-    def add_routes(self, target: int, port: int) -> None:
-        """Make every other node reach this port of `target` through a proxy."""
-        for source in self._nodes:
-            route = _routes_of(source) / str(port)
-            if source != target and not route.is_symlink():
-                proxy = super().way(source, target, port).rpartition(":")[2]
-                route.parent.mkdir(parents=True, exist_ok=True)
-                with suppress(FileExistsError):  # another thread has asked for the same port
-                    route.symlink_to(proxy)
+        The clients get another port, because this process also checks the servers' health directly.
+        """
+        if source != CLIENTS or not self._is_open:
+            return f"{LOOPBACK}:{port}"
+        if (target, port) not in self._aliases:
+            alias = socket.socket()
+            alias.bind((LOOPBACK, 0))
+            if self._aliases.setdefault((target, port), alias) is alias:
+                self._order(_Order.ALIAS, alias.getsockname()[1], target, port)
+            else:  # another thread has asked for the same port
+                alias.close()
+        return f"{LOOPBACK}:{self._aliases[target, port].getsockname()[1]}"
 
+    def cut(self, source: int, target: int) -> None:
+        """Hold back the streams from `source`, and drop its datagrams."""
+        super().cut(source, target)
+        self._order(_Order.CUT, source, target)
 
-def _routes_of(node: int) -> Path:
-    return _ROUTES / str(node)
+    def slow(self, source: int, target: int, *, delay_s: float, jitter_s: float = 0.0) -> None:
+        """Delay each chunk of a stream, and each datagram."""
+        super().slow(source, target, delay_s=delay_s, jitter_s=jitter_s)
+        self._order(_Order.SLOW, source, target, round(delay_s * 1e9), round(jitter_s * 1e9))
+
+    def break_connections(self, source: int, target: int) -> None:
+        """Send RST to both ends."""
+        for connection, link in self._relayed.items():
+            if {*link} == {source, target}:
+                connection.break_off()
+        if source != target:
+            self._order(_Order.BREAK, source, target)
+
+    def heal(self) -> None:
+        """Restore all links, and deliver the data that was held back."""
+        super().heal()
+        self._order(_Order.HEAL)
+
+    def follow_calls(self, calls: Calls) -> None:
+        """Relay the connections that are opened from now on in this process."""
+        super().follow_calls(calls)
+        self._tell_interests()
+
+    async def wait_connection(self) -> None:
+        """Wait until a connection is opened over any link."""
+        self._waiting += 1
+        self._tell_interests()
+        try:
+            await super().wait_connection()
+        finally:
+            self._waiting -= 1
+            self._tell_interests()
+
+    def _tell_interests(self) -> None:
+        self._order(_Order.WATCH, len(self.taps), self._waiting, self.calls is not None)
+
+    def _order(self, order: _Order, *numbers: int) -> None:
+        if self._is_open:
+            self._channel.setsockopt(_LEVEL, order, struct.pack("4q", *(*numbers, 0, 0, 0, 0)[:4]))
+
+    def _fetch_hits(self) -> None:
+        counts = _HITS.unpack(self._channel.getsockopt(_LEVEL, 0, _HITS.size))
+        self._hits = dict(zip(_COUNTED, counts, strict=True))
+
+    async def _serve(self) -> None:
+        """Act on the supervisor's notices until this is cancelled, and then close the network."""
+        try:
+            while True:
+                await trio.lowlevel.wait_readable(self._channel)
+                notice, sockets, _, _ = socket.recv_fds(self._channel, _NOTICE_BYTES_MAX, 2)
+                kind, source, target = _NOTICE_HEAD.unpack_from(notice)
+                if kind == _Notice.DELAYED:
+                    self._tell_taps(source, target)
+                elif kind == _Notice.BYPASSED:
+                    how = notice[_NOTICE_HEAD.size :].decode(errors="replace")
+                    self.bypasses.note(source, target, how)
+                elif sockets:
+                    self._nursery.start_soon(self._relay, (source, target), sockets)
+                else:
+                    self._note_connection((source, target))
+        finally:
+            self._fetch_hits()
+            self._order(_Order.CLOSE)
+            self._is_open = False
+            for each in (self._channel, *self._aliases.values()):
+                each.close()
+
+    async def _relay(self, link: tuple[int, int], sockets: list[int]) -> None:
+        with socket.socket(fileno=sockets[0]) as caller, socket.socket(fileno=sockets[1]) as callee:
+            for end in caller, callee:
+                end.setblocking(False)
+                end.set_inheritable(False)
+            forward, backward = self._links[link], self._links[link[::-1]]
+            connection = RelayedConnection(self._mover, caller, callee, forward, backward)
+            self._relayed[connection] = link
+            try:
+                await connection.run(partial(self._follow, link))
+            finally:
+                del self._relayed[connection]

@@ -13,17 +13,6 @@ constexpr std::string_view kOptionalServices[] = {"/var/run/nscd/",     "/run/ns
                                                   "/var/lib/sss/",      "/run/dbus/", "/var/run/dbus/",
                                                   "/run/avahi-daemon/", "/dev/log"};
 
-// Returns the port of the proxy through which the thread's node reaches a port, or 0. The directory of routes has a
-// symbolic link from the number of the one to the number of the other; see gong.harness.cluster.network.routed.
-int proxy_for(const Thread& thread, int port) {
-  const std::string& routes = thread.process->routes;
-  return routes.empty() ? 0 : std::atoi(read_link(routes + "/" + std::to_string(port)).c_str());
-}
-
-void set_port(const Thread& thread, uint64_t address, int port) {
-  thread.write(address + offsetof(sockaddr_in, sin_port), htons(port));
-}
-
 Refusal outside_connection(const Thread& thread, const std::string& target) {
   return {thread.describe() + " connects to " + target +
           ", which is outside the run. In virtual time, programs can only reach programs that the run has started"};
@@ -35,12 +24,13 @@ Action on_bind(World& world, Thread& thread) {
   const Address address = address_of_call(thread);
   const bool wants_name = address.any.sa_family == AF_UNIX && address.size == sizeof(sa_family_t);
   if (wants_name) return respond(bind_next_name(world, socket_of(thread)));
+  if (address.any.sa_family == AF_UNIX) note_owner(world, thread, 0, address);
   if (!address.is_internet()) return proceed();
-  if (address.port() == 0) return respond(bind_next_port(world, thread, socket_of(thread), address));
-  return attempt({}, [&world, &thread](long result) {
+  const auto finish = [&world, &thread](long result) {
     if (result == 0) note_bound(world, thread, socket_of(thread));
     return result;
-  });
+  };
+  return address.port() == 0 ? respond(finish(bind_next_port(world, socket_of(thread), address))) : attempt({}, finish);
 }
 
 Action on_listen(World& world, Thread& thread) {
@@ -58,10 +48,14 @@ Action connect_unix_socket(World& world, Thread& thread, const Address& address)
   if (std::exchange(thread.call.was_attempted, false)) return block_and_retry(world, thread.call);
   const auto is_prefix = [path = address.path()](std::string_view prefix) { return path.starts_with(prefix); };
   if (std::ranges::any_of(kOptionalServices, is_prefix)) return respond(-ENOENT);
-  return attempt({}, [&thread, path = address.path()](long result) {
-    const auto peer = socket_option<ucred>(socket_of(thread), SO_PEERCRED);
-    if (result != 0 || peer.uid == static_cast<uid_t>(-1)) return result;
-    if (peer.pid == 0) throw outside_connection(thread, path);  // it is in another PID namespace
+  return attempt({}, [&world, &thread, address](long result) {
+    if (result != 0) return result;
+    const Descriptor socket = socket_of(thread);
+    const auto peer = socket_option<ucred>(socket, SO_PEERCRED);
+    // The kernel gives the ID 0 to a process of another PID namespace.
+    if (peer.pid == 0 && peer.uid != static_cast<uid_t>(-1)) throw outside_connection(thread, address.path());
+    const Address bound = Address::of(socket, getpeername);  // the caller may have used a symbolic link
+    note_unix_traffic(world, thread, bound.path().starts_with('/') ? bound : address);
     return result;
   });
 }
@@ -76,14 +70,14 @@ Action on_connect(World& world, Thread& thread) {
 }
 
 Action on_getpeername(World& world, Thread& thread) {
-  if (thread.process->routes.empty()) return proceed();
-  return attempt({}, [&world, &thread](long result) {
-    const auto peer = thread.read<sockaddr_in>(thread.call[1]);
-    if (result != 0 || !peer || (peer->sin_family != AF_INET && peer->sin_family != AF_INET6)) return result;
-    const auto proxied = world.network.proxied_ports.find(ntohs(peer->sin_port));
-    if (proxied != world.network.proxied_ports.end()) set_port(thread, thread.call[1], proxied->second);
-    return result;
-  });
+  if (world.network.relays.empty()) return proceed();
+  const Descriptor socket = socket_of(thread);
+  const Address peer = Address::of(socket, getpeername);
+  const int port = peer.is_internet() ? settings_of(world, socket).peer_port : 0;
+  const int room = port == 0 ? -1 : thread.read<int>(thread.call[2]).value_or(-1);
+  if (room < 0) return proceed();
+  const std::string bytes(peer.with_port(port).bytes, std::min<size_t>(room, peer.size));
+  return respond(thread.write_bytes(thread.call[1], bytes) ? thread.write(thread.call[2], peer.size) : -EFAULT);
 }
 
 }  // namespace
@@ -97,13 +91,11 @@ long start_connecting(const Descriptor& socket, const Address& address) {
 }
 
 Action connect_stream(World& world, Thread& thread, const Descriptor& socket, const Address& address) {
-  const int port = address.port(), proxy = proxy_for(thread, port);
+  const int port = address.port();
   if (!address.is_loopback()) throw outside_connection(thread, address.host() + " port " + std::to_string(port));
   if (!world.network.ports_called.contains(port)) world.network.ports_called[port] = thread.describe();
   set_socket_option(socket, TCP_NODELAY, 1, IPPROTO_TCP);
-  if (proxy != 0) world.network.proxied_ports[proxy] = port;
-  choose_receiver(world, socket, port);
-  long result = start_connecting(socket, address.with_port(proxy != 0 ? proxy : port));
+  long result = route_connection(world, thread, socket, address);
   if (fcntl(*socket, F_GETFL) & O_NONBLOCK) return respond(result);
   if (result == -EINPROGRESS) result = start_connecting(socket, address);  // this only fetches the outcome
   if (result != -EALREADY) return respond(result);
@@ -119,8 +111,8 @@ std::vector<CallType> network_calls() {
       CALL(listen, on_listen, Cost::kCall),
       CALL(connect, on_connect, Cost::kCall),
       CALL(getpeername, on_getpeername, Cost::kFree),
-      CALL(setsockopt, on_setsockopt, Cost::kFree, {SOL_SOCKET, IPPROTO_TCP}),
-      CALL(getsockopt, on_getsockopt, Cost::kFree, {SOL_SOCKET, IPPROTO_TCP}),
+      CALL(setsockopt, on_setsockopt, Cost::kFree, {SOL_SOCKET, IPPROTO_TCP, kLevelOfLinks}),
+      CALL(getsockopt, on_getsockopt, Cost::kFree, {SOL_SOCKET, IPPROTO_TCP, kLevelOfLinks}),
       CALL(ioctl, on_timestamp_request, Cost::kFree, {std::begin(kTimestampRequests), std::end(kTimestampRequests)}),
   };
 }

@@ -9,12 +9,15 @@
 
 namespace gong {
 
+struct Relay;
 struct World;
 
 // What a program has set on a socket, as far as the kernel does not hold it.
 struct SocketSettings {
   std::map<std::pair<int, int>, std::string> options;  // by their level and name
   uint64_t cookie = 0;
+  int peer_port = 0;              // the port that it has asked for, if its connection is relayed
+  bool joins_datagrams = false;   // it has used MSG_MORE
   bool chooses_receiver = false;  // it has its own program for SO_REUSEPORT
 };
 
@@ -25,16 +28,18 @@ struct SocketHolder {
 };
 
 struct Network {
+  std::map<int, std::shared_ptr<Relay>> relays;  // one for each system with links
+
   uint16_t last_port = 0;
   uint32_t last_name = 0;
-  std::map<int, int> proxied_ports;                      // the port for which each proxy stands
   std::map<int, std::map<ino_t, SocketHolder>> sharing;  // the sockets with SO_REUSEPORT that receive on each port
   uint64_t sharing_seed = 0;
-  bool shares_udp_ports = false;
+  bool has_udp_ports = false;
 
   std::map<ino_t, SocketSettings> settings;
   size_t settings_max = 10'000;    // at this number, those of closed sockets are removed
   std::map<int, ino_t> listeners;  // the socket from which the connections to each port inherit their options
+  std::map<int, ino_t> accepted;   // those connections that have settings, by the port of their peer
   bool has_low_water_marks = false;
 
   Descriptor stamped_socket;                  // is opened when a program first asks for timestamps
@@ -44,5 +49,10 @@ struct Network {
   std::map<int, std::string> ports_called;  // each with the first process that connected to it
   std::set<int> ports_bound;
 };
+
+// Returns when a link next delivers something that it has delayed.
+Time next_delivery(const World& world);
+// Delivers what has been sent over open links, and what is due on slow ones.
+void move_traffic(World& world);
 
 }  // namespace gong

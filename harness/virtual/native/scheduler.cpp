@@ -113,14 +113,15 @@ void run_until_root_exits(World& world) {
       notice_signals(world);
     }
     Thread* next = nullptr;
-    Time time = next_timer(world);
+    Time time = std::min(next_timer(world), next_delivery(world));
     for (const auto& thread : world.threads) {
       if (const Time candidate = due(world, *thread); candidate < time) time = candidate, next = thread.get();
     }
     if (has_run_since_poll && time > polled_at + kPollInterval) {
       polled_at = world.now();
       has_run_since_poll = false;
-      if (wake_ready_threads(world)) continue;
+      move_traffic(world);
+      if (wake_ready_threads(world) || next_delivery(world) < time) continue;
     }
     if (time >= kNever) throw deadlock(world);
     take_branches(world, time);
@@ -131,6 +132,7 @@ void run_until_root_exits(World& world) {
       run_thread(world, *next);
     } else {
       fire_timers(world);
+      move_traffic(world);
     }
     has_run_since_poll = true;
     settle_threads_in_kernel(world);

@@ -30,6 +30,9 @@ constexpr Option kKeptOptions[] = {
     // These are timeouts.
     {SOL_SOCKET, SO_LINGER},
     {SOL_SOCKET, SO_KEEPALIVE},
+    {IPPROTO_TCP, TCP_KEEPIDLE},
+    {IPPROTO_TCP, TCP_KEEPINTVL},
+    {IPPROTO_TCP, TCP_KEEPCNT},
     {IPPROTO_TCP, TCP_USER_TIMEOUT},
     {IPPROTO_TCP, TCP_SYNCNT},
     {IPPROTO_TCP, TCP_LINGER2},
@@ -116,14 +119,38 @@ SocketSettings& settings_of(World& world, const Descriptor& socket) {
   if (is_new) {
     entry->second.cookie = ++world.last_id;
     const auto listener = network.listeners.find(Address::of(socket).port());
-    if (listener != network.listeners.end() && network.settings.contains(listener->second)) {
-      entry->second.options = network.settings[listener->second].options;
-    }
+    if (listener == network.listeners.end()) return entry->second;
+    entry->second.options = network.settings[listener->second].options;
+    network.accepted[Address::of(socket, getpeername).port()] = entry->first;
   }
   return entry->second;
 }
 
+ino_t accepted_socket(const World& world, int port, int peer_port) {
+  const Network& network = world.network;
+  if (network.accepted.contains(peer_port)) return network.accepted.at(peer_port);
+  return network.listeners.contains(port) ? network.listeners.at(port) : 0;
+}
+
+// The rules and the defaults are those of tcp(7).
+Time when_tcp_gives_up(const World& world, ino_t socket, Time silent_since, Time sent_at) {
+  const auto settings = world.network.settings.find(socket);
+  if (settings == world.network.settings.end()) return kNever;
+  const auto number = [&options = settings->second.options](int level, int name, int value) {
+    if (options.contains({level, name})) options.at({level, name}).copy(reinterpret_cast<char*>(&value), sizeof value);
+    return value;
+  };
+  const Time timeout = number(IPPROTO_TCP, TCP_USER_TIMEOUT, 0) * kMillisecond;
+  if (sent_at < kNever) return timeout > 0 ? sent_at + timeout : kNever;
+  if (!number(SOL_SOCKET, SO_KEEPALIVE, 0)) return kNever;
+  const Time idle = number(IPPROTO_TCP, TCP_KEEPIDLE, 7200) * kSecond;
+  const Time interval = number(IPPROTO_TCP, TCP_KEEPINTVL, 75) * kSecond;
+  return silent_since +
+         (timeout > 0 ? std::max(idle + interval, timeout) : idle + number(IPPROTO_TCP, TCP_KEEPCNT, 9) * interval);
+}
+
 Action on_setsockopt(World& world, Thread& thread) {
+  if (thread.call.integer(1) == kLevelOfLinks) return on_order(world, thread);
   Option option{thread.call.integer(1), thread.call.integer(2)};
   if (const int name = option.second; option.first == SOL_SOCKET) {
     if (name == SO_RCVBUFFORCE) option.second = SO_RCVBUF;
@@ -140,6 +167,7 @@ Action on_setsockopt(World& world, Thread& thread) {
 
 Action on_getsockopt(World& world, Thread& thread) {
   const Call& call = thread.call;
+  if (call.integer(1) == kLevelOfLinks) return on_hits_request(world, thread);
   std::optional<std::string> value = virtual_option(world, thread, {call.integer(1), call.integer(2)});
   const int room = value ? thread.read<int>(call[4]).value_or(-1) : -1;
   if (room < 0) return proceed();

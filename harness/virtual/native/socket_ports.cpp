@@ -44,12 +44,12 @@ std::map<ino_t, SocketHolder> find_open_sockets(const World& world) {
   return sockets;
 }
 
-long bind_next_port(World& world, const Thread& thread, const Descriptor& socket, const Address& address) {
+long bind_next_port(World& world, const Descriptor& socket, const Address& address) {
   for (int tries = 0; tries < kPortCount; ++tries) {
     world.network.last_port = (world.network.last_port + 1) % kPortCount;
     const Address next = address.with_port(kFirstPort + world.network.last_port);
     if (bind(*socket, &next.any, next.size) == 0) {
-      note_bound(world, thread, socket);
+      world.network.accepted.erase(next.port());
       return 0;
     }
     if (errno != EADDRINUSE) break;
@@ -69,7 +69,8 @@ long bind_next_name(World& world, const Descriptor& socket) {
 
 void bind_if_unbound(World& world, const Thread& thread, const Descriptor& socket) {
   const Address own = Address::of(socket);
-  if (own.is_internet() && own.port() == 0) bind_next_port(world, thread, socket, own);
+  if (own.is_internet() && own.port() == 0 && bind_next_port(world, socket, own) == 0)
+    note_bound(world, thread, socket);
   const bool is_unnamed = own.any.sa_family == AF_UNIX && own.size == sizeof(sa_family_t);
   if (is_unnamed && socket_option<int>(socket, SO_PASSCRED)) bind_next_name(world, socket);
 }
@@ -84,15 +85,15 @@ void note_bound(World& world, const Thread& thread, const Descriptor& socket) {
 void note_receiver(World& world, const Thread& thread, const Descriptor& socket) {
   Network& network = world.network;
   const Address own = Address::of(socket);
+  network.has_udp_ports |= is_udp(socket);
+  note_owner(world, thread, is_udp(socket) ? IPPROTO_UDP : IPPROTO_TCP, own);
   if (!socket_option<int>(socket, SO_REUSEPORT)) return;
-  auto& sockets = network.sharing[own.port()];
-  sockets[inode_of(socket)] = {thread.process, thread.call.integer(0)};
-  network.shares_udp_ports |= sockets.size() > 1 && is_udp(socket);
+  network.sharing[own.port()][inode_of(socket)] = {thread.process, thread.call.integer(0)};
   if (network.sharing_seed == 0) network.sharing_seed = world.stream("receivers").next();
 }
 
 // The kernel hashes the sender's address with a secret, unless the group has a program that returns a valid index.
-void choose_receiver(World& world, const Descriptor& sender, int port) {
+void choose_receiver(World& world, int protocol, int sender_port, int port) {
   const auto sharing = world.network.sharing.find(port);
   if (sharing == world.network.sharing.end() || sharing->second.size() < 2) return;
   follow_sockets(world, sharing->second);
@@ -100,11 +101,11 @@ void choose_receiver(World& world, const Descriptor& sender, int port) {
   for (const auto& [inode, holder] : sharing->second) {
     Descriptor socket = holder.process->copy_descriptor(holder.number);
     if (settings_of(world, socket).chooses_receiver) return;
-    if (is_udp(sender) ? is_udp(socket) : socket_option<int>(socket, SO_ACCEPTCONN)) {
+    if (protocol == IPPROTO_UDP ? is_udp(socket) : socket_option<int>(socket, SO_ACCEPTCONN)) {
       groups[Address::of(socket).host()].push_back(std::move(socket));
     }
   }
-  const uint64_t hash = scramble(world.network.sharing_seed + Address::of(sender).port());
+  const uint64_t hash = scramble(world.network.sharing_seed + sender_port);
   for (const auto& [host, sockets] : groups) {
     // Only the kernel's own choice skips the sockets that are connected to another peer.
     const auto is_connected = [](const Descriptor& socket) { return Address::of(socket, getpeername).is_internet(); };

@@ -12,12 +12,6 @@ namespace {
 constexpr size_t kMomentsMax = 1 << 20;  // an older packet gets the time of the oldest moment
 constexpr int kSoTimestampNew = 63, kSoTimestampnsNew = 64, kSoTimestampingNew = 65;
 
-// A `cmsghdr` without its flexible array.
-struct ControlHeader {
-  size_t size;
-  int level, type;
-};
-
 // The supervisor cannot use the vDSO, because it traps its own `rdtsc`.
 Time real_wall_time() {
   timespec now;
@@ -90,14 +84,11 @@ void convert_timestamps(World& world, const Thread& thread, size_t first, size_t
   if (!may_receive_timestamps(world, thread.call)) return;
   const std::vector<Message> messages = messages_of(thread);
   for (size_t index = first; index < std::min(first + count, messages.size()); ++index) {
-    uint64_t place = reinterpret_cast<uint64_t>(messages[index].control.iov_base);
-    for (const uint64_t end = place + messages[index].control.iov_len; place + CMSG_LEN(sizeof(timespec)) <= end;) {
-      const auto [size, level, type] = thread.read<ControlHeader>(place).value_or(ControlHeader{});
-      if (level == SOL_SOCKET && is_timestamp_option(type)) {
-        const bool is_timeval = type == SO_TIMESTAMP || type == kSoTimestampNew;
-        convert_timestamp(world, thread, place + CMSG_LEN(0), is_timeval ? kMicrosecond : 1);
-      }
-      place += CMSG_ALIGN(std::max(size, CMSG_LEN(0)));
+    for (const auto& [header, place] : controls_of(thread, messages[index])) {
+      if (header.level != SOL_SOCKET || !is_timestamp_option(header.type) || header.size < CMSG_LEN(sizeof(timespec)))
+        continue;
+      const bool is_timeval = header.type == SO_TIMESTAMP || header.type == kSoTimestampNew;
+      convert_timestamp(world, thread, place, is_timeval ? kMicrosecond : 1);
     }
   }
 }

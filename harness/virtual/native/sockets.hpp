@@ -62,6 +62,30 @@ struct Address {
 
   bool is_wildcard() const { return host() == "0.0.0.0" || host() == "::"; }
   bool is_loopback() const { return host().starts_with("127.") || host() == "::1" || is_wildcard(); }
+
+  // Returns whether this is a multicast or a broadcast address.
+  bool is_group() const {
+    const Address plain = unmapped();
+    if (plain.any.sa_family == AF_INET6) return IN6_IS_ADDR_MULTICAST(&v6.sin6_addr);
+    return IN_MULTICAST(ntohl(plain.v4.sin_addr.s_addr)) || host().ends_with(".255.255.255");
+  }
+
+  // Returns the IPv4 address that an IPv6 socket means by this one, if any.
+  Address unmapped() const {
+    Address plain = *this;
+    if (any.sa_family != AF_INET6 || !IN6_IS_ADDR_V4MAPPED(&v6.sin6_addr)) return plain;
+    plain.v4 = {AF_INET, v6.sin6_port, {v6.sin6_addr.s6_addr32[3]}, {}};
+    return plain;
+  }
+
+  // Returns where packets to this address arrive: the wildcard stands for the loopback address.
+  Address reached() const {
+    Address own = *this;
+    if (host() == "::") own.v6.sin6_addr = in6addr_loopback;
+    if (host() == "0.0.0.0")
+      (any.sa_family == AF_INET ? own.v4.sin_addr.s_addr : own.v6.sin6_addr.s6_addr32[3]) = htonl(INADDR_LOOPBACK);
+    return own;
+  }
 };
 
 // The places in a thread's memory that describe what it sends or receives.
@@ -73,6 +97,12 @@ struct Message {
   Address destination(const Thread& thread) const {
     return Address::read(thread, reinterpret_cast<uint64_t>(name.iov_base), name.iov_len);
   }
+};
+
+// A `cmsghdr` without its flexible array.
+struct ControlHeader {
+  size_t size;
+  int level, type;
 };
 
 inline std::string read_buffer(const Thread& thread, iovec buffer, size_t size_max = 1 << 16) {
@@ -116,6 +146,8 @@ inline bool is_tcp(const Descriptor& socket) {
 
 // transfers.cpp
 std::vector<Message> messages_of(const Thread& thread);
+// Returns the control messages, each with the place of its data.
+std::vector<std::pair<ControlHeader, uint64_t>> controls_of(const Thread& thread, const Message& message);
 // Gives the call the deadline of SO_SNDTIMEO or SO_RCVTIMEO unless it has one, and returns whether that has passed.
 bool has_timed_out(const World& world, Thread& thread, const Descriptor& socket, int option);
 
@@ -124,13 +156,24 @@ bool has_timed_out(const World& world, Thread& thread, const Descriptor& socket,
 long start_connecting(const Descriptor& socket, const Address& address);
 Action connect_stream(World& world, Thread& thread, const Descriptor& socket, const Address& address);
 
+// network_links.cpp
+constexpr int kLevelOfLinks = 0x676f6e67;  // "gong"; its socket options control the links
+// Notes that the thread's node receives at an address.
+void note_owner(World& world, const Thread& thread, int protocol, const Address& address);
+void note_unix_traffic(World& world, const Thread& thread, const Address& address);
+Handler on_order, on_hits_request;
+
+// network_streams.cpp
+// Is like `start_connecting`, but leads a connection to another node over their link.
+long route_connection(World& world, const Thread& thread, const Descriptor& socket, Address address);
+
 // network_datagrams.cpp
 // Returns the result of a call that sends, or nothing if the kernel can execute the call as it is.
 std::optional<long> send_datagrams(World& world, Thread& thread, const std::vector<Message>& messages);
 
 // socket_ports.cpp
 // These two bind a socket where the kernel would choose at random, and return the result of `bind`.
-long bind_next_port(World& world, const Thread& thread, const Descriptor& socket, const Address& address);
+long bind_next_port(World& world, const Descriptor& socket, const Address& address);
 long bind_next_name(World& world, const Descriptor& socket);
 // Must precede each call at which the kernel binds a socket by itself.
 void bind_if_unbound(World& world, const Thread& thread, const Descriptor& socket);
@@ -138,11 +181,15 @@ void note_bound(World& world, const Thread& thread, const Descriptor& socket);
 // Notes that the socket of the thread's call now receives connections or datagrams.
 void note_receiver(World& world, const Thread& thread, const Descriptor& socket);
 // If several sockets share a port, this decides which of them gets the sender's next connection or datagram.
-void choose_receiver(World& world, const Descriptor& sender, int port);
+void choose_receiver(World& world, int protocol, int sender_port, int port);
 std::map<ino_t, SocketHolder> find_open_sockets(const World& world);
 
 // socket_options.cpp
 SocketSettings& settings_of(World& world, const Descriptor& socket);
+// Returns the socket whose options apply to the accepted end of a connection.
+ino_t accepted_socket(const World& world, int port, int peer_port);
+// Returns when a socket gives up a peer that has become silent. It has sent data since `sent_at`, which may be kNever.
+Time when_tcp_gives_up(const World& world, ino_t socket, Time silent_since, Time sent_at);
 Handler on_setsockopt, on_getsockopt;
 
 // socket_timestamps.cpp

@@ -173,6 +173,18 @@ std::vector<Message> messages_of(const Thread& thread) {
   return messages;
 }
 
+std::vector<std::pair<ControlHeader, uint64_t>> controls_of(const Thread& thread, const Message& message) {
+  std::vector<std::pair<ControlHeader, uint64_t>> controls;
+  uint64_t place = reinterpret_cast<uint64_t>(message.control.iov_base);
+  for (const uint64_t end = place + message.control.iov_len; place + CMSG_LEN(0) <= end;) {
+    const ControlHeader header = thread.read<ControlHeader>(place).value_or(ControlHeader{});
+    if (header.size < CMSG_LEN(0) || header.size > end - place) break;
+    controls.emplace_back(header, place + CMSG_LEN(0));
+    place += CMSG_ALIGN(header.size);
+  }
+  return controls;
+}
+
 bool has_timed_out(const World& world, Thread& thread, const Descriptor& socket, int option) {
   if (!thread.call.deadline) {
     const auto timeout = socket_option<timeval>(socket, option);

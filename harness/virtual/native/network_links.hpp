@@ -1,0 +1,112 @@
+// The links between the nodes of a system, whose faults gong sets; see gong.harness.cluster.network.routed.
+//
+//     caller ──▶ entrance ──▶ Direction ──▶ callee's port
+//            ◀──          ◀── Direction ◀──
+//
+// The supervisor relays each TCP connection between two ends itself, so a message costs no step. A datagram goes
+// straight to its receiver unless its link has a fault.
+#pragma once
+
+#include "sockets.hpp"
+
+namespace gong {
+
+constexpr int kClients = 0;  // the end to which all processes outside the nodes belong
+constexpr int kAnyNode = -1;
+
+// One direction between two ends.
+struct Link {
+  int source, target;
+  bool is_cut = false;
+  Time delay = 0, jitter = 0;
+  Time last_due = 0;  // of its datagrams, which keep their order
+  bool was_connected = false;
+
+  bool is_slow() const { return delay > 0 || jitter > 0; }
+};
+
+// What one end of a connection sends.
+struct Direction {
+  struct Chunk {
+    Time due;
+    std::string bytes;  // is empty at the end of the stream
+    bool is_reset = false;
+  };
+
+  Link* link;
+  Descriptor source{};  // is connected to the end that sends
+  std::deque<Chunk> held{};
+  size_t held_bytes = 0;
+  bool may_read = false;
+  bool has_failed = false;   // the kernel reports an error only once, and then the end of the stream
+  bool has_ended = false;    // nothing more is read
+  bool was_counted = false;  // as a hit of the present cut
+  Time unacknowledged_since = kNever;
+};
+
+struct Connection {
+  Direction directions[2];  // from the caller, and from the callee
+  Address caller, callee;
+  ino_t caller_socket;
+  bool is_open = false;  // the handshake has reached the callee
+  bool is_broken = false;
+  Time cut_since = kNever;
+};
+
+struct Datagram {
+  Link* link;
+  Address source, target;
+  std::string bytes;
+};
+
+// A message for gong.
+struct Notice {
+  enum Kind { kConnected, kDelayed, kBypassed };
+  std::string bytes;
+  Descriptor sockets[2];
+};
+
+struct Relay {
+  int id;
+  Descriptor channel;
+  std::deque<Notice> notices;  // those for which the channel has had no room
+  std::set<std::string> bypasses;
+  bool announces_delays = false, announces_connections = false;
+  bool hands_over = false;  // gong relays new connections itself, because it follows their calls
+
+  std::map<std::pair<int, int>, Link> links;
+  bool has_faults = false;
+  struct {
+    uint64_t cut = 0, slow = 0, broken = 0;
+  } hits;
+  std::map<std::pair<int, int>, std::map<std::string, int>> owners;  // by protocol and port, and by host or ""
+  std::map<std::string, int> named_sockets;                          // the owners of Unix sockets
+  std::map<int, std::pair<int, int>> aliases;  // for each port that the clients use, a node and its port
+
+  Descriptor entrance, dead_end;  // listeners, of which the second drops all packets
+  Descriptor events;
+  std::map<uint64_t, Connection> connections;
+  std::set<std::pair<Time, uint64_t>> alarms;  // when connections must be looked at
+  std::multimap<Time, Datagram> datagrams;
+
+  int end_of(const Process& process) const;
+  // Returns the node that receives at an address, or `kClients`.
+  int owner_of(int protocol, const Address& address) const;
+  // Returns null if both ends are the same.
+  Link* link(int source, int target);
+  // Returns when something that is sent now leaves a link.
+  Time draw_due(World& world, const Link& link);
+  void announce(Notice::Kind kind, const Link& link, const std::string& text = "", Descriptor caller = Descriptor(),
+                Descriptor callee = Descriptor());
+  void note_bypass(int source, int target, const std::string& how);
+};
+
+// network_streams.cpp
+void open_listeners(World& world, Relay& relay);
+void break_connections(Relay& relay, int first, int second);
+void move_streams(World& world, Relay& relay);
+
+// network_datagrams.cpp
+void deliver_datagrams(World& world, Relay& relay);
+
+}  // namespace gong

@@ -1,0 +1,243 @@
+"""Scenarios for the supervisor's links, which `test_virtual_sockets.py` runs in virtual time."""
+
+import errno
+import select
+import socket
+import struct
+import subprocess
+import sys
+from contextlib import suppress
+from inspect import iscoroutinefunction
+from random import Random
+
+import trio
+
+from gong.harness.cluster.network.interface import CLIENTS
+from gong.harness.cluster.network.proxies import open_proxies
+from gong.harness.cluster.network.routed import RoutedProxies
+
+HOST = "127.0.0.1"
+UDP_SEGMENT = 103
+NODE = """
+import ctypes, os, socket, struct, sys
+
+def send_batch(s, *ports):
+    names = [struct.pack("<H", 2) + struct.pack(">H4B8x", port, 127, 0, 0, 1) for port in ports]
+    places = [ctypes.cast(name, ctypes.c_void_p).value for name in names]
+    headers = ctypes.create_string_buffer(b"".join(struct.pack("PI52x", at, 16) for at in places))
+    assert ctypes.CDLL(None).sendmmsg(s.fileno(), headers, len(ports), 0) == len(ports)
+
+orders = socket.socket(fileno=0)
+while (order := socket.recv_fds(orders, 1000, 1))[0]:
+    with socket.socket(fileno=order[1][0]) as s:
+        exec(order[0])
+    orders.send(b".")
+"""
+
+
+class Nodes:
+    """A socket belongs to the node that binds or connects it, so only those calls run there."""
+
+    def __init__(self, network):
+        self.orders = {}
+        for node in 1, 2, 3:
+            self.orders[node], theirs = socket.socketpair()
+            command = [*network.inside(node), sys.executable, "-S", "-c", NODE]
+            subprocess.Popen(command, stdin=theirs)
+
+    def run(self, node, sock, code):
+        socket.send_fds(self.orders[node], [code.encode()], [sock.fileno()])
+        assert self.orders[node].recv(1)
+        return sock
+
+    def listen(self, node, host=HOST):
+        made = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
+        return self.run(node, made, f"s.bind(({host!r}, 0)); s.listen()")
+
+    def call(self, node, listener):
+        made = socket.socket(listener.family)
+        made.setblocking(False)
+        return self.run(node, made, f"s.connect_ex({listener.getsockname()})")
+
+    def connect(self, source, target, host=HOST):
+        listener = self.listen(target, host)
+        caller = self.call(source, listener)
+        assert caller.getpeername() == listener.getsockname()
+        return caller, listener.accept()[0]
+
+    def bind(self, node, host=HOST):
+        made = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_DGRAM)
+        return self.run(node, made, f"s.bind(({host!r}, 0))")
+
+
+def heard(sock, within_s=0.5):
+    """Return the next bytes, "reset", or None after a silence."""
+    sock.settimeout(within_s)
+    try:
+        return sock.recv(1 << 20)
+    except TimeoutError:
+        return None
+    except ConnectionResetError:
+        return "reset"
+
+
+def hosts():
+    with suppress(OSError), socket.create_server(("::1", 0), family=socket.AF_INET6):
+        return HOST, "0.0.0.0", "::1", "::ffff:127.0.0.2"
+    return HOST, "0.0.0.0"
+
+
+async def an_open_link_needs_no_task_and_a_cut_holds_one_direction(network, nodes):
+    (caller, callee), (other, its_callee) = nodes.connect(1, 2), nodes.connect(3, 2)
+    network.cut(1, 2)
+    for end in caller, callee, other:
+        end.send(b"a")
+    assert [heard(end) for end in (caller, callee, its_callee)] == [b"a", None, b"a"]
+    caller.close()
+    network.heal()
+    network.cut(1, 2)
+    assert (heard(callee), network.hits) == (None, 1)
+    network.heal()
+    assert (heard(callee), heard(callee)) == (b"a", b"")
+    await trio.sleep(1)
+    assert network.connected == {(1, 2), (3, 2)}
+
+
+async def a_handshake_waits_for_the_heal(network, nodes):
+    for host in hosts():
+        listener = nodes.listen(2, host)
+        network.cut(2, 1)
+        nodes.call(1, listener).close()
+        caller = nodes.call(1, listener)
+        assert select.select([listener], [caller], [], 60) == ([], [], [])
+        network.heal()
+        listener.accept()[0].send(b"a")
+        assert heard(caller) == b"a"
+
+
+async def clients_have_links_that_open_and_close_with_their_port(network, nodes):
+    listener = nodes.listen(1)
+    address = HOST, int(network.way(CLIENTS, 1, listener.getsockname()[1]).split(":")[1])
+    network.cut(1, CLIENTS)
+    client, check = map(socket.create_connection, (address, listener.getsockname()))
+    listener.accept()[0].send(b"a")
+    assert (heard(client), heard(check)) == (None, b"a")
+    network.heal()
+    listener.accept()[0].send(b"b")
+    assert heard(client) == b"b"
+    listener.close()
+    assert socket.socket().connect_ex(address) == errno.ECONNREFUSED
+
+
+async def a_long_stream_survives_faults_and_waits_for_its_reader(network, nodes):
+    caller, callee = nodes.connect(1, 2)
+    data, sent, received = memoryview(Random(1).randbytes(8 << 20)), 0, bytearray()
+    network.slow(1, 2, delay_s=0.01, jitter_s=0.1)
+    while len(received) < len(data):
+        while sent < len(data) and select.select([], [caller], [], 1)[1]:
+            sent += caller.send(data[sent:])
+        assert received or sent < len(data)
+        received += heard(callee)
+        network.cut(1, 2)
+        received += heard(callee) or b""
+        network.heal()
+    assert received == data
+
+
+async def a_slow_link_delays_and_tells_the_taps(network, nodes):
+    caller, callee = nodes.connect(1, 2)
+    tapped: list[object] = []
+    network.taps.append(lambda *what: tapped.append(what))
+    network.slow(1, 2, delay_s=0.8)
+    caller.send(b"a")
+    assert (heard(callee), heard(callee)) == (None, b"a")
+    await trio.sleep(1)
+    assert tapped == [(1, 2, "")]
+
+
+async def resets_cross_only_open_links(network, nodes):
+    caller, callee = nodes.connect(1, 2)
+    network.cut(2, 1)
+    network.break_connections(2, 1)
+    assert (heard(caller), heard(callee)) == (None, "reset")
+    network.heal()
+    assert heard(caller) == "reset"
+    caller, callee = nodes.connect(1, 2)
+    network.cut(2, 1)
+    callee.send(b"a")
+    callee.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    callee.close()
+    caller.send(b"too late")
+    assert heard(caller) is None
+    network.heal()
+    assert (heard(caller), heard(caller)) == (b"a", "reset")
+
+
+async def the_timeouts_of_tcp_run_during_a_cut(network, nodes):
+    caller, callee = nodes.connect(1, 2)
+    caller.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 3000)
+    callee.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    for name in socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL, socket.TCP_KEEPCNT:
+        callee.setsockopt(socket.IPPROTO_TCP, name, 3)
+    assert heard(callee, 100) is None
+    network.cut(1, 2)
+    assert heard(caller, 5) is None
+    caller.send(b"a")
+    assert (heard(caller, 2.8), heard(caller)) == (None, "reset")
+    assert (heard(callee, 3.8), heard(callee)) == (None, "reset")
+
+
+async def a_cut_loses_datagrams_however_they_are_sent(network, nodes):
+    cut, spared = nodes.bind(2), nodes.bind(3)
+    sender = socket.socket(type=socket.SOCK_DGRAM)
+    network.cut(1, 2)
+    network.cut(3, 1)
+    nodes.run(1, sender, f"send_batch(s, {cut.getsockname()[1]}, {spared.getsockname()[1]})")
+    nodes.run(3, spared, f"s.sendto(b'a', {spared.recvfrom(1)[1]})")
+    assert heard(sender) is None
+    nodes.run(1, sender, f"s.sendmsg([b'a'], [], 0, {cut.getsockname()})")
+    nodes.run(1, sender, f"s.connect({cut.getsockname()}); os.write(s.fileno(), b'a')")
+    network.heal()
+    nodes.run(1, sender, "s.send(b'b')")
+    assert (heard(cut), heard(cut)) == (b"b", None)
+
+
+async def delayed_datagrams_keep_their_order_and_their_sender(network, nodes):
+    for host in hosts():
+        sender, receiver = nodes.bind(1, host), nodes.bind(2, host)
+        receiver.connect(sender.getsockname())
+        sender.setsockopt(socket.IPPROTO_UDP, UDP_SEGMENT, 1)
+        network.slow(1, 2, delay_s=0.8)
+        nodes.run(1, sender, f"s.sendto(b'ab', {receiver.getsockname()})")
+        network.heal()
+        nodes.run(1, sender, f"s.sendto(b'c', {receiver.getsockname()})").close()
+        assert [heard(receiver) for _ in range(4)] == [None, b"a", b"b", b"c"]
+
+
+async def traffic_that_no_fault_reaches_is_reported(network, nodes):
+    _listener = nodes.run(3, socket.socket(socket.AF_UNIX), "s.bind('/dev/shm/a'); s.listen()")
+    nodes.run(2, socket.socket(socket.AF_UNIX), "os.chdir('/proc'); s.connect('../dev/shm/a')")
+    await trio.sleep(1)
+    assert network.bypasses.warnings("ABC") == []
+    network.cut(3, 2)
+    assert "B used the Unix socket /dev/shm/a to reach C" in network.bypasses.warnings("ABC")[0]
+    sender, receiver = nodes.bind(1), nodes.bind(2, "")
+    sender.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+    network.cut(1, 2)
+    nodes.run(1, sender, f"s.sendto(b'a', ('127.255.255.255', {receiver.getsockname()[1]}))")
+    await trio.sleep(1)
+    assert "A used UDP to the group 127.255.255.255" in network.bypasses.warnings("ABC")[0]
+
+
+async def main():
+    scenarios = [each for each in globals().values() if iscoroutinefunction(each)]
+    async with open_proxies(3, Random(1), RoutedProxies) as network:
+        nodes = Nodes(network)
+        for scenario in scenarios[:-1]:
+            await scenario(network, nodes)
+            network.heal()
+    sys.stdout.write(f"{len(scenarios) - 1} scenarios")
+
+
+if __name__ == "__main__":
+    trio.run(main)
