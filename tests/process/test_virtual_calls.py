@@ -93,9 +93,9 @@ def test_the_seed_decides_everything_that_differs_on_a_real_machine(tools):
     assert order[0] != order[1]
 
 
-def test_files_and_reads_of_the_clock_do_not_change_the_schedule(tools, tmp_path):
+def test_other_files_and_reads_of_the_clock_do_not_change_the_schedule(tools, tmp_path):
     def end_of_a_sleep(count):
-        work = f"for _ in range({count}): time.time(), open('/bin/sh', 'rb').read(1)"
+        work = f"for _ in range({count}): time.monotonic(), open('/bin/sh', 'rb').read(1)"
         script = f"import select, time\n{work}\nselect.select([], [], [], 1)\nprint(time.time_ns())"
         return output([*command(tools)[:-1], sys.executable, "-S", "-c", script], cwd=tmp_path)
 
@@ -168,10 +168,10 @@ def test_a_comparison_finds_the_first_step_that_differs(tools, tmp_path):
     ("case", "cause"),
     [
         ("busy_loop", "has run for 1 s without a system call"),
-        ("unknown_wait", "waits in system call 257"),
+        ("unknown_wait", "waits in tee on pipe:"),
         ("deadlock", "waits in pause"),
         ("inheriting_mutex", "waits for a priority-inheriting futex"),
-        ("message_queue", "calls mq_timedreceive, which virtual time lacks"),
+        ("message_queue", "calls mq_timedreceive, but virtual time lacks"),
     ],
 )
 def test_a_run_that_cannot_go_on_names_the_process_and_the_cause(tools, case, cause):

@@ -572,8 +572,9 @@ static void busy_loop(void) {
 }
 
 static void unknown_wait(void) {
-  mkfifo("/dev/shm/fifo", 0600);
-  open("/dev/shm/fifo", O_RDONLY);
+  int empty[2], other[2];
+  pipe(empty), pipe(other);
+  tee(empty[0], other[1], 1, 0);
 }
 
 static void deadlock(void) { pause(); }

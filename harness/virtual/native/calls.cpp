@@ -3,11 +3,14 @@
 
 #include <linux/filter.h>
 #include <linux/seccomp.h>
+#include <sys/ipc.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 
+#include <algorithm>
 #include <cstddef>
+#include <cstdio>
 
 namespace gong {
 namespace {
@@ -18,8 +21,10 @@ constexpr long kEpollPwait2 = 441, kFutexWaitv = 449, kFutexWake = 454, kFutexWa
 Action on_unchanged(World&, Thread&) { return proceed(); }
 Action on_ignored(World&, Thread&) { return respond(0); }
 
-Action on_unsupported(World&, Thread& thread) {
-  throw Refusal{thread.describe() + " calls " + std::string(thread.call.type->name) + ", which virtual time lacks"};
+Action on_message_queue(World&, Thread& thread) {
+  throw Refusal{
+      thread.describe() + " calls " + std::string(thread.call.type->name) + thread.on_file(thread.call.integer(0)) +
+      ", but virtual time lacks POSIX message queues. Let the program use a socket or a pipe, or run it in real time"};
 }
 
 const std::vector<CallType> kGeneralCalls = {
@@ -49,22 +54,18 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(sendmmsg, on_send, Cost::kSend),
     CALL(sendfile, on_send, Cost::kSend),
     CALL(splice, on_splice, Cost::kCall),
-    CALL(fsync, on_sync, Cost::kSync),
-    CALL(fdatasync, on_sync, Cost::kSync),
 
     CALL(pause, on_signal_wait, Cost::kCall),
     CALL(rt_sigsuspend, on_signal_wait, Cost::kCall),
     CALL(rt_sigtimedwait, on_signal_wait, Cost::kCall),
     CALL(wait4, on_child_wait, Cost::kSpin),
     CALL(waitid, on_child_wait, Cost::kSpin),
-    CALL(flock, on_lock_wait, Cost::kCall, {LOCK_SH, LOCK_EX}),
-    CALL(fcntl, on_lock_wait, Cost::kCall, {F_SETLKW, F_OFD_SETLKW}),
     CALL(semop, on_lock_wait, Cost::kCall),
     CALL(semtimedop, on_lock_wait, Cost::kCall),
     CALL(msgsnd, on_lock_wait, Cost::kCall),
     CALL(msgrcv, on_lock_wait, Cost::kCall),
-    CALL(mq_timedsend, on_unsupported, Cost::kFree),
-    CALL(mq_timedreceive, on_unsupported, Cost::kFree),
+    CALL(mq_timedsend, on_message_queue, Cost::kFree),
+    CALL(mq_timedreceive, on_message_queue, Cost::kFree),
 
     CALL(kill, on_kill, Cost::kFree),
     CALL(tkill, on_kill, Cost::kFree),
@@ -81,8 +82,11 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(time, on_time, Cost::kSpin),
     CALL(clock_settime, on_set_clock, Cost::kFree),
     CALL(settimeofday, on_set_clock, Cost::kFree),
-    CALL(adjtimex, on_set_clock, Cost::kFree),
-    CALL(clock_adjtime, on_set_clock, Cost::kFree),
+    CALL(adjtimex, on_adjtimex, Cost::kSpin),
+    CALL(clock_adjtime, on_adjtimex, Cost::kSpin),
+    CALL(shmctl, on_ipc_status, Cost::kFree, {IPC_STAT}),
+    CALL(msgctl, on_ipc_status, Cost::kFree, {IPC_STAT}),
+    CALL(semctl, on_ipc_status, Cost::kFree, {IPC_STAT}, 2),
     CALL(alarm, on_alarm, Cost::kFree),
     CALL(setitimer, on_setitimer, Cost::kFree),
     CALL(getitimer, on_getitimer, Cost::kFree),
@@ -108,6 +112,8 @@ const std::vector<CallType> kGeneralCalls = {
 const std::vector<CallType> kCallTypes = [] {
   std::vector<CallType> all = kGeneralCalls;
   for (const CallType& type : network_calls()) all.push_back(type);
+  for (const CallType& type : file_calls()) all.push_back(type);
+  std::ranges::sort(all, {}, &CallType::number);
   return all;
 }();
 
@@ -119,10 +125,28 @@ constexpr long kMissingCalls[] = {SYS_io_uring_setup, SYS_io_setup, SYS_rseq,   
 }  // namespace
 
 const CallType* find_call_type(long number) {
-  for (const CallType& type : kCallTypes) {
-    if (type.number == number) return &type;
+  const auto found = std::ranges::lower_bound(kCallTypes, number, {}, &CallType::number);
+  return found != kCallTypes.end() && found->number == number ? &*found : nullptr;
+}
+
+std::string describe_current_call(const Thread& thread) {
+  // These calls do not stop, but can wait for the descriptor that is their first argument.
+  static const std::map<long, std::string> kOthers{
+      {SYS_ioctl, "ioctl"}, {SYS_tee, "tee"},       {SYS_vmsplice, "vmsplice"},
+      {SYS_close, "close"}, {SYS_syncfs, "syncfs"}, {SYS_sync_file_range, "sync_file_range"}};
+  long number = -1;
+  unsigned long first = 0;
+  std::sscanf(thread.proc("syscall").c_str(), "%ld %lx", &number, &first);
+  if (kOthers.contains(number)) return kOthers.at(number) + thread.on_file(first);
+  const CallType* type = find_call_type(number);
+  if (type == nullptr) return number < 0 ? "a page fault" : "system call " + std::to_string(number);
+  const std::string name(type->name);
+  if (type == thread.call.type && !thread.call.names.empty()) {
+    const FileName& file = thread.call.names[0];
+    return name + (file.path.empty() ? thread.on_file(file.directory) : " on " + file.path);
   }
-  return nullptr;
+  const bool has_descriptor = type->cost == Cost::kReceive || type->cost == Cost::kSend || type->cost == Cost::kSync;
+  return has_descriptor ? name + thread.on_file(first) : name;
 }
 
 void install_filter() {

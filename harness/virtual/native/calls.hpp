@@ -53,9 +53,17 @@ enum class Cost {
   kFree,     // no time passes, and no other thread runs
   kCall,     // an ordinary call
   kSpin,     // a call with which a thread may be polling
-  kReceive,  // kCall for a socket or a pipe, and kFree for a file
-  kSend,     // a message for a socket or a pipe, and kFree for a file
+  kFile,     // kCall for one of the run's own files, and kFree for other files
+  kReceive,  // kCall for a socket or a pipe, and kFile for a file
+  kSend,     // a message for a socket or a pipe, and kFile for a file
   kSync,
+};
+
+// The indexes of the arguments with which a call names a file. Those that it lacks are -1.
+struct FileArgument {
+  int directory, path;
+  bool follows_link;  // unless the flags say otherwise
+  int flags = -1;
 };
 
 struct CallType {
@@ -65,6 +73,7 @@ struct CallType {
   Cost cost;
   std::vector<uint32_t> commands{};  // if there are any, the thread stops only if an argument is one of them
   int command_index = 1;             // which argument that is
+  std::vector<FileArgument> files{};
 };
 
 #define CALL(name, ...) {SYS_##name, #name, __VA_ARGS__}
@@ -89,7 +98,7 @@ timeval to_timeval(Time time);
 Deadline after(const World& world, Time duration);
 Time time_left(const World& world, const Thread& thread);
 inline bool has_expired(const World& world, const Thread& thread) { return time_left(world, thread) == 0; }
-Handler on_clock_gettime, on_gettimeofday, on_time, on_set_clock;
+Handler on_clock_gettime, on_gettimeofday, on_time, on_set_clock, on_adjtimex, on_ipc_status;
 
 // waits.cpp
 // Lets the kernel deliver pending signals to a thread whose wait is emulated. `result` is one of those above.
@@ -101,9 +110,22 @@ Action block_and_retry(const World& world, const Call& call);
 Handler on_sleep, on_epoll_wait, on_poll, on_select, on_signal_wait, on_child_wait, on_lock_wait;
 
 // files.cpp
-// Sets `Call::file` and `Call::may_block`. Returns whether the descriptor is a file, for which no thread waits.
-bool inspect_descriptor(World& world, Thread& thread);
-Handler on_file_read, on_file_write, on_sync;
+std::vector<CallType> file_calls();
+// These look at the files of a new call, set `Call::file` and `Call::may_block`, and return what the call costs.
+Cost inspect_descriptor(World& world, Thread& thread);
+Cost inspect_names(World& world, Thread& thread);
+// Returns the first file that a call names, which other threads may have replaced since the call began.
+const std::optional<FileStatus>& named_file(World& world, Thread& thread);
+// Attempts a call that creates a file under this name, and gives the file its virtual times.
+Action create_file(World& world, Thread& thread, const FileName& name);
+Handler on_file_read, on_file_write;
+
+// file_status.cpp
+Handler on_stat, on_list_directory;
+
+// file_waits.cpp
+Action open_named_pipe(World& world, Thread& thread, int flags);
+Handler on_file_lock, write_to_terminal;
 
 // transfers.cpp
 int flags_of(const Call& call);

@@ -2,8 +2,11 @@
 #include <elf.h>
 #include <sys/auxv.h>
 #include <sys/mman.h>
+#include <sys/msg.h>
+#include <sys/sem.h>
 #include <sys/shm.h>
 #include <sys/syscall.h>
+#include <sys/timex.h>
 
 #include <algorithm>
 
@@ -126,5 +129,46 @@ Action on_time(World& world, Thread& thread) {
 }
 
 Action on_set_clock(World&, Thread&) { return respond(-EPERM); }
+
+// The clock appears to be synchronized, as it would to a node whose time server is wrong. The kernel never sees the
+// call.
+Action on_adjtimex(World& world, Thread& thread) {
+  const bool has_clock = thread.call.type->number == SYS_clock_adjtime;
+  const uint64_t address = thread.call[has_clock ? 1 : 0];
+  const auto request = thread.read<timex>(address);
+  if (!request) return respond(-EFAULT);
+  if (has_clock && thread.call.integer(0) != CLOCK_REALTIME) return respond(-EOPNOTSUPP);
+  if (request->modes != 0 && request->modes != ADJ_OFFSET_SS_READ) return respond(-EPERM);
+  timex state;
+  std::memset(&state, 0, sizeof state);
+  state.modes = request->modes;
+  state.time = to_timeval(read_wall_clock(world, thread));
+  state.maxerror = state.esterror = 1000;                                                     // microseconds
+  state.constant = 2, state.precision = 1, state.tolerance = 500 << 16, state.tick = 10'000;  // the kernel's defaults
+  return respond(thread.write(address, state));                                               // 0 is TIME_OK
+}
+
+// The times of System V objects are not recorded. Each one that is set reads as the present.
+Action on_ipc_status(World& world, Thread& thread) {
+  return attempt({}, [&world, &thread](long result) {
+    const auto replace = [&](uint64_t address, std::initializer_list<size_t> offsets) {
+      for (size_t offset : offsets) {
+        if (result < 0 || thread.read<time_t>(address + offset).value_or(0) == 0) continue;
+        thread.write<time_t>(address + offset, read_wall_clock(world, thread) / kSecond);
+      }
+      return result;
+    };
+    const Call& call = thread.call;
+    switch (call.type->number) {
+      case SYS_semctl: return replace(call[3], {offsetof(semid_ds, sem_otime), offsetof(semid_ds, sem_ctime)});
+      case SYS_shmctl:
+        return replace(call[2],
+                       {offsetof(shmid_ds, shm_atime), offsetof(shmid_ds, shm_dtime), offsetof(shmid_ds, shm_ctime)});
+      default:
+        return replace(call[2],
+                       {offsetof(msqid_ds, msg_stime), offsetof(msqid_ds, msg_rtime), offsetof(msqid_ds, msg_ctime)});
+    }
+  });
+}
 
 }  // namespace gong

@@ -1,85 +1,364 @@
-// Calls that read, write and sync files, for which no thread waits.
+// The calls on files: which of them are steps, and what they change.
+//
+// A call on one of the run's own files is a step, so it takes time, and threads can race through files. Other files may
+// be caches, such as Python's bytecode, and the schedule must not depend on whether an earlier run has filled them. A
+// cache writes each file once, so a file outside the private directories becomes the run's own when it is written
+// again.
 #include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/sysmacros.h>
+#include <termios.h>
 
 #include <algorithm>
+#include <array>
+#include <cstdio>
 
 #include "calls.hpp"
 
 namespace gong {
 namespace {
 
-// The supervisor must not send a request to a file system of the run, whose server cannot respond in the meantime. A
-// plain `fstat` would do that, and so would closing a copy of the descriptor.
-FileKind kind_of(const World& world, const Thread& thread, Descriptor& copy) {
-  const int number = thread.call.integer(0);
-  struct statx status;
-  if (world.devices.empty()) {
-    copy = thread.process->copy_descriptor(number);
-    if (!copy || statx(*copy, "", AT_EMPTY_PATH, STATX_TYPE, &status) < 0) return FileKind::kOther;
-  } else {
-    const std::string link = "/proc/" + std::to_string(thread.id) + "/fd/" + std::to_string(number);
-    if (statx(AT_FDCWD, link.c_str(), AT_STATX_DONT_SYNC, STATX_TYPE, &status) < 0) return FileKind::kOther;
-  }
-  static const dev_t proc = [] {
-    struct stat root;
-    return stat("/proc", &root) == 0 ? root.st_dev : 0;
-  }();
-  const dev_t device = makedev(status.stx_rdev_major, status.stx_rdev_minor);
-  switch (status.stx_mode & S_IFMT) {
+bool is_device(const FileStatus& file, unsigned major, unsigned minor) {
+  return file.type() == S_IFCHR && file.real.stx_rdev_major == major && file.real.stx_rdev_minor == minor;
+}
+
+FileKind kind_of(const Files& files, const std::optional<FileStatus>& file) {
+  if (!file) return FileKind::kOther;
+  switch (file->type()) {
     case S_IFREG:
     case S_IFDIR:
-      if (makedev(status.stx_dev_major, status.stx_dev_minor) == proc) return FileKind::kProc;
-      // A FUSE file system has no block device.
-      return status.stx_dev_major == 0 && !world.devices.empty() ? FileKind::kOther : FileKind::kStored;
+      return file->id().first == files.proc ? FileKind::kProc : file->is_on_disk ? FileKind::kOther : FileKind::kStored;
     case S_IFCHR:
-      if (device == makedev(1, 8) || device == makedev(1, 9)) return FileKind::kRandomDevice;
-      return device == makedev(10, 229) ? FileKind::kFuseDevice : FileKind::kOther;
+      if (is_device(*file, 1, 8) || is_device(*file, 1, 9)) return FileKind::kRandomDevice;
+      if (is_device(*file, 5, 0) || is_device(*file, 5, 2) || file->id().first == files.terminals) {
+        return FileKind::kTerminal;
+      }
+      return is_device(*file, 10, 229) ? FileKind::kFuseDevice : FileKind::kOther;
     case S_IFBLK: return FileKind::kOther;
     default: return FileKind::kStream;
   }
 }
 
+bool is_only_for_sockets(const Call& call) {
+  const long number = call.type->number;
+  return number != SYS_read && number != SYS_readv && number != SYS_write && number != SYS_writev &&
+         number != SYS_sendfile;
+}
+
+bool takes_steps(Files& files, const std::optional<FileStatus>& file) {
+  const FileRecord* record = file ? find_record(files, *file) : nullptr;
+  return record ? record->takes_steps : file && file->is_on_disk;
+}
+
+// Lets the kernel execute the call, and then calls `note` if it has succeeded.
+Action attempt_and_note(std::function<void()> note) {
+  return attempt({}, [note = std::move(note)](long result) {
+    if (result >= 0) note();
+    return result;
+  });
+}
+
+// A disk keeps the times of its files itself.
+bool is_on_disk(const std::optional<FileStatus>& file) { return file && file->is_on_disk; }
+
+int open_flags(const Thread& thread) {
+  const Call& call = thread.call;
+  if (call.type->name == "creat") return O_WRONLY | O_CREAT | O_TRUNC;
+  if (call.type->number == SYS_openat2) return thread.read<int>(call[2]).value_or(0);
+  return call.integer(call.type->files[0].path + 1);
+}
+
+void note_opening(World& world, const Thread& thread, int descriptor, int flags, bool has_existed) {
+  Files& files = world.files;
+  const FileName& name = thread.call.names[0];
+  const std::optional<FileStatus> file = look_up(files, thread, {descriptor});
+  if (kind_of(files, file) != FileKind::kStored) return;
+  FileRecord* record = (flags & O_TMPFILE) == O_TMPFILE ? note_creation(world, file, look_up(files, thread, name), "")
+                       : !has_existed
+                           ? note_creation(world, file, look_up(files, thread, name.parent()), name.last_part())
+                           : note_change(world, file, flags & O_TRUNC ? Change::kContents : Change::kNone);
+  if (record && std::exchange(record->was_written, true) && !record->is_private) record->takes_steps = true;
+}
+
+Action on_open(World& world, Thread& thread) {
+  const std::optional<FileStatus>& file = named_file(world, thread);
+  const int flags = open_flags(thread);
+  if (kind_of(world.files, file) == FileKind::kFuseDevice) world.files.may_have_disks = true;
+  if (flags & O_PATH) return proceed();
+  // Only the kernel can tell whether a file on a disk is a named pipe.
+  if (file && (file->is_on_disk || file->type() == S_IFIFO)) return open_named_pipe(world, thread, flags);
+  if (!(flags & (file ? O_WRONLY | O_RDWR | O_TRUNC : O_CREAT))) return proceed();
+  // The call waits for the holder of a lease.
+  if (std::exchange(thread.call.was_attempted, false)) return block_and_retry(world, thread.call);
+  return attempt({}, [&world, &thread, flags, has_existed = file.has_value()](long result) {
+    if (result >= 0) note_opening(world, thread, result, flags, has_existed);
+    return result;
+  });
+}
+
+Action on_create(World& world, Thread& thread) {
+  return named_file(world, thread) ? proceed() : create_file(world, thread, thread.call.names[0]);
+}
+
+Action on_remove(World& world, Thread& thread) {
+  const std::optional<FileStatus>& file = named_file(world, thread);
+  if (!file || file->is_on_disk) return proceed();
+  return attempt({}, [&world, &thread, &file](long result) {
+    const FileName& name = thread.call.names[0];
+    if (result == -EBUSY) result = remove_despite_mounts(world, thread, name, result);
+    if (result != 0) return result;
+    note_change(world, file, Change::kStatus);
+    note_change(world, look_up(world.files, thread, name.parent()), Change::kContents);
+    return result;
+  });
+}
+
+// Handles renames and hard links. The first name is the new one.
+Action on_move(World& world, Thread& thread) {
+  const std::optional<FileStatus>& replaced = named_file(world, thread);
+  if (is_on_disk(replaced)) return proceed();
+  return attempt({}, [&world, &thread, &replaced](long result) {
+    const Call& call = thread.call;
+    const FileName &to = call.names[0], &from = call.names[1];
+    std::optional<unsigned> rename_flags;
+    if (call.type->name.starts_with("rename")) rename_flags = call.type->number == SYS_renameat2 ? call[4] : 0;
+    if (result == -EBUSY || result == -EXDEV)
+      result = move_despite_mounts(world, thread, from, to, rename_flags, result);
+    if (result != 0) return result;
+    const auto note = [&](const FileName& name, Change change) {
+      return note_change(world, look_up(world.files, thread, name), change);
+    };
+    if (rename_flags) note(from.parent(), Change::kContents);
+    const FileRecord* old = note_change(world, replaced, Change::kStatus);
+    const bool is_written_again = old && old->was_written && !old->is_private;
+    const FileRecord* directory = note(to.parent(), Change::kContents);
+    if (FileRecord* record = note(to, Change::kStatus)) {
+      record->takes_steps |= is_written_again || (directory && directory->takes_steps);
+    }
+    return result;
+  });
+}
+
+// Handles a call that sets an attribute or the size. An overlay file system may copy the file in the meantime.
+template <Change kChange>
+Action on_change(World& world, Thread& thread) {
+  if (is_on_disk(named_file(world, thread))) return proceed();
+  return attempt_and_note([&] { note_change(world, look_up(world.files, thread, thread.call.names[0]), kChange); });
+}
+
+// Returns the times of access and modification that a call of the family of `utime` sets.
+std::array<timespec, 2> given_times(const Thread& thread) {
+  const Call& call = thread.call;
+  const uint64_t address = call[call.type->files[0].path + 1];
+  if (address == 0) return {{{0, UTIME_NOW}, {0, UTIME_NOW}}};
+  const auto word = [&](int index) { return thread.read<long>(address + index * sizeof(long)).value_or(0); };
+  if (call.type->name == "utime") return {{{word(0), 0}, {word(1), 0}}};
+  const long unit = call.type->number == SYS_utimensat ? 1 : kMicrosecond;
+  return {{{word(0), word(1) * unit}, {word(2), word(3) * unit}}};
+}
+
+Action on_set_times(World& world, Thread& thread) {
+  if (is_on_disk(named_file(world, thread))) return proceed();
+  return attempt_and_note([&] {
+    const auto [accessed, modified] = given_times(thread);
+    if (accessed.tv_nsec == UTIME_OMIT && modified.tv_nsec == UTIME_OMIT) return;
+    FileRecord* record = note_change(world, look_up(world.files, thread, thread.call.names[0]), Change::kStatus);
+    if (record == nullptr) return;
+    if (accessed.tv_nsec != UTIME_OMIT) record->accessed = accessed.tv_nsec == UTIME_NOW ? record->changed : accessed;
+    if (modified.tv_nsec != UTIME_OMIT) record->modified = modified.tv_nsec == UTIME_NOW ? record->changed : modified;
+  });
+}
+
+// A sync has already cost virtual time. Only a file system of the run, such as gong's disk, must also see it.
+Action on_sync(World& world, Thread& thread) {
+  const auto file = look_up(world.files, thread, {thread.call.integer(0)});
+  return kind_of(world.files, file) == FileKind::kStored ? respond(0) : proceed();
+}
+
+Action on_new_root(World& world, Thread&) {
+  world.files.may_have_other_root = true;
+  return proceed();
+}
+
+// Decides whether a call is a step, once its file has been looked up.
+bool is_step(World& world, Thread& thread) {
+  Call& call = thread.call;
+  Files& files = world.files;
+  // The caller of a disk has already paid for the work that its server does.
+  if (std::ranges::any_of(world.devices, [&](const Device& each) { return each.server == thread.process; }))
+    return false;
+  if (call.status && (call.status->id().first == files.proc || call.status->id().first == files.sysfs)) return false;
+  // The thread may be timing its work. Its first call is the same whether or not a cache has the file.
+  if (world.clock->wall_was_read) return true;
+  const FileName name = call.names.empty() ? FileName{} : call.names[0];
+  if (is_cache(name.last_part())) return false;
+  if (takes_steps(files, call.status)) return true;
+  // A server must look for its old socket in /tmp, and remove it, in the same steps whether or not it is there.
+  const bool may_be_left_over = call.status && call.status->type() != S_IFDIR && name.parent().path == "/tmp/";
+  if (may_be_left_over && call.type->handler != on_open) return true;
+  return !call.status && !name.path.empty() && takes_steps(files, look_up(files, thread, name.parent()));
+}
+
+// The kernel would measure this timeout in real time.
+void refuse_terminal_timeout(const Thread& thread, const Descriptor& terminal) {
+  termios mode;
+  if (is_device(*thread.call.status, 5, 2) || tcgetattr(*terminal, &mode) < 0) return;
+  if ((mode.c_lflag & ICANON) || mode.c_cc[VTIME] == 0 || mode.c_cc[VMIN] != 0) return;
+  throw Refusal{
+      thread.describe() + " calls read on the terminal " + read_link(path_of(terminal)) +
+      " with a timeout (VTIME), which virtual time lacks. Give the program a pipe instead, or run it in real time"};
+}
+
+constexpr FileArgument descriptor(int index) { return {index, -1, true}; }
+constexpr FileArgument path(int index) { return {-1, index, true}; }
+constexpr FileArgument entry(int index) { return {-1, index, false}; }
+constexpr FileArgument path_at(int index, int flags = -1) { return {index, index + 1, true, flags}; }
+constexpr FileArgument entry_at(int index, int flags = -1) { return {index, index + 1, false, flags}; }
+
 }  // namespace
 
-bool inspect_descriptor(World& world, Thread& thread) {
+std::vector<CallType> file_calls() {
+  Handler *const on_attribute = on_change<Change::kStatus>, *const on_resize = on_change<Change::kContents>;
+#define FILE_CALL(name, handler, ...) CALL(name, handler, Cost::kFile, {}, 0, {__VA_ARGS__})
+  return {
+      CALL(fsync, on_sync, Cost::kSync),
+      CALL(fdatasync, on_sync, Cost::kSync),
+      CALL(flock, on_file_lock, Cost::kCall),
+      CALL(fcntl, on_file_lock, Cost::kCall, {F_SETLK, F_SETLKW, F_GETLK, F_OFD_SETLK, F_OFD_SETLKW, F_OFD_GETLK}),
+      CALL(chroot, on_new_root, Cost::kFree),
+      CALL(pivot_root, on_new_root, Cost::kFree),
+      FILE_CALL(pread64, on_file_read, descriptor(0)),
+      FILE_CALL(preadv, on_file_read, descriptor(0)),
+      FILE_CALL(preadv2, on_file_read, descriptor(0)),
+      FILE_CALL(pwrite64, on_file_write, descriptor(0)),
+      FILE_CALL(pwritev, on_file_write, descriptor(0)),
+      FILE_CALL(pwritev2, on_file_write, descriptor(0)),
+      FILE_CALL(fallocate, on_file_write, descriptor(0)),
+      FILE_CALL(copy_file_range, on_file_write, descriptor(2)),
+      FILE_CALL(ftruncate, on_resize, descriptor(0)),
+      FILE_CALL(truncate, on_resize, path(0)),
+      FILE_CALL(getdents64, on_list_directory, descriptor(0)),
+      FILE_CALL(fstat, on_stat, descriptor(0)),
+      FILE_CALL(newfstatat, on_stat, path_at(0, 3)),
+      FILE_CALL(statx, on_stat, path_at(0, 2)),
+      FILE_CALL(openat, on_open, path_at(0)),
+      FILE_CALL(openat2, on_open, path_at(0)),
+      FILE_CALL(mkdirat, on_create, entry_at(0)),
+      FILE_CALL(mknodat, on_create, entry_at(0)),
+      FILE_CALL(symlinkat, on_create, entry_at(1)),
+      FILE_CALL(unlinkat, on_remove, entry_at(0)),
+      FILE_CALL(renameat, on_move, entry_at(2), entry_at(0)),
+      FILE_CALL(renameat2, on_move, entry_at(2), entry_at(0)),
+      FILE_CALL(linkat, on_move, entry_at(2), entry_at(0, 4)),
+      FILE_CALL(utimensat, on_set_times, path_at(0, 3)),
+      FILE_CALL(fchmod, on_attribute, descriptor(0)),
+      FILE_CALL(fchmodat, on_attribute, path_at(0)),
+      FILE_CALL(fchmodat2, on_attribute, path_at(0, 3)),
+      FILE_CALL(fchown, on_attribute, descriptor(0)),
+      FILE_CALL(fchownat, on_attribute, path_at(0, 4)),
+      FILE_CALL(setxattr, on_attribute, path(0)),
+      FILE_CALL(lsetxattr, on_attribute, entry(0)),
+      FILE_CALL(fsetxattr, on_attribute, descriptor(0)),
+      FILE_CALL(removexattr, on_attribute, path(0)),
+      FILE_CALL(lremovexattr, on_attribute, entry(0)),
+      FILE_CALL(fremovexattr, on_attribute, descriptor(0)),
+#ifdef SYS_open  // newer architectures lack these
+      FILE_CALL(stat, on_stat, path(0)),
+      FILE_CALL(lstat, on_stat, entry(0)),
+      FILE_CALL(open, on_open, path(0)),
+      FILE_CALL(creat, on_open, path(0)),
+      FILE_CALL(mkdir, on_create, entry(0)),
+      FILE_CALL(mknod, on_create, entry(0)),
+      FILE_CALL(symlink, on_create, entry(1)),
+      FILE_CALL(unlink, on_remove, entry(0)),
+      FILE_CALL(rmdir, on_remove, entry(0)),
+      FILE_CALL(rename, on_move, entry(1), entry(0)),
+      FILE_CALL(link, on_move, entry(1), entry(0)),
+      FILE_CALL(utime, on_set_times, path(0)),
+      FILE_CALL(utimes, on_set_times, path(0)),
+      FILE_CALL(futimesat, on_set_times, path_at(0)),
+      FILE_CALL(chmod, on_attribute, path(0)),
+      FILE_CALL(chown, on_attribute, path(0)),
+      FILE_CALL(lchown, on_attribute, entry(0)),
+#endif
+  };
+#undef FILE_CALL
+}
+
+const std::optional<FileStatus>& named_file(World& world, Thread& thread) {
   Call& call = thread.call;
-  Descriptor copy;
-  call.file = kind_of(world, thread, copy);
+  const bool may_have_changed = call.began != world.now() && !call.names[0].path.empty();
+  if (may_have_changed) call.status = look_up(world.files, thread, call.names[0]);
+  return call.status;
+}
+
+Cost inspect_names(World& world, Thread& thread) {
+  Call& call = thread.call;
+  for (const FileArgument& argument : call.type->files) {
+    const int flags = argument.flags < 0 ? 0 : call.integer(argument.flags);
+    call.names.push_back({argument.directory < 0 ? AT_FDCWD : call.integer(argument.directory),
+                          argument.path < 0 ? "" : read_path(thread, call[argument.path]),
+                          argument.follows_link ? !(flags & AT_SYMLINK_NOFOLLOW) : (flags & AT_SYMLINK_FOLLOW) != 0});
+  }
+  call.status = look_up(world.files, thread, call.names[0]);
+  call.file = kind_of(world.files, call.status);
   call.may_block = false;
-  if (call.file == FileKind::kFuseDevice && call.type->cost == Cost::kReceive) {
-    const int number = call.integer(0);
+  return is_step(world, thread) ? Cost::kCall : Cost::kFree;
+}
+
+Cost inspect_descriptor(World& world, Thread& thread) {
+  Call& call = thread.call;
+  const int number = call.integer(0);
+  const Cost cost = call.type->cost;
+  Descriptor copy;
+  if (!is_only_for_sockets(call)) {
+    if (!world.files.may_have_disks) copy = thread.process->copy_descriptor(number);
+    call.status = copy ? status_of(world.files, *copy) : look_up(world.files, thread, {number});
+    call.file = kind_of(world.files, call.status);
+  }
+  call.may_block = false;
+  if (call.file == FileKind::kFuseDevice && cost == Cost::kReceive) {
     const auto is_known = [&](const Device& each) {
       return each.server == thread.process && each.descriptor == number;
     };
     if (std::ranges::none_of(world.devices, is_known)) {
       add_device(world, thread.process, number);
     }
-  } else if (call.file != FileKind::kStream) {
-    return true;
+  } else if (call.file != FileKind::kStream && call.file != FileKind::kTerminal) {
+    return is_step(world, thread) ? Cost::kCall : Cost::kFree;
   }
-  if (!copy) copy = thread.process->copy_descriptor(call.integer(0));
+  if (!copy) copy = thread.process->copy_descriptor(number);
   call.may_block = !(flags_of(call) & MSG_DONTWAIT) && !(fcntl(*copy, F_GETFL) & O_NONBLOCK);
-  return false;
+  if (call.file == FileKind::kTerminal && cost == Cost::kReceive) {
+    if (call.may_block) refuse_terminal_timeout(thread, copy);
+    call.file = FileKind::kStream;
+  }
+  return cost;
+}
+
+Action create_file(World& world, Thread& thread, const FileName& name) {
+  return attempt_and_note([&world, &thread, name] {
+    Files& files = world.files;
+    note_creation(world, look_up(files, thread, name), look_up(files, thread, name.parent()), name.last_part());
+  });
 }
 
 Action on_file_read(World& world, Thread& thread) {
   const Call& call = thread.call;
-  if (call.file == FileKind::kRandomDevice) {
-    const iovec buffer = next_buffer(thread);
+  const bool is_plain = call.type->number == SYS_read || call.type->number == SYS_pread64;
+  if (call.file == FileKind::kRandomDevice && (is_plain || call.type->number == SYS_readv)) {
+    const iovec buffer = is_plain ? iovec{reinterpret_cast<void*>(call[1]), call[2]} : next_buffer(thread);
     return respond(fill_with_random_bytes(thread, reinterpret_cast<uint64_t>(buffer.iov_base), buffer.iov_len));
   }
-  return call.type->number == SYS_read && call.file == FileKind::kProc ? read_proc_file(world, thread) : proceed();
+  return is_plain && call.file == FileKind::kProc ? read_proc_file(world, thread) : proceed();
 }
 
-Action on_file_write(World&, Thread&) { return proceed(); }
-
-// A sync has already cost virtual time. Only a file system of the run, such as gong's disk, must also see it.
-Action on_sync(World& world, Thread& thread) {
-  Descriptor copy;
-  return kind_of(world, thread, copy) == FileKind::kStored ? respond(0) : proceed();
+// The times change before the call, as they do in the kernel, which saves a second stop.
+Action on_file_write(World& world, Thread& thread) {
+  const Call& call = thread.call;
+  if (call.file == FileKind::kTerminal && call.may_block) return write_to_terminal(world, thread);
+  const bool is_empty = (call.type->number == SYS_write || call.type->number == SYS_pwrite64) && call[2] == 0;
+  if (call.file == FileKind::kStored && !is_empty) note_change(world, call.status, Change::kContents);
+  return proceed();
 }
 
 }  // namespace gong

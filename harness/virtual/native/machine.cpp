@@ -1,7 +1,6 @@
 // What programs can learn about the machine: random bytes, its processors, its load, and their own use of it.
 //
 // The machine appears to have one processor, which is otherwise idle, and half of its memory and disks appear free.
-#include <linux/magic.h>
 #include <sys/resource.h>
 #include <sys/sysinfo.h>
 #include <sys/times.h>
@@ -17,6 +16,7 @@ namespace {
 
 constexpr size_t kRandomBytesMax = 1 << 25;  // the kernel also limits one call
 constexpr Time kClockTick = 10 * kMillisecond;
+constexpr long kFuseMagic = 0x65735546;  // older headers lack FUSE_SUPER_MAGIC
 constexpr long kResidentKilobytes = 65536;
 
 // Rewrites /proc/ID/stat. The numbers of the fields are those of proc(5).
@@ -97,6 +97,7 @@ std::optional<std::string> steady_contents(const World& world, const Thread& thr
   }
   if (name == "stat") return steady_process_status(read_all(file));
   if (name == "mountinfo" || name == "mounts") return steady_mounts(read_all(file), name == "mountinfo");
+  if (name == "schedstat" && path != "/proc/schedstat") return "0 0 0\n";
   if (name == "statm") return "65536 " + std::to_string(kResidentKilobytes / 4) + " 0 0 0 0 0\n";
   if (name == "status" || name == "meminfo" || name.starts_with("smaps")) {
     return steady_table(read_all(file));
@@ -114,11 +115,12 @@ long fill_with_random_bytes(const Thread& thread, uint64_t address, size_t size)
 Action read_proc_file(World& world, Thread& thread) {
   const Call& call = thread.call;
   const Descriptor file = thread.process->copy_descriptor(call.integer(0));
-  const size_t offset = lseek(*file, 0, SEEK_CUR);
+  const bool has_offset = call.type->number == SYS_pread64;
+  const size_t offset = has_offset ? call[3] : lseek(*file, 0, SEEK_CUR);
   const std::optional<std::string> contents = steady_contents(world, thread, file);
   if (!contents || (contents->empty() && offset == 0)) return proceed();  // the kernel knows why it cannot be read
   const std::string part = contents->substr(std::min(offset, contents->size()), call[2]);
-  lseek(*file, offset + part.size(), SEEK_SET);
+  if (!has_offset) lseek(*file, offset + part.size(), SEEK_SET);
   return respond(thread.write_bytes(call[1], part) ? static_cast<long>(part.size()) : -EFAULT);
 }
 
@@ -153,8 +155,9 @@ Action on_sysinfo(World& world, Thread& thread) {
 Action on_statfs(World&, Thread& thread) {
   return attempt({}, [&thread](long result) {
     auto system = thread.read<struct statfs>(thread.call[1]);
-    if (result != 0 || !system || system->f_type == FUSE_SUPER_MAGIC) return result;
+    if (result != 0 || !system || system->f_type == kFuseMagic) return result;
     system->f_bfree = system->f_bavail = system->f_blocks / 2;
+    system->f_fsid = {};
     system->f_ffree = system->f_files / 2;
     return thread.write(thread.call[1], *system);
   });

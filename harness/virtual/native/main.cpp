@@ -140,6 +140,7 @@ int supervise(char** words) {
 
     enter_sandbox(options["--directory"], options["--mount-point"]);
     show_one_processor();
+    note_first_files(world, options["--mount-point"]);
     create_vdso(world);
     start_root(world, command);
     start_watchdog();

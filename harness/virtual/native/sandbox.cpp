@@ -1,6 +1,5 @@
 // The namespaces of a run. They make process IDs, ports and paths the same in every run, and when the supervisor ends
 // for any reason, the kernel kills everything in its PID namespace.
-#include <dirent.h>
 #include <linux/capability.h>
 #include <sched.h>
 #include <sys/mount.h>
@@ -13,7 +12,7 @@
 #include <sys/wait.h>
 
 #include <cstdio>
-#include <tuple>
+#include <cstdlib>
 
 #include "world.hpp"
 
@@ -52,7 +51,7 @@ void create_namespaces() {
 
 // Passes the signals that end a run on to the supervisor, and exits as it does. The supervisor cannot notice that it
 // has itself touched a file system of the run, for example through a thread's memory, so this process watches for that.
-[[noreturn]] void stand_by(pid_t supervisor) {
+[[noreturn]] void stand_by(pid_t supervisor, const Descriptor& directory) {
   static pid_t target;
   target = supervisor;
   struct sigaction action{};
@@ -68,63 +67,28 @@ void create_namespaces() {
       kill(supervisor, SIGKILL);
     }
   }
+  remove_temporary_files(directory);
   _exit(WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
 }
 
-using Directory = std::unique_ptr<DIR, int (*)(DIR*)>;
-
-// Returns whether a path is a directory that holds nothing, apart from files that are named like process IDs.
-bool is_for_process_files(const std::string& path) {
-  const Directory directory(opendir(path.c_str()), closedir);
-  if (!directory) return false;
-  while (const dirent* entry = readdir(directory.get())) {
-    const std::string_view name = entry->d_name;
-    const bool is_numbered_file = entry->d_type != DT_DIR && name.find_first_not_of("0123456789") == name.npos;
-    if (name != "." && name != ".." && !is_numbered_file) return false;
-  }
-  return true;
-}
-
-// Runs use the same process IDs and random names, so their temporary files would collide. Each run therefore gets its
-// own /tmp. What is already there stays shared, because it may be the user's programs or files. A directory in which
-// programs keep files under their process IDs is replaced by an empty one.
-void isolate_temporary_files() {
-  const Directory shared(opendir("/tmp"), closedir);
-  if (!shared) return;
-  check(mount("tmpfs", "/tmp", "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777"), "mount /tmp");
-  while (const dirent* entry = readdir(shared.get())) {
-    const std::string name = entry->d_name, target = "/tmp/" + name;
-    const std::string source = "/proc/self/fd/" + std::to_string(dirfd(shared.get())) + "/" + name;
-    struct stat status;
-    if (name == "." || name == ".." || lstat(source.c_str(), &status) < 0) continue;
-    if (S_ISLNK(status.st_mode)) {
-      check(symlink(read_link(source).c_str(), target.c_str()), "create " + target);
-      continue;
-    }
-    check(S_ISDIR(status.st_mode) ? mkdir(target.c_str(), 0) : mknod(target.c_str(), S_IFREG, 0), "create " + target);
-    if (is_for_process_files(source)) {
-      check(chmod(target.c_str(), status.st_mode), "create " + target);
-      std::ignore = chown(target.c_str(), status.st_uid, status.st_gid);  // only root can keep another owner
-      continue;
-    }
-    // Another process may have removed the entry in the meantime.
-    if (mount(source.c_str(), target.c_str(), nullptr, MS_BIND | MS_REC, nullptr) < 0) remove(target.c_str());
-  }
-}
-
-void mount_file_systems(const std::string& directory, const std::string& mount_point) {
-  if (mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) < 0 ||
-      mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr) < 0) {
-    throw forbidden("mount /proc");
-  }
-  const Descriptor source(directory.empty() ? -1 : check(open(directory.c_str(), O_PATH), "open " + directory));
+void mount_file_systems(Descriptor directory, const std::string& mount_point) {
+  if (mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr) < 0) throw forbidden("mount /proc");
   check(mount("tmpfs", "/dev/shm", "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777"), "mount /dev/shm");
-  isolate_temporary_files();
   mount("tmpfs", "/sys/fs/cgroup", "tmpfs", MS_RDONLY, nullptr);  // hides the live statistics, if there are any
-  if (!source) return;
-  check(mkdir(mount_point.c_str(), 0755), "create " + mount_point);
-  const std::string link = "/proc/self/fd/" + std::to_string(*source);
-  check(mount(link.c_str(), mount_point.c_str(), nullptr, MS_BIND | MS_REC, nullptr), "mount " + directory);
+  mount("devpts", "/dev/pts", "devpts", MS_NOSUID | MS_NOEXEC, "ptmxmode=666");  // numbers the terminals from 0
+  if (directory) {
+    check(mkdir(mount_point.c_str(), 0755), "create " + mount_point);
+    check(mount(path_of(directory).c_str(), mount_point.c_str(), nullptr, MS_BIND | MS_REC, nullptr),
+          "mount the run directory");
+  }
+  isolate_temporary_files(std::move(directory), mount_point);
+}
+
+// LeakSanitizer traces its own process, and fails it if there already is a tracer. AddressSanitizer reads this variable
+// after its own.
+void turn_off_leak_checks() {
+  const char* given = std::getenv("LSAN_OPTIONS");
+  setenv("LSAN_OPTIONS", ((given ? std::string(given) + ":" : "") + "detect_leaks=0").c_str(), 1);
 }
 
 // A stop is several times cheaper if the thread and the supervisor share a core. The kernel then also handles the
@@ -161,10 +125,13 @@ void enter_sandbox(const std::string& directory, const std::string& mount_point)
   create_namespaces();
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (getppid() != caller) _exit(1);
-  if (const pid_t supervisor = check(fork(), "start a process")) stand_by(supervisor);
+  if (mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) < 0) throw forbidden("mount file systems");
+  Descriptor source(directory.empty() ? -1 : check(open(directory.c_str(), O_PATH | O_CLOEXEC), "open " + directory));
+  if (const pid_t supervisor = check(fork(), "start a process")) stand_by(supervisor, source);
   prctl(PR_SET_PDEATHSIG, SIGKILL);
 
-  mount_file_systems(directory, mount_point);
+  mount_file_systems(std::move(source), mount_point);
+  turn_off_leak_checks();
   check(sethostname("localhost", std::strlen("localhost")), "set the host name");
   configure_network();
   rlimit descriptors;  // the supervisor holds a copy of each descriptor for which a thread waits

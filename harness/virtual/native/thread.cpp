@@ -93,6 +93,11 @@ std::string Thread::describe() const {
   return "process " + std::to_string(process->id) + " (" + command + ")";
 }
 
+std::string Thread::on_file(int descriptor) const {
+  const std::string path = read_link("/proc/" + std::to_string(id) + "/fd/" + std::to_string(descriptor));
+  return path.empty() ? "" : " on " + path;
+}
+
 std::string Thread::read_bytes(uint64_t address, size_t size) const {
   std::string bytes(size, '\0');
   const iovec local{bytes.data(), size}, remote{reinterpret_cast<void*>(address), size};

@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 
+#include "files.hpp"
 #include "processor.hpp"
 
 namespace gong {
@@ -58,8 +59,22 @@ struct FutexWait {
   bool is_woken = false;
 };
 
+// A wait for another thread to open a named pipe.
+struct PipeWait {
+  FileId pipe;
+  int access;                             // O_RDONLY, O_WRONLY or O_RDWR
+  std::shared_ptr<Descriptor> both_ends;  // is set when that thread has come
+};
+
+// A wait in F_SETLKW for a range of bytes.
+struct LockWait {
+  FileId file;
+  off_t first, last;
+  bool is_exclusive;
+};
+
 // What a descriptor refers to. Only a stream (a socket, a pipe, an eventfd and the like) and /dev/fuse are waited for.
-enum class FileKind { kStream, kFuseDevice, kRandomDevice, kProc, kStored, kOther };
+enum class FileKind { kStream, kFuseDevice, kTerminal, kRandomDevice, kProc, kStored, kOther };
 
 struct CallType;
 
@@ -74,8 +89,12 @@ struct Call {
   bool is_restarting = false;  // the thread's next call is this one again, unless a signal handler runs first
   bool may_block = true;       // false if its descriptor is a file or has O_NONBLOCK
   FileKind file = FileKind::kStream;
-  size_t transferred = 0;  // the bytes that earlier attempts have read or written
+  std::vector<FileName> names;       // of the files in `CallType::files`
+  std::optional<FileStatus> status;  // of the first file, if it exists
+  size_t transferred = 0;            // the bytes that earlier attempts have read or written
   std::optional<FutexWait> futex;
+  std::optional<PipeWait> pipe;
+  std::optional<LockWait> lock;
   // Is set during an attempt, and turns the kernel's result into that for the program.
   std::function<long(long)> finish;
   // Is called if a signal handler ends the call. It may return another result than EINTR.
@@ -116,6 +135,7 @@ struct Thread {
   std::optional<int> unhandled_status;  // of a stop that the supervisor has waited for, but not yet acted on
   Call call;
   bool may_have_signals = true;
+  mutable std::pair<pid_t, Descriptor> descriptors{0, -1};  // /proc/ID/fd, which is slow to look up, with that ID
 
   // The thread runs again at `ready_at`. A blocked thread also runs after its deadline, or if a descriptor is ready.
   Time ready_at = 0;
@@ -144,6 +164,8 @@ struct Thread {
   std::string stat_field(size_t number) const;
   // Returns words such as `process 12 (etcd --name n1)`.
   std::string describe() const;
+  // Returns words such as ` on /dev/pts/0`, or "" if the process has no such descriptor.
+  std::string on_file(int descriptor) const;
 
   // Returns as many of the bytes as are mapped.
   std::string read_bytes(uint64_t address, size_t size) const;

@@ -18,6 +18,8 @@ using Place = Thread::Place;
 // nothing.
 constexpr int kClockReadsMax = 1000;
 constexpr int kFreeStopsMax = 20'000;
+// Importing a large application must stay below that limit, which a cold cache would reach sooner than a warm one.
+constexpr int kFileStopsPerStop = 16;
 // Every turn takes this long, however often the thread reads the clock. Python reads it whenever it takes a lock,
 // so even an unused module would otherwise change a run.
 constexpr Time kTurnTime = kMicrosecond;
@@ -105,7 +107,8 @@ class Turn {
     if (thread_.spin.is_suspected) return true;
     thread_.spin.examination.reset();
     world_.clock->reads_left = kClockReadsMax;
-    ++stops_;
+    const bool follows_file_call = call_.type != nullptr && call_.type->cost == Cost::kFile;
+    if (!follows_file_call || ++file_stops_ % kFileStopsPerStop == 0) ++stops_;
     if (!WIFSTOPPED(status) || status >> 16 == PTRACE_EVENT_EXIT) {
       thread_.unhandled_status = status;
       reap_dying(world_);
@@ -133,10 +136,11 @@ class Turn {
     ++world_.call_counts[call_.type->name];
     world_.trace.log(world_.now(), thread_, call_.type->name);
 
-    const Cost cost = call_.type->cost;
+    Cost cost = call_.type->cost;
     if (cost != Cost::kSpin) thread_.spin = {};
+    if (cost == Cost::kFile) cost = inspect_names(world_, thread_);
+    if (cost == Cost::kReceive || cost == Cost::kSend) cost = inspect_descriptor(world_, thread_);
     if (cost == Cost::kFree) return true;
-    if ((cost == Cost::kReceive || cost == Cost::kSend) && inspect_descriptor(world_, thread_)) return true;
     const Time time = cost_of(thread_, cost);
     thread_.process->cpu_time += time;
     thread_.ready_at = world_.now() + time;
@@ -195,7 +199,7 @@ class Turn {
   Thread& thread_;
   Call& call_;
   bool is_step_ = thread_.place == Place::kAtCall;  // the call with which the turn begins is a step of the trace
-  int stops_ = 0;
+  int stops_ = 0, file_stops_ = 0;
   int signal_ = 0;  // is delivered when the thread is resumed
 };
 

@@ -24,11 +24,11 @@ void set_tick(Time interval) {
 }  // namespace
 
 Refusal unknown_wait(const Thread& thread) {
-  const std::string number = split(thread.proc("syscall") + " ", ' ').front();
   const std::string function = thread.proc("wchan");
-  return {thread.describe() + " waits in system call " + number +
+  return {thread.describe() + " waits in " + describe_current_call(thread) +
           (function.size() > 1 ? " (in the kernel's " + function + ")" : "") +
-          ", which gong cannot run in virtual time"};
+          ", which gong cannot run in virtual time. Turn off the feature that makes this call, or run the program in "
+          "real time"};
 }
 
 void start_watchdog() {

@@ -56,6 +56,7 @@ struct World {
   std::vector<Timer> timers;
   uint64_t last_id = 0;  // numbers futex waits and timer descriptors
   Network network;
+  Files files;
   std::vector<Device> devices;
   Time asleep_since = kNever;  // the real time from which the running thread has slept
 
@@ -100,6 +101,10 @@ void reap_dying(World& world);
 void notice_signals(World& world, pid_t only = 0);
 // Wakes the threads that wait for a child to change its state.
 void notice_children(World& world);
+
+// calls.cpp
+// Returns words such as `ioctl on /dev/pts/0`.
+std::string describe_current_call(const Thread& thread);
 
 // watchdog.cpp
 // A real disk may be slow, and the supervisor cannot tell its waits from others that no signal interrupts.

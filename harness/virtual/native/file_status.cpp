@@ -1,0 +1,241 @@
+// What programs see of files: virtual times, and inode numbers and an order of directory entries from the seed.
+//
+// The kernel stamps files with the real time, and has no call that sets all of their times. The supervisor therefore
+// keeps its own record of each file that the run changes, and rewrites the results of `stat`.
+#include <dirent.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/sysmacros.h>
+
+#include <algorithm>
+#include <cstddef>
+
+#include "calls.hpp"
+
+namespace gong {
+namespace {
+
+constexpr long kBlockBytes = 4096, kSectorBytes = 512;
+
+// The kernel numbers its own devices of this kind upwards from zero.
+enum Volume { kRunVolume = 0xf0000, kSharedMemoryVolume, kUnnamedVolume, kDiskVolumes };
+
+// A number of 53 bits is exact in JavaScript too, and two files are unlikely to get the same one.
+ino_t inode_number(uint64_t parent, std::string_view name) { return digest_of(name, parent) >> 11; }
+
+timespec file_time(const World& world) { return to_timespec(world.clock->now + world.clock->wall_offset); }
+
+FileRecord& add_record(Files& files, const FileStatus& file, timespec time) {
+  return files.records[file.id()] = {file.real.stx_btime, file.id(), time, time, time, time};
+}
+
+void add_first_file(World& world, const std::string& path, Volume volume, bool takes_steps) {
+  const auto file = status_of(world.files, AT_FDCWD, path, AT_SYMLINK_NOFOLLOW);
+  if (!file || find_record(world.files, *file)) return;
+  FileRecord& record = add_record(world.files, *file, to_timespec(world.epoch));
+  record.shown = {makedev(0, volume), inode_number(world.files.seed, path)};
+  record.is_private = true;
+  record.takes_steps = takes_steps;
+  if (takes_steps || file->type() != S_IFDIR) return;
+  for (const std::string& name : names_in(path)) add_first_file(world, path + "/" + name, volume, false);
+}
+
+// Returns whether the kernel makes up the files of this device, and their times, while the run goes on.
+bool is_made_up(const Files& files, dev_t device) {
+  return device == files.proc || device == files.sysfs || device == files.terminals || device == files.sockets;
+}
+
+// Returns the record of a file. A pipe or a memory file gets one when it is first needed.
+FileRecord* record_of(World& world, const FileStatus& file) {
+  Files& files = world.files;
+  if (FileRecord* record = find_record(files, file)) return record;
+  if (file.id().first != files.pipes && file.id().first != files.memory_files) return nullptr;
+  FileRecord& record = add_record(files, file, file_time(world));
+  record.shown = {makedev(0, kUnnamedVolume), ++files.unnamed_files};
+  return &record;
+}
+
+// Changes a status that the kernel has returned, and the time of birth that belongs to it.
+void rewrite_status(const World& world, struct stat& status, timespec& born) {
+  const Files& files = world.files;
+  if (const auto disk = files.disks.find(status.st_dev); disk != files.disks.end() && disk->second != 0) {
+    status.st_dev = makedev(0, kDiskVolumes + disk->second);
+  } else if (is_made_up(files, status.st_dev)) {
+    born = status.st_atim = status.st_mtim = status.st_ctim = to_timespec(world.epoch);
+  } else if (const auto found = files.records.find({status.st_dev, status.st_ino}); found != files.records.end()) {
+    const FileRecord& record = found->second;
+    std::tie(status.st_dev, status.st_ino) = record.shown;
+    born = record.born;
+    status.st_atim = record.accessed, status.st_mtim = record.modified, status.st_ctim = record.changed;
+    if (!record.is_private) return;
+    // These depend on the kind of file system, and on when it allocates space.
+    status.st_blksize = kBlockBytes;
+    if (S_ISDIR(status.st_mode)) status.st_size = kBlockBytes;
+    const long sectors =
+        (status.st_size / kBlockBytes + (status.st_size % kBlockBytes != 0)) * (kBlockBytes / kSectorBytes);
+    status.st_blocks = S_ISDIR(status.st_mode) ? sectors : std::min(status.st_blocks, sectors);
+  }
+}
+
+timespec from_statx(const struct statx_timestamp& time) { return {time.tv_sec, time.tv_nsec}; }
+
+void rewrite_status(const World& world, struct statx& extended) {
+  struct stat status{};
+  timespec born;
+  const std::pair<struct statx_timestamp&, timespec&> times[] = {{extended.stx_btime, born},
+                                                                 {extended.stx_atime, status.st_atim},
+                                                                 {extended.stx_mtime, status.st_mtim},
+                                                                 {extended.stx_ctime, status.st_ctim}};
+  auto ours = std::tie(status.st_ino, status.st_mode, status.st_size, status.st_blocks, status.st_blksize);
+  auto theirs =
+      std::tie(extended.stx_ino, extended.stx_mode, extended.stx_size, extended.stx_blocks, extended.stx_blksize);
+  ours = theirs;
+  status.st_dev = makedev(extended.stx_dev_major, extended.stx_dev_minor);
+  for (const auto& [stamp, time] : times) time = from_statx(stamp);
+  rewrite_status(world, status, born);
+  theirs = ours;
+  extended.stx_dev_major = major(status.st_dev), extended.stx_dev_minor = minor(status.st_dev);
+  for (const auto& [stamp, time] : times) stamp.tv_sec = time.tv_sec, stamp.tv_nsec = time.tv_nsec;
+}
+
+// As in ext4, the position of an entry is a hash of its name, so it stays valid while other entries come and go.
+std::vector<DirectoryEntry> sorted_entries(const Files& files, const Descriptor& directory, dev_t device) {
+  std::vector<DirectoryEntry> entries;
+  const std::unique_ptr<DIR, int (*)(DIR*)> stream(opendir(path_of(directory).c_str()), closedir);
+  while (const dirent* entry = stream ? readdir(stream.get()) : nullptr) {
+    const std::string name = entry->d_name;
+    const off_t position = name == "." || name == ".." ? name.size() : 3 + (digest_of(name, files.seed) >> 34);
+    const auto record = files.records.find({device, entry->d_ino});
+    const ino_t number = record == files.records.end() ? entry->d_ino : record->second.shown.second;
+    entries.push_back({position, name, number, entry->d_type});
+  }
+  std::ranges::sort(entries);
+  return entries;
+}
+
+std::string encode_entry(const DirectoryEntry& entry) {
+  constexpr size_t kHeaderBytes = offsetof(dirent64, d_name);
+  const uint16_t size = (kHeaderBytes + entry.name.size()) / 8 * 8 + 8;
+  const dirent64 header{entry.number, entry.position, size, entry.type, {}};
+  std::string bytes = std::string(reinterpret_cast<const char*>(&header), kHeaderBytes) + entry.name;
+  bytes.resize(size);
+  return bytes;
+}
+
+}  // namespace
+
+void note_first_files(World& world, const std::string& mount_point) {
+  Files& files = world.files;
+  files.seed = world.stream("files").next();
+  note_mounts(files);
+  const auto device_of = [&](int descriptor) {
+    return status_of(files, *Descriptor(descriptor)).value_or(FileStatus{}).id().first;
+  };
+  int ends[2];
+  check(pipe(ends), "create a pipe");
+  for (int end : ends) files.pipes = device_of(end);
+  files.sockets = device_of(socket(AF_UNIX, SOCK_STREAM, 0));
+  files.memory_files = device_of(memfd_create("", 0));
+  files.proc = device_of(open("/proc", O_PATH));
+  files.sysfs = device_of(open("/sys/kernel", O_PATH));
+  files.terminals = device_of(open("/dev/pts/ptmx", O_PATH));
+
+  add_first_file(world, "/dev/shm", kSharedMemoryVolume, true);
+  add_first_file(world, "/tmp", kRunVolume, true);
+  for (const std::string& name : names_in("/tmp")) {
+    if (!is_shared_with_machine(name)) add_first_file(world, "/tmp/" + name, kRunVolume, !is_cache(name));
+  }
+  if (mount_point.empty()) return;
+  add_first_file(world, mount_point, kRunVolume, true);
+  // gong's inputs differ between a run and its branches, whose schedules must begin alike.
+  for (const std::string& name : names_in(mount_point))
+    add_first_file(world, mount_point + "/" + name, kRunVolume, false);
+}
+
+bool is_cache(std::string_view name) { return name == "__pycache__"; }
+
+FileRecord* find_record(Files& files, const FileStatus& file) {
+  const auto found = files.records.find(file.id());
+  if (found == files.records.end()) return nullptr;
+  const auto &known = found->second.real_birth, &real = file.real.stx_btime;
+  if (known.tv_sec == real.tv_sec && known.tv_nsec == real.tv_nsec) return &found->second;
+  files.records.erase(found);
+  return nullptr;
+}
+
+FileRecord* note_change(World& world, const std::optional<FileStatus>& file, Change change) {
+  if (!file || file->is_on_disk || is_made_up(world.files, file->id().first)) return nullptr;
+  FileRecord* record = record_of(world, *file);
+  if (record == nullptr) {
+    record = &add_record(world.files, *file, from_statx(file->real.stx_mtime));
+    record->born = from_statx(file->real.stx_btime);
+    record->accessed = from_statx(file->real.stx_atime);
+  }
+  if (change != Change::kNone) record->changed = file_time(world);
+  if (change == Change::kContents) record->modified = record->changed;
+  return record;
+}
+
+FileRecord* note_creation(World& world, const std::optional<FileStatus>& file, const std::optional<FileStatus>& parent,
+                          std::string_view name) {
+  if (!file || file->is_on_disk || !parent) return nullptr;
+  FileRecord* directory =
+      name.empty() ? find_record(world.files, *parent) : note_change(world, parent, Change::kContents);
+  FileRecord& record = add_record(world.files, *file, file_time(world));
+  if (directory != nullptr && directory->is_private) {
+    const std::string unique = is_cache(name) ? std::string(name) : std::to_string(++directory->children);
+    record.shown = {directory->shown.first, inode_number(directory->shown.second, unique)};
+    record.is_private = true;
+    record.takes_steps = directory->takes_steps && !is_cache(name);
+  }
+  return &record;
+}
+
+Action on_stat(World& world, Thread& thread) {
+  const Call& call = thread.call;
+  const std::optional<FileStatus>& file = named_file(world, thread);
+  if (!file || !(file->is_on_disk || is_made_up(world.files, file->id().first) || record_of(world, *file))) {
+    return proceed();
+  }
+  return attempt({}, [&world, &thread, &call](long result) {
+    if (result != 0) return result;
+    if (call.type->number == SYS_statx) {
+      auto status = thread.read<struct statx>(call[4]);
+      if (status) rewrite_status(world, *status);
+      return status ? thread.write(call[4], *status) : result;
+    }
+    const uint64_t address = call[call.type->number == SYS_newfstatat ? 2 : 1];
+    auto status = thread.read<struct stat>(address);
+    if (timespec born; status) rewrite_status(world, *status, born);
+    return status ? thread.write(address, *status) : result;
+  });
+}
+
+Action on_list_directory(World& world, Thread& thread) {
+  const Call& call = thread.call;
+  const std::optional<FileStatus>& file = named_file(world, thread);
+  const FileRecord* record = file ? find_record(world.files, *file) : nullptr;
+  if (!record || !record->is_private || file->type() != S_IFDIR || file->real.stx_nlink == 0) return proceed();
+  const Descriptor directory = thread.process->copy_descriptor(call.integer(0));
+  off_t position = lseek(*directory, 0, SEEK_CUR);
+  if (position < 0) return proceed();
+  auto& [listed, entries] = world.files.last_listing;
+  if (position == 0 || listed != file->id()) entries = sorted_entries(world.files, directory, file->id().first);
+  listed = file->id();
+
+  std::string bytes, group;  // entries with the same position must be returned together
+  auto entry = std::ranges::upper_bound(entries, position, {}, &DirectoryEntry::position);
+  for (; entry != entries.end(); ++entry) {
+    group += encode_entry(*entry);
+    if (bytes.size() + group.size() > static_cast<unsigned>(call[2])) break;
+    if (entry + 1 != entries.end() && entry[1].position == entry->position) continue;
+    bytes += std::exchange(group, "");
+    position = entry->position;
+  }
+  if (bytes.empty()) return respond(group.empty() ? 0 : -EINVAL);
+  if (!thread.write_bytes(call[1], bytes)) return respond(-EFAULT);
+  check(lseek(*directory, position, SEEK_SET), "move through a directory");
+  return respond(bytes.size());
+}
+
+}  // namespace gong

@@ -1,0 +1,110 @@
+// The supervisor's record of the files that a run has created or changed, and the functions that keep it.
+#pragma once
+
+#include <sys/stat.h>
+
+#include <map>
+#include <optional>
+#include <set>
+
+#include "system.hpp"
+
+namespace gong {
+
+struct Thread;
+struct World;
+
+using FileId = std::pair<dev_t, ino_t>;
+
+// What the kernel says about a file.
+struct FileStatus {
+  struct statx real{};
+  bool is_on_disk = false;  // on a FUSE file system of the run; for a path, `real` is then that of a directory on it
+
+  FileId id() const;
+  mode_t type() const { return real.stx_mode & S_IFMT; }
+};
+
+// What the programs of the run see of a file.
+struct FileRecord {
+  struct statx_timestamp real_birth{};  // tells the file from an earlier one with the same inode number
+  FileId shown{};
+  timespec born{}, accessed{}, modified{}, changed{};
+  bool is_private = false;   // it is in a directory that only this run uses
+  bool takes_steps = false;  // other threads may run before each call on it
+  bool was_written = false;  // the run has opened it for writing
+  uint64_t children = 0;     // the number of files that the run has created in this directory
+};
+
+// A file as a system call names it.
+struct FileName {
+  int directory = AT_FDCWD;  // or the descriptor of the file itself, if the path is empty
+  std::string path{};
+  bool follows_link = true;
+
+  FileName parent() const;
+  std::string last_part() const;
+};
+
+struct DirectoryEntry {
+  off_t position;
+  std::string name;
+  ino_t number;
+  uint8_t type;
+  auto operator<=>(const DirectoryEntry&) const = default;
+};
+
+struct Files {
+  std::map<FileId, FileRecord> records;
+  uint64_t seed = 0;  // decides inode numbers and the order of directory entries
+  uint64_t unnamed_files = 0;
+  std::pair<FileId, std::vector<DirectoryEntry>> last_listing;
+
+  dev_t proc = 0, sysfs = 0, terminals = 0, sockets = 0, pipes = 0, memory_files = 0;
+  bool may_have_disks = false;       // a process has opened /dev/fuse
+  bool may_have_other_root = false;  // a process has called `chroot`
+  std::map<dev_t, int> disks;        // the number of each FUSE file system of the run, and 0 for other file systems
+  int disk_count = 0;
+};
+
+// paths.cpp
+// Adds the new file systems to `Files::disks`.
+void note_mounts(Files& files);
+// Returns the status of one of the supervisor's own descriptors, or of a path from it.
+std::optional<FileStatus> status_of(Files& files, int directory, const std::string& path = "", int flags = 0);
+// Returns the status of a file that a thread names, without any request to a file system of the run.
+std::optional<FileStatus> look_up(Files& files, const Thread& thread, const FileName& name);
+// Returns an O_PATH descriptor, which is invalid unless the kernel has the whole path in its cache (Linux 5.12).
+Descriptor open_if_cached(const Files& files, const Thread& thread, const FileName& name);
+// Returns the path under which the supervisor reaches the file.
+std::string path_for_supervisor(const Files& files, const Thread& thread, const FileName& name);
+std::string read_path(const Thread& thread, uint64_t address);
+// Returns the names in a directory, without "." and "..".
+std::vector<std::string> names_in(const std::string& directory);
+inline std::string path_of(const Descriptor& file) { return "/proc/self/fd/" + std::to_string(*file); }
+
+// file_status.cpp
+// Records the private directories. `mount_point` is that of the run directory, if there is one.
+void note_first_files(World& world, const std::string& mount_point);
+FileRecord* find_record(Files& files, const FileStatus& file);
+// Returns whether this is a name under which programs keep files that may or may not be left from earlier runs.
+bool is_cache(std::string_view name);
+enum class Change { kNone, kStatus, kContents };
+// These set the times of a file. They return its record, unless its file system keeps the times.
+FileRecord* note_change(World& world, const std::optional<FileStatus>& file, Change change);
+FileRecord* note_creation(World& world, const std::optional<FileStatus>& file, const std::optional<FileStatus>& parent,
+                          std::string_view name);
+
+// temporary_files.cpp
+// Gives the run its own /tmp, which is stored in the run directory if there is one.
+void isolate_temporary_files(Descriptor directory, const std::string& mount_point);
+void remove_temporary_files(const Descriptor& directory);
+// Returns whether this entry of /tmp is also the machine's.
+bool is_shared_with_machine(const std::string& name);
+// Performs a removal, a rename or a link that has failed with EBUSY or EXDEV because of gong's mounts. Returns its
+// result, which is `error` if it would have failed without them too.
+long remove_despite_mounts(World& world, const Thread& thread, const FileName& name, long error);
+long move_despite_mounts(World& world, const Thread& thread, const FileName& from, const FileName& to,
+                         std::optional<unsigned> rename_flags, long error);
+
+}  // namespace gong
