@@ -1,0 +1,158 @@
+"""Print how much a search achieves for its CPU time, beside the figures of another gong.
+
+    python -m benchmarks.search_cost [--compare OTHER/bin/python] [--floor FILE.py] [NAME…]
+
+The floor is a program that drives three etcd members without gong: 30 requests a second for 30 s, with
+a kill every 5 s. It runs under the supervisor, and is compared with a similar `gong run`.
+
+The CPU times include all processes. The two gongs run side by side, each with one job, so use an idle
+machine with at least two cores. A search ends with the first run that finishes after its time, so no
+work is abandoned. Runs vary greatly, and a figure that rests on a few of them is rough.
+"""
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+from benchmarks.scoreboard.__main__ import CORRECT
+from gong.harness.virtual import supervisor
+
+_EXAMPLES: Final = Path(__file__).resolve().parents[1] / "examples"
+_MAELSTROM: Final = ("maelstrom", "test", f"--bin={sys.executable}")
+_SEARCHES: Final = {
+    "maelstrom": [*_MAELSTROM, "--workload=broadcast", f"{_EXAMPLES}/maelstrom/broadcast.py"],
+    "raft": ["run", *CORRECT["raft"]],
+    "paxos": ["run", *CORRECT["paxos"]],
+    "lmdb": ["run", f"--system={_EXAMPLES}/lmdb_power_cuts.py:Lmdb"],
+    "etcd": ["run", "--system=etcd"],
+    "shop": ["run", *CORRECT["shop"]],
+}
+_EMPTY: Final = (
+    *(*_MAELSTROM, "--workload=echo", f"{_EXAMPLES}/maelstrom/echo.py"),
+    *("--node-count=1", "--time-limit=1", "--no-vary"),
+)
+_EMPTY_RUNS: Final = 8
+_LIKE_THE_FLOOR: Final = (
+    *("run", "--system=etcd", "--rate=30", "--time-limit=30"),
+    *("--fault-interval=5", "--faults=kill,partition,power-cut"),
+)
+_GONG: Final = """
+import time
+from gong.harness.cli import main
+from gong.harness.search.tally import Tally
+end = time.monotonic() + {seconds}
+assert isinstance(Tally.is_over, property)
+Tally.is_over = property(lambda tally: tally.runs >= {runs} and time.monotonic() >= end)
+main()
+"""
+"""The command `gong`, with a search that ends between two runs."""
+
+
+class Figure(NamedTuple):
+    """A measurement, and what it rests on."""
+
+    value: float
+    details: str
+
+
+def _timed(command: Sequence[str], *, statuses: Sequence[int] = (0,)) -> tuple[bytes, float]:
+    """Return the output of a command, and the CPU time of all its processes."""
+    # The shop's packages are installed next to this interpreter. The machine's own etcd comes first.
+    env = {**os.environ, "PATH": f"{os.environ['PATH']}{os.pathsep}{Path(sys.executable).parent}"}
+    env.pop("PYTHONDONTWRITEBYTECODE", None)
+    with (
+        tempfile.TemporaryFile() as errors,
+        subprocess.Popen(command, env=env, stdout=subprocess.PIPE, stderr=errors) as process,  # noqa: S603
+    ):
+        assert process.stdout is not None
+        output = process.stdout.read()
+        _, status, usage = os.wait4(process.pid, 0)
+        process.returncode = os.waitstatus_to_exitcode(status)
+        if process.returncode not in statuses or not output:
+            errors.seek(0)
+            raise RuntimeError(f"{command} failed:\n{errors.read().decode(errors='replace')}")
+    return output, usage.ru_utime + usage.ru_stime
+
+
+def _gong(
+    python: str, words: Sequence[str], runs: int = 0, seconds: float = 0
+) -> tuple[Any, float]:
+    """Return the result and the CPU time of a search, or of a single run if `runs` is 0."""
+    with tempfile.TemporaryDirectory() as out:
+        Path(out).chmod(0o755)  # PostgreSQL may run as another user
+        command = [python, "-P", "-c", _GONG.format(runs=runs, seconds=seconds), *words]
+        command += ["--virtual-time", "--seed=1", f"--out={out}/runs", "--json"]
+        command += ["--search=100000", "--jobs=1"] * bool(runs)
+        output, cpu_s = _timed(command, statuses=(0, 1, 2))
+    return json.loads(output), cpu_s
+
+
+def empty_run(python: str) -> Figure:
+    """Measure what each further run adds to a search."""
+    _, first_s = _gong(python, _EMPTY, runs=1)
+    result, all_s = _gong(python, _EMPTY, runs=1 + _EMPTY_RUNS)
+    return Figure(
+        (all_s - first_s) / _EMPTY_RUNS, f"{result['outcome']}, the first {first_s:.1f} s"
+    )
+
+
+def above_the_floor(floor_s: float, python: str) -> Figure:
+    """Measure a run of etcd as a multiple of the floor."""
+    result, cpu_s = _gong(python, _LIKE_THE_FLOOR)
+    work = f"{result['operations']} operations, {sum(result['faults'].values())} faults"
+    return Figure(cpu_s / floor_s, f"{result['outcome']}, {work}, {cpu_s:.1f} s")
+
+
+def fault_rate(name: str, seconds: float, python: str) -> Figure:
+    """Measure the faults that a default search injects for each CPU second."""
+    result, cpu_s = _gong(python, _SEARCHES[name], runs=1, seconds=seconds)
+    search = result["search"]
+    details = f"{result['outcome']}, {search['faults']} faults in {search['runs']} runs"
+    if parts := search.get("cpu_s"):
+        details += f", system {parts['system'] / cpu_s:.0%}"
+    return Figure(search["faults"] / cpu_s, details)
+
+
+def _row(pythons: Sequence[str], title: str, measure: Callable[[str], Figure]) -> None:
+    with ThreadPoolExecutor() as threads:
+        own, *others = figures = list(threads.map(measure, pythons))
+    cells = [f"{each.value:.2f} ({each.details})" for each in figures]
+    cells += [f"{own.value / each.value:.2f}" if each.value else "-" for each in others]
+    print(f"| {title} | {' | '.join(cells)} |", flush=True)
+
+
+def main() -> None:
+    """Take the measurements, and print a table in Markdown."""
+    names = ["empty", *_SEARCHES]
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("names", nargs="*", default=names, metavar="NAME", help=", ".join(names))
+    parser.add_argument("--compare", metavar="PYTHON", help="the interpreter of another gong")
+    parser.add_argument("--floor", type=Path, help="a program that drives etcd without gong")
+    parser.add_argument("--search", type=float, default=40, help="seconds for each search")
+    options = parser.parse_args()
+    if unknown := [name for name in options.names if name not in names]:
+        parser.error(f"{unknown[0]} is not one of {', '.join(names)}")
+    row = partial(_row, [sys.executable, *[options.compare] * bool(options.compare)])
+    columns = ["Work", "This gong", *["The other", "Ratio"] * bool(options.compare)]
+    print(f"| {' | '.join(columns)} |\n{'|---' * len(columns)}|")
+    if options.floor:
+        _, floor_s = _timed([str(supervisor.program()), "--", sys.executable, str(options.floor)])
+        title = f"etcd with kills, partitions and power cuts, in floors of {floor_s:.1f} CPU s"
+        row(title, partial(above_the_floor, floor_s))
+    for name in options.names:
+        if name == "empty":
+            row("CPU seconds of an empty run in a search", empty_run)
+        else:
+            row(f"Faults for each CPU second: {name}", partial(fault_rate, name, options.search))
+
+
+if __name__ == "__main__":
+    main()
