@@ -9,7 +9,7 @@ import os
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from functools import cache, wraps
+from functools import wraps
 from typing import Final
 
 import msgspec
@@ -54,9 +54,8 @@ def join(descriptors: Sequence[int]) -> None:
 
 
 def shared(probe: Callable[..., str]) -> Callable[..., str]:
-    """Like `functools.cache`, for a function that asks the machine and calls no other such one."""
+    """Keep the results of a function in the cache, if there is one. It must not use the cache itself."""
 
-    @cache
     @wraps(probe)
     def once(*arguments: object) -> str:
         if not _joined:

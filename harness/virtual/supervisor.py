@@ -7,6 +7,7 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from datetime import UTC, date, datetime, time, timedelta
+from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
@@ -112,6 +113,7 @@ def program() -> Path | None:
     return path if path.is_file() else None
 
 
+@cache
 @shared
 def why_not() -> str:
     """Return why this machine cannot run programs in virtual time, or ""."""

@@ -10,6 +10,7 @@ import tempfile
 from collections import ChainMap, Counter
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import ExitStack, asynccontextmanager, closing
+from functools import cache
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -84,6 +85,7 @@ def _existing_ancestor(path: Path) -> Path:
     return next(each for each in (path, *path.parents) if os.path.isdir(each))  # noqa: PTH112
 
 
+@cache
 @shared
 def _why_mount_fails(place: Path) -> str:
     try:

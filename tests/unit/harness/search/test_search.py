@@ -12,6 +12,7 @@ import trio
 from gong.harness.cli.run_options import as_arguments, given_by
 from gong.harness.run.preparation import prepare
 from gong.harness.run.result import RunResult
+from gong.harness.search.tally import Tally
 from tests.support import small_store
 from tests.support.command_line import caller
 
@@ -177,3 +178,24 @@ def test_a_maelstrom_test_may_have_more_nodes_than_other_runs(runs, gong):
     test = ("maelstrom", "test", "-w", "broadcast", "--bin", sys.executable, "--node-count=25")
     assert gong(*test, "--search=0.05", "--seed=1", "--no-virtual-time").code == 0
     assert prepare(given_by(runs.calls[0])).options.replicas == 25
+
+
+def test_a_search_says_where_its_cpu_time_went(runs, gong):
+    cpu_s = {"system": 1.0, "clients": 0.2, "gong": 0.8}
+    runs.fields = lambda seed: {"virtual_time": {"digest": "d", "cpu_s": cpu_s}}
+    runs.interrupts = True
+    done = gong("run", "--search=60", "--seed=1", "--jobs=1", "--no-virtual-time", "--faults=kill")
+    assert "CPU time     10.0 s: system 50%, clients 10%, gong 40%" in done.out
+
+
+def test_a_search_shows_the_progress_of_its_first_run(tmp_path):
+    tally = Tally(first_seed=1, limit_s=60, folder=tmp_path)
+    assert tally.progress_line(1).endswith("the first run is starting")
+    (folder := tmp_path / "kv-1" / "virtual-time").mkdir(parents=True)
+    for name in ("run.json", "history.jsonl"):
+        (folder.parent / name).write_text(" " * 2000)
+    assert tally.progress_line(2).endswith("2 kB of history")
+    figures = {"phase": "loading", "ok": 5, "failed": 1, "unknown": 1}
+    shown = {"loaded_s": 12, "faults": {"kill": 2}, "figures": figures}
+    (folder / "progress.json").write_text(json.dumps(shown))
+    assert tally.progress_line(3).endswith("at 12 s (loading), 7 operations, 2 faults")

@@ -185,3 +185,15 @@ def test_each_test_file_gets_cells_of_its_own(runs, gong):
 def test_workers_get_relative_paths_to_tests_and_faults(runs, tmp_path):
     arguments = [f"--test={tmp_path}/a.py", f"--nemesis=kill,{tmp_path}/a.py:Cut", "--tls"]
     assert portable_arguments(arguments) == ["--test=a.py", "--nemesis=kill,a.py:Cut", "--tls"]
+
+
+def test_two_broken_assertions_are_two_groups_of_failures(monkeypatch, tmp_path, capsys):
+    async def perform(arguments, out):
+        subject = "paid once" if "--seed=2" in arguments else "in stock"
+        found = {"level": "failure", "kind": "broken assertion", "subject": subject, "text": ""}
+        return RunResult.of({"outcome": "failed", "findings": [found]})
+
+    monkeypatch.setattr("gong.harness.suite.execution.run_in_child", perform)
+    words = ("--faults=none", "--seed=1", "--repeat=3", f"--out={tmp_path}", "--json")
+    groups = json.loads(caller(capsys)("suite", *words).out)["failures"]
+    assert {g["subject"]: g["seeds"] for g in groups} == {"in stock": [1, 3], "paid once": [2]}
