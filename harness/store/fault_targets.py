@@ -15,6 +15,7 @@ from gong.harness.store.adapter import RunningStore
 from gong.harness.store.cluster import LocalCluster
 from gong.harness.store.leader_observer import Observer
 from gong.harness.store.membership import Membership
+from gong.harness.waiting import note_disturbance
 from gong.node.types import ReplicaId
 
 
@@ -52,6 +53,7 @@ class Replicas:
 
     async def settle(self) -> None:
         """Return at once, because signals need no waiting."""
+        note_disturbance()
 
     async def leaders(self) -> list[int]:
         """Return the latest leader of each shard, which the observer keeps polling for."""

@@ -11,7 +11,8 @@ import trio
 
 from gong.clients.connection import CannotConnect
 from gong.clients.conversation import converse
-from gong.harness.waiting import note_disturbance
+from gong.harness.virtual.supervised import is_supervised
+from gong.harness.waiting import disturbances, note_disturbance, notify, until
 from gong.node.config import ClusterConfig, ReplicaConfig
 from gong.node.core.ballot import NO_BALLOT, Ballot
 from gong.node.types import ReplicaId
@@ -19,6 +20,8 @@ from gong.node.wire.messages import StatusReply, StatusRequest
 
 POLL_INTERVAL_S: Final = 0.05
 ANSWER_TIMEOUT_S: Final = 1.0
+_QUIET_S: Final = 2.0
+"""An election is usually over this long after its cause."""
 
 
 @dataclass(slots=True)
@@ -41,6 +44,8 @@ class Observer:
         self._config = config
         self._on_leader = on_leader
         self._changed = trio.Event()
+        self._waiting = 0
+        self._disturbances, self._disturbed_at = -1, 0.0
         self._first_ids: dict[ReplicaId, ReplicaId] = {}
         """For each replica that has responded, the ID that the configuration has at its address."""
         self.statuses: dict[ReplicaId, StatusReply] = {}
@@ -68,8 +73,13 @@ class Observer:
 
     async def wait(self, condition: Callable[[], bool]) -> None:
         """Wait until `condition` holds, tested after each status. The caller sets a deadline."""
-        while not condition():
-            await self._changed.wait()
+        self._waiting += 1
+        notify()
+        try:
+            while not condition():
+                await self._changed.wait()
+        finally:
+            self._waiting -= 1
 
     async def wait_leader(self, *, above: Ballot = NO_BALLOT, shard: int = 0) -> ReplicaId:
         """Wait for a leader of a shard with a ballot higher than `above`."""
@@ -123,10 +133,19 @@ class Observer:
                     while True:
                         status = await replica.ask(StatusRequest(), StatusReply)
                         self._on_status(self._with_first_ids(status, member.id))
-                        await trio.sleep(POLL_INTERVAL_S)
+                        await self._pause()
             except CannotConnect:
                 self.statuses.pop(member.id, None)
-                await trio.sleep(POLL_INTERVAL_S)
+                await self._pause()
+
+    async def _pause(self) -> None:
+        """In virtual time, where polls are expensive, ask seldom while nothing suggests a change."""
+        await trio.sleep(POLL_INTERVAL_S)
+        if (count := disturbances()) != self._disturbances:
+            self._disturbances, self._disturbed_at = count, trio.current_time()
+        if is_supervised() and trio.current_time() > self._disturbed_at + _QUIET_S:
+            with trio.move_on_after(_QUIET_S):
+                await until(lambda: self._waiting or disturbances() != count or not self.all_led())
 
     def _with_first_ids(self, status: StatusReply, first: ReplicaId) -> StatusReply:
         """Name each replica by the one that it has replaced, if any (see `membership`)."""

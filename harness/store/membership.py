@@ -13,6 +13,7 @@ from gong.harness.cluster.supervisor import ChangeRefused
 from gong.harness.store.admin.discovery import ANSWER_TIMEOUT_S, request_change
 from gong.harness.store.cluster import LocalCluster
 from gong.harness.store.leader_observer import POLL_INTERVAL_S, Observer
+from gong.harness.waiting import note_disturbance
 from gong.node.types import ReplicaId, ReplicaInfo
 from gong.node.wire.messages import AddRequest, RemoveRequest
 
@@ -56,6 +57,7 @@ class Membership:
         problem = "no leader confirmed it"
         with trio.move_on_after(_CHANGE_TIMEOUT_S):
             while True:
+                note_disturbance()  # this keeps the statuses fresh
                 await trio.sleep(POLL_INTERVAL_S)
                 leader = await self._observer.wait_leader()
                 status = self._observer.statuses.get(leader)
