@@ -15,10 +15,10 @@ FieldReader = Callable[[Sequence[Operation], Watch], list[dict[str, Any]]]
 
 
 class Completion(NamedTuple):
-    """What the completion of a Kafka client's operation records, and its `Operation` does not keep."""
+    """What the completion of an operation records, and its `Operation` does not keep."""
 
     partial_result: Value = None
-    """The sends and polls of an operation that did not succeed, with the results that they had."""
+    """What a Kafka transaction had sent and polled, or a watch had delivered, before its error."""
     rebalanced: tuple[Value, ...] = ()
     """The keys that were assigned to the consumer, or taken from it, during the operation."""
 

@@ -6,7 +6,7 @@ from msgspec import Struct
 
 from gong.checker.guarantees.rows import Row
 from gong.checker.guarantees.tally import Line, Tally
-from gong.checker.ranges.records import DELETES, Change, Key, Write
+from gong.checker.ranges.records import DELETES, OPEN_END, Change, Key, Write
 from gong.checker.values import Value, show
 from gong.history import Operation
 
@@ -20,6 +20,7 @@ REORDERED_EVENTS: Final = "reordered events"
 TORN_TRANSACTION: Final = "torn transaction"
 UNREQUESTED_EVENT: Final = "unrequested event"
 WRONG_PROGRESS: Final = "wrong progress notification"
+WRONG_COMPARISON: Final = "wrong comparison"
 WRONG_PREVIOUS: Final = "wrong previous value"
 
 
@@ -59,10 +60,25 @@ def describe_change(change: Change) -> str:
 
 def describe_keys(start: Value, end: Value) -> str:
     """`the keys from "a" up to "c"`."""
-    if start is None and end is None:
+    end = None if end == OPEN_END else end
+    if start in (None, "", OPEN_END) and end is None:
         return "all keys"
     lower = "" if start is None else f" from {show(start)}"
     return f"the keys{lower}" + ("" if end is None else f" up to {show(end)}")
+
+
+def _describe_transaction(request: Value) -> str:
+    steps = " and ".join(
+        f"writes {show(value[0])} to {show(key)}"
+        if value
+        else f"{'reads' if name == 'get' else 'deletes'} {show(key)}"
+        for name, key, *value in request.get("then", ())
+    )
+    conditions = " and ".join(
+        f"{show(key)} has revision {revision}" if revision else f"{show(key)} is absent"
+        for key, revision in request.get("if", ())
+    )
+    return f"a transaction that {steps or 'does nothing'}{conditions and f', if {conditions},'}"
 
 
 def _describe(request: Operation) -> str:
@@ -73,6 +89,10 @@ def _describe(request: Operation) -> str:
             for key, value in request.value
         )
         return f"a transaction that {' and '.join(steps)}"
+    if request.f == "txn":
+        return _describe_transaction(request.value)
+    if request.f == "revoke":
+        return f"a revocation of the lease of {show(request.value)}"
     if request.f in ("put", "set"):
         return f"a put of {show(request.value)} on key {show(request.key)}"
     query = request.value if isinstance(request.value, dict) else {}

@@ -23,7 +23,7 @@ def unseen_revisions(records: Records, writers: Writers, tally: Tally) -> list[i
     for revision in watched(range(lowest + 1, highest + 1)):
         if revision in writers.at:
             continue
-        needed += 1
+        needed += revision not in writers.claims
         if revision in writers.open:
             continue
         if writers.count_unplaced(writers.deadline(revision)) < needed:

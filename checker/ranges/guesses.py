@@ -6,6 +6,8 @@ latest write that fits, is nearly always good enough. If a guess leads to a mism
 to the latest guess that had a part in it (conflict-directed backjumping; Prosser 1993). A mismatch in
 which no guess has a part is therefore reported at once.
 
+A delete that returned only a revision may have found nothing. It is the first guess for that revision.
+
 If the store must use every revision, the replay also asks for a write at each revision that no client saw.
 """
 
@@ -74,16 +76,17 @@ class Search:
         writers = self._writers
         if isinstance(obstacle, int) and obstacle not in writers.open:
             guess = _Guess(Mismatch(writers.unwritten(obstacle), obstacle), obstacle)
-            guess.options = self._any_write(guess, obstacle)
+            guess.options = chain(self._claims(obstacle), self._any_write(guess, obstacle))
             return guess
         if isinstance(obstacle, int):
             guess = _Guess(None, obstacle)
-            guess.options = self._options(guess, [obstacle], [*writers.kinds_for(obstacle)])
+            others = self._options(guess, [obstacle], [*writers.kinds_for(obstacle)])
+            guess.options = chain(self._claims(obstacle), others)
             return guess
         guess = _Guess(obstacle, obstacle.revision)
         for cause in obstacle.causes:
             guess.blamed.update(self._between(cause - 1, cause))
-        options = []
+        options = [] if obstacle.revision in writers.at else [self._claims(obstacle.revision)]
         for repair in obstacle.repairs:
             if kinds := self._kinds_for(repair):
                 guess.blamed.update(self._between(repair.low, repair.high))
@@ -91,8 +94,15 @@ class Search:
         guess.options = chain(*options)
         return guess
 
+    def _claims(self, revision: int) -> Iterator[tuple[int, Kind]]:
+        return ((revision, kind) for kind in self._writers.claimants(revision))
+
     def _kinds_for(self, repair: Repair) -> list[Kind]:
-        return (self._writers.deleting if repair.removes else self._writers.putting)(repair.key)
+        writers, key = self._writers, repair.key
+        if not repair.removes:
+            return writers.putting(key)
+        # A put decides whether a revocation deletes the key.
+        return writers.deleting(key) + (writers.putting(key) if key in writers.leased else [])
 
     def _between(self, low: int, high: int) -> list[int]:
         """Return the guessed revisions above `low`, up to `high`."""
@@ -131,14 +141,19 @@ class Search:
                 return mismatch
             # An explanation should not rest on a write of which no client saw a trace.
             is_assumed = any(
-                cause in failed.blamed and cause not in self._writers.open
+                cause in failed.blamed
+                and cause not in self._writers.open
+                and cause not in self._writers.claims
                 for cause in mismatch.causes
             )
             while (guess := self._undo()).revision not in failed.blamed:
                 pass
             guess.blamed |= failed.blamed - {guess.revision}
             known = guess.mismatch
-            if known is None or (not is_assumed and mismatch.revision > known.revision):
+            is_claim = guess.kind and guess.kind.example in self._writers.claims.get(
+                guess.revision, ()
+            )
+            if known is None or is_claim or (not is_assumed and mismatch.revision > known.revision):
                 guess.mismatch = mismatch
         self._place(guess, *option)
         return None

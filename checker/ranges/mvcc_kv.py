@@ -3,7 +3,8 @@
 A history is valid if there is one log of changes, with one write at each used revision, such that
 
 - each acknowledged write is at the revision that it returned, and each write with unknown outcome is
-  at one revision at most;
+  at one revision at most, except that a delete may have found nothing at the revision that it returned;
+- each transaction took the branch that its conditions selected;
 - each read returned the rows of its range as they were at its revision, which the store had reached;
 - each watch delivered the changes of its keys in order, from its start up to the last revision that it
   showed;
@@ -14,27 +15,37 @@ revision is subject to the rule of `gong.checker.ranges.unlocated`. A gapless st
 write at every revision after the first one that it returned, and each write must change a key.
 """
 
+from functools import partial
 from typing import ClassVar, Final
 
+from gong.checker.errors import OperationError
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.guarantees.rows import Row, RowStream
 from gong.checker.guarantees.tally import Tally
+from gong.checker.limits import watched
 from gong.checker.ranges.findings import Finding, line
 from gong.checker.ranges.gaps import unseen_revisions
 from gong.checker.ranges.guesses import Search
+from gong.checker.ranges.initial_events import separate_initial_events
 from gong.checker.ranges.real_time import Frontier, check_real_time
 from gong.checker.ranges.records import Records
 from gong.checker.ranges.replay import Replay
 from gong.checker.ranges.streams import Segment, segments_of
 from gong.checker.ranges.unlocated import skipped_puts
 from gong.checker.ranges.writers import Writers
+from gong.checker.values import Value
 from gong.checker.verdict import Invalid, Undecided, Valid
-from gong.history import History
+from gong.history import History, HistoryError
 
 _STRICT: Final = "strict-serializable"
 _GAPLESS: Final = "gapless-strict-serializable"
 """What etcd guarantees if the history contains all of its writes."""
+
+_MAY_BE_INITIAL: Final = (
+    "the history is valid only if a watch without a revision begins with the current state, as "
+    'in Kubernetes; add "initial": true or false to the arguments of such watches'
+)
 
 
 class MvccStore(GuaranteeModel):
@@ -43,15 +54,39 @@ class MvccStore(GuaranteeModel):
     name = "mvcc-kv"
     operations: ClassVar[tuple[str, ...]] = (
         "put", "delete", "delete-range", "write-many", "get", "range", "watch", "compact", "set",
+        "txn", "revoke",
     )  # fmt: skip
     guarantees: ClassVar[tuple[str, ...]] = (_STRICT, "serializable", _GAPLESS)
     needs_revisions: ClassVar[bool] = True
     """Whether every acknowledged write must return its revision."""
+    allows_initial_events: ClassVar[bool] = False
+    """Whether a watch may begin with the current state although its argument does not say so."""
 
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
-        """Run the checks that need no log, and then replay the log."""
+        """Check the history, and see whether undeclared initial events would explain a violation."""
         del engine
-        records = Records(RowStream(history, self), needs_revisions=self.needs_revisions)
+        records = Records(
+            RowStream(history, self),
+            partial(_partial_result, history),
+            needs_revisions=self.needs_revisions,
+        )
+        separate_initial_events(records, [w for w in records.watches if w.has_initial_events])
+        tally = self._check(records, guarantee)
+        if tally.examples and (
+            unsure := [w for w in records.watches if w.has_initial_events is None]
+        ):
+            separate_initial_events(records, unsure)
+            if not (again := self._check(records, guarantee)).examples:
+                if self.allows_initial_events:
+                    otherwise = next(iter(tally.examples.values())).explanation.splitlines()
+                    again.summary = ["Without initial events, this is a violation:", *otherwise]
+                    again.undecided = _MAY_BE_INITIAL
+                    return again.verdict(guarantee, 1)
+                tally.summary.append(f"Note: {_MAY_BE_INITIAL}.")
+        return tally.verdict(guarantee, 1)
+
+    def _check(self, records: Records, guarantee: str) -> Tally:
+        """Run the checks that need no log, and then replay the log."""
         tally = Tally()
         for row, revision in records.premature:
             _future_read(row, revision).report(tally)
@@ -68,11 +103,18 @@ class MvccStore(GuaranteeModel):
         _summarize(records, segments, writers, tally)
         if (reason := self.lacks(tally)) is not None:
             tally.cannot_pass(None, reason)
-        return tally.verdict(guarantee, 1)
+        return tally
 
     def lacks(self, tally: Tally) -> str | None:
         """Return why a history with these figures is too empty to pass, or None."""
         return None if tally.count("snapshots") else "no read succeeded, so no snapshot was checked"
+
+
+def _partial_result(history: History, row: Row) -> Value:
+    try:
+        return history.completions and history.completions(row.operation, watched).partial_result
+    except HistoryError as why:
+        raise OperationError(f"cannot read the events of watches that broke: {why}") from why
 
 
 def _future_read(row: Row, revision: int) -> Finding:
@@ -85,7 +127,7 @@ def _future_read(row: Row, revision: int) -> Finding:
 
 
 def _summarize(records: Records, segments: list[Segment], writers: Writers, tally: Tally) -> None:
-    tally.add("acknowledged", len(records.acknowledged))
+    tally.add("acknowledged", len(records.acknowledged) + sum(map(len, records.claims.values())))
     tally.add("without_revision", len(records.unplaced))
     tally.summarize("Writes", "acknowledged", "without_revision")
     reads = [s for some in records.snapshots.values() for s in some if s.row.f != "watch"]
@@ -101,6 +143,9 @@ def _summarize(records: Records, segments: list[Segment], writers: Writers, tall
     tally.add("progress_notifications", sum(isinstance(batch, int) for batch in batches))
     singular = ("watch", "event", "progress notification")
     tally.summarize("Watches", "watches", "events", "progress_notifications", singular=singular)
+    if initial := sum(len(watch.initial_events) for watch in records.watches):
+        tally.add("initial_events", initial)
+        tally.summarize("Initial states", "initial_events", singular=("initial event",))
     if not tally.examples:
         tally.summary.append(f"Not checked: {'; '.join(_gaps(records, segments, writers, tally))}.")
 
@@ -110,8 +155,9 @@ def _gaps(records: Records, segments: list[Segment], writers: Writers, tally: Ta
     delivered = {event[2] for segment in segments for event in segment.events}
     silent = {write for write in records.unplaced if write.row.is_ok}
     silent -= {writers.at.get(revision) for revision in delivered} if silent else set()
+    made = {revision for revision, _ in records.acknowledged} | (records.claims.keys() & writers.at)
     counts = {
-        "unwatched": sum(revision not in delivered for revision, _ in records.acknowledged),
+        "unwatched": len(made - delivered),
         "unlocated": len(silent),
         "unanchored": sum(watch.revision is None for watch in records.watches),
     }

@@ -17,7 +17,7 @@ from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
 from gong.checker.models.kv import KeyValue
 from gong.checker.models.names import OVERWRITES
 from gong.checker.ranges.findings import describe_keys
-from gong.checker.ranges.records import Key
+from gong.checker.ranges.records import OPEN_END, Key
 from gong.checker.values import Value, show, token
 from gong.history import Operation, Outcome
 from gong.history.operation import READS
@@ -87,7 +87,7 @@ class RangeStore(Model):
             return state if new == old else state[:place] + row + state[end:]
         query = action.value or {}
         start = 0 if query.get("start") is None else _place(state, query["start"])
-        end = len(state) if query.get("end") is None else max(start, _place(state, query["end"]))
+        end = len(state) if _end(query) is None else max(start, _place(state, query["end"]))
         if action.f == "delete-range":
             return state[:start] + state[end:]
         if action.output is UNKNOWN:
@@ -120,6 +120,8 @@ class RangeStore(Model):
         if not _is_query(query, _MEMBERS[f]):
             members = ", ".join(_MEMBERS[f])
             return f"{f} takes an object with the optional members {members}, not {show(query)}"
+        if query.get("end") == "":  # etcd then reads one key, but other stores read to the end
+            return f'{f} takes an end that is null or a key, not ""'
         if f == "range" and action.output is not UNKNOWN and not _are_rows(action.output):
             return f"range must return a list of pairs [key, value], not {show(action.output)}"
         return super().problem(action)
@@ -150,13 +152,17 @@ class RangeStore(Model):
         return "{" + ", ".join(f"{show(key)}: {show(value)}" for key, value in state) + "}"
 
 
+def _end(query: dict[str, Value]) -> Key:
+    return None if query.get("end") == OPEN_END else query.get("end")
+
+
 def _bound(key: Value, default: _Bound) -> _Bound:
     return (1 if type(key) is int else 2, key) if _is_key(key) else default
 
 
 def _merged(actions: list[Action]) -> list[tuple[_Bound, _Bound]]:
     queries = (action.value or {} for action in actions if action.f in _MEMBERS)
-    ranges = {(_bound(q.get("start"), _LOWEST), _bound(q.get("end"), _HIGHEST)) for q in queries}
+    ranges = {(_bound(q.get("start"), _LOWEST), _bound(_end(q), _HIGHEST)) for q in queries}
     spans: list[tuple[_Bound, _Bound]] = []
     for start, end in watched(sorted(ranges)):
         if spans and start < spans[-1][1]:

@@ -13,11 +13,13 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.wording.phrases import count_of
+from gong.checker.guarantees.tally import Line
 from gong.checker.limits import watched
 from gong.checker.ranges import findings
 from gong.checker.ranges.findings import Finding, describe_change, line, line_of_write
-from gong.checker.ranges.records import Change, Key, Records, Snapshot, Write
+from gong.checker.ranges.records import Change, Comparison, Key, Records, Snapshot, Write
 from gong.checker.ranges.streams import Segment
 from gong.checker.ranges.writers import Writers
 from gong.checker.values import show
@@ -39,7 +41,7 @@ class Repair(Struct, frozen=True):
     low: int
     high: int
     removes: Change | None
-    """The row that the write must delete, or None if it must create the key."""
+    """The row that the write must delete, or None if it must put a value."""
 
 
 class Mismatch(Struct, frozen=True):
@@ -67,11 +69,13 @@ class Replay:
         self._unseen = unseen
         self._required: set[int] = set()
         self._writers, self._snapshots = writers, records.snapshots
+        self._comparisons = records.comparisons
         self._segments: dict[int, list[Segment]] = {}
         for segment in watched(segments):
             self._segments.setdefault(segment.last, []).append(segment)
         self.stops: Final = sorted({
             *writers.at, *writers.open, *self._snapshots, *self._segments, *(unseen or ()),
+            *self._comparisons,
             *(segment.first - 1 for segment in segments), *map(itemgetter(1), records.reached),
         })  # fmt: skip
         """The revisions at which something happens. Those between two stops are interchangeable."""
@@ -104,12 +108,16 @@ class Replay:
             self.steps += 1
             revision, self._next = stops[place], place
             if (write := at.get(revision)) is not None:
-                length = len(self._log)
-                self._apply(write, revision)
-                if self._unseen is not None and len(self._log) == length:
-                    return self._changed_nothing(write, revision)
+                if (found := self._apply(write, revision)) is not None:
+                    return found
             elif revision in unwritten or revision in self._required:
                 return revision
+            for claim in self._writers.claims.get(revision, ()):
+                if (found := self._left_over(claim, revision)) is not None:
+                    return found
+            for comparison in self._comparisons.get(revision, ()):
+                if (found := self._evaluate(comparison, revision)) is not None:
+                    return found
             for snapshot in self._snapshots.get(revision, ()):
                 if (found := self._compare(snapshot, revision)) is not None:
                     return found
@@ -143,12 +151,21 @@ class Replay:
                 yield stop
             above = stop
 
-    def _apply(self, write: Write, revision: int) -> None:
-        changes: Sequence[tuple[Key, object]] = write.changes
+    def _changes(self, write: Write) -> Sequence[tuple[Key, object]]:
         if write.cleared is not None:
             start, end = (bisect_left(self._keys, bound) for bound in write.cleared)
-            changes = [(key, None) for key in self._keys[start:end]]
-        for key, value in changes:
+            return [(key, None) for key in self._keys[start:end]]
+        if write.leased is not None:
+            return [c for c in write.changes if self._rows.get(c[0], ())[:2] in write.leased]
+        return write.changes
+
+    def _apply(self, write: Write, revision: int) -> Mismatch | None:
+        if write.conditions:
+            found = self._evaluate(Comparison(write.row, write.conditions, held=True), revision - 1)
+            if found is not None:
+                return replace(found, revision=revision, causes=(*found.causes, revision))
+        length = len(self._log)
+        for key, value in self._changes(write):
             old, change = self._rows.get(key), (key, value, revision)
             if old is not None or value is not None:
                 self._log.append(change)
@@ -156,6 +173,76 @@ class Replay:
                 self._store(key, None if value is None else change)
                 if value is None:
                     self._deletions.setdefault(key, []).append(revision)
+        for change in self._writers.open.get(revision, ()) if write.leased else ():
+            if change[0] in self._rows:
+                return self._not_leased(change)
+        if self._unseen is not None and len(self._log) == length:
+            return self._changed_nothing(write, revision)
+        return None
+
+    def _lines(self, *revisions: int) -> list[Line]:
+        at = self._writers.at
+        return [line_of_write(at[r], r) for r in dict.fromkeys(revisions) if r in at]
+
+    def _left_over(self, claim: Write, revision: int) -> Mismatch | None:
+        """Whether or not a delete made its revision, it must have left nothing to delete."""
+        row = next((self._rows[k] for k, _ in self._changes(claim) if k in self._rows), None)
+        if row is None:
+            return None
+        key, _, made = row
+        is_taken = revision in self._writers.at
+        lines = self._lines(made, revision) + ([] if is_taken else self._writers.reaching(revision))
+        finding = Finding(
+            findings.DUPLICATE_REVISION if is_taken else Anomaly.REORDERED_WRITES, key,
+            f"the key existed, but its delete returned revision {revision}, which was already used",
+            [*lines, line_of_write(claim, revision)],
+            "A delete must get a new revision, unless it finds nothing to delete.",
+        )  # fmt: skip
+        return Mismatch(finding, revision, (made, revision), (Repair(key, made, revision, row),))
+
+    def _not_leased(self, change: Change) -> Mismatch:
+        key, _, revision = change
+        _, _, made = row = self._rows[key]
+        finding = Finding(
+            Anomaly.LOST_WRITE, key, "a revocation deleted a key that did not have its lease",
+            [*self._lines(made, revision), self._writers.sighting(change)],
+            "A put detaches a key from its earlier lease.",
+        )  # fmt: skip
+        return Mismatch(
+            finding, revision, (made, revision), (Repair(key, made, revision - 1, row),)
+        )
+
+    def _evaluate(self, comparison: Comparison, revision: int) -> Mismatch | None:
+        rows, conditions, held = self._rows, comparison.conditions, comparison.held
+        wrong = [(k, wanted) for k, wanted in conditions if wanted != (k in rows and rows[k][2])]
+        if held != bool(wrong):
+            return None
+        causes: list[int] = []
+        repairs: list[Repair] = []
+        for key, wanted in wrong[:1] or conditions:
+            row = rows.get(key)
+            changed = row[2] if row else (self._deletions.get(key) or [0])[-1]
+            causes.append(changed)
+            if row and not (held and wanted):
+                repairs.append(Repair(key, changed, revision, row))
+            since = changed if row else self._creatable_after(key)
+            if not held:
+                repairs.append(Repair(key, since, revision, None))
+            elif since < wanted <= revision:
+                repairs.append(Repair(key, wanted - 1, wanted, None))
+        words, truth = ("took effect", "false") if held else ("reported a mismatch", "true")
+        finding = Finding(
+            findings.WRONG_COMPARISON, next((key for key, _ in wrong or conditions), None),
+            f"a transaction {words}, although its condition was {truth} at revision {revision}",
+            [*self._lines(*causes), line(comparison.row, words)],
+            "A transaction must compare its keys and perform its steps atomically.",
+        )  # fmt: skip
+        return Mismatch(finding, revision, tuple(causes), tuple(repairs))
+
+    def _creatable_after(self, key: Key) -> int:
+        """Return the revision after which a put can keep an absent key from being absent now."""
+        deletions = reversed(self._deletions.get(key, ()))
+        return next((r for r in deletions if self._writers.at[r].leased is None), 0)
 
     def _store(self, key: Key, row: Change | None) -> None:
         if row is None:
@@ -253,12 +340,16 @@ class Replay:
     ) -> tuple[tuple[int, ...], tuple[Repair, ...]]:
         """Return the revisions that deleted these keys, and the repairs that create one of them."""
         latest = {key: (self._deletions.get(key) or [0])[-1] for key in absent}
-        repairs = (Repair(key, deleted, revision, None) for key, deleted in latest.items())
+        repairs = (Repair(key, self._creatable_after(key), revision, None) for key in latest)
         return tuple(filter(None, latest.values())), tuple(repairs)
 
     def _wrong(self, snapshot: Snapshot, key: Key, summary: str, words: str, *made: int) -> Finding:
-        lines = [line_of_write(self._writers.at[r], r) for r in made if r in self._writers.at]
-        lines.append(line(snapshot.row, words))
+        lines = [*self._lines(*made), line(snapshot.row, words)]
+        if snapshot.is_initial:
+            reason = (
+                "The initial events of a watch must be the state from which its changes continue."
+            )
+            return Finding(findings.INCONSISTENT_SNAPSHOT, key, summary, lines, reason)
         if snapshot.row.f == "watch":
             reason = "The previous value in an event must be that of the revision before the event."
             return Finding(findings.WRONG_PREVIOUS, key, summary, lines, reason)

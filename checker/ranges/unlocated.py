@@ -42,7 +42,7 @@ def skipped_puts(records: Records) -> Iterator[Finding]:
 
 def _values_by_key(watch: Watch) -> dict[Key, dict[Hashable, None]]:
     values: dict[Key, dict[Hashable, None]] = {}
-    for batch in watch.batches:
+    for batch in (watch.initial_events, *watch.batches):
         for key, value, _ in () if isinstance(batch, int) else batch:
             values.setdefault(key, {})[value] = None
     return values

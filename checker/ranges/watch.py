@@ -12,10 +12,15 @@ class ChangeFeed(MvccStore):
     name = "watch"
     guarantees: ClassVar[tuple[str, ...]] = ("reliable",)
     needs_revisions = False
+    allows_initial_events = True
 
     def lacks(self, tally: Tally) -> str | None:
         """A feed that delivers nothing breaks no rule."""
-        return None if tally.count("events") else "no watch delivered an event"
+        return (
+            None
+            if tally.count("events") or tally.count("initial_events")
+            else "no watch delivered an event"
+        )
 
 
 MODEL: Final = ChangeFeed()

@@ -2,6 +2,7 @@
 
 from bisect import bisect_left, insort
 from collections.abc import Hashable, Iterable, Iterator
+from itertools import chain
 from math import inf
 from operator import itemgetter
 from typing import Final
@@ -61,7 +62,14 @@ class Writers:
         self.at: Final[dict[int, Write]] = {}
         self.open: Final[dict[int, list[Change]]] = {}
         """The changes that clients saw at each revision whose write must be guessed."""
-        self._shown, self._frontier = records.shown, frontier
+        self.claims: Final = records.claims
+        self.leased: Final = {
+            key
+            for write in watched(chain(records.unplaced, *records.claims.values()))
+            for key, _ in write.leased or ()
+        }
+        """The keys that a revocation may delete, depending on their value."""
+        self._shown, self._refused, self._frontier = records.shown, records.refused, frontier
         self._by_change: dict[tuple[Key, Hashable], list[Kind]] = {}
         self._putting: dict[Key, list[Kind]] = {}
         self._clearing: list[Kind] = []
@@ -88,8 +96,9 @@ class Writers:
     def _index(self, unplaced: list[Write]) -> Iterable[Kind]:
         kinds: dict[Hashable, Kind] = {}
         for write in watched(unplaced):
-            if (kind := kinds.get((write.changes, write.cleared))) is None:
-                kind = kinds[write.changes, write.cleared] = Kind(write)
+            request = write.changes, write.cleared, write.conditions, write.leased
+            if (kind := kinds.get(request)) is None:
+                kind = kinds[request] = Kind(write)
                 for key, value in write.changes:
                     self._by_change.setdefault((key, value), []).append(kind)
                     if value is not None:
@@ -123,6 +132,15 @@ class Writers:
         kinds = self.deleting(key) if value is None else self._by_change.get((key, value), [])
         return (k for k in kinds if all(k.example.makes(c[0], c[1]) for c in changes))
 
+    def claimants(self, revision: int) -> Iterator[Kind]:
+        """Yield a kind for each delete that returned this revision and can have made it."""
+        for write in self.claims.get(revision, ()):
+            fits = all(write.makes(key, value) for key, value, _ in self.open.get(revision, ()))
+            if fits and write.row.call < self.deadline(revision):
+                kind = Kind(write)
+                kind.unused.append(write)
+                yield kind
+
     def count_unplaced(self, deadline: float) -> int:
         """Return the number of writes that a guess can use, and that started before the deadline."""
         return bisect_left(self._unplaced, deadline, key=_FIRST)
@@ -152,22 +170,34 @@ class Writers:
         """Return the line of the first operation that returned a change."""
         return line(self._shown[change], f"returned {describe_change(change)}")
 
+    def reaching(self, revision: int) -> list[Line]:
+        """Return the line of the first operation that showed a revision, if real time counts."""
+        rows = [self._frontier.first_showing(revision)] if self._frontier else []
+        return [line(row, f"showed that the store had reached revision {revision}") for row in rows]
+
+    def _refusal(self, change: Change) -> list[Line]:
+        """Return the line of a transaction that asked for this change, but reported a mismatch."""
+        row = self._refused.get(change[:2])
+        is_earlier = row is not None and row.call < self._shown[change].end
+        return [line(row, "reported that its condition failed")] if row and is_earlier else []
+
     def unwritten(self, revision: int) -> Finding:
         """Return the finding for a revision that no write is left to fill."""
         if revision not in self.open:
-            assert self._frontier is not None
-            row = self._frontier.first_showing(revision)
             return Finding(
                 SKIPPED_REVISION, None, f"no write made revision {revision}",
-                [line(row, f"showed that the store had reached revision {revision}")],
+                self.reaching(revision),
                 "Every revision must belong to a write of the history. No acknowledged write "
                 "returned it, and no write with unknown outcome is left that can have made it.",
             )  # fmt: skip
         changes = self.open[revision]
+        for claim in self.claims.get(revision, ()):
+            if claim.makes(*changes[0][:2]) and claim.row.call > self._shown[changes[0]].end:
+                return self._mismatch(changes[0], claim)
         return Finding(
             Anomaly.NEVER_WRITTEN, changes[0][0],
             f"a result shows revision {revision}, which no client had written",
-            [self.sighting(change) for change in changes[:2]],
+            [*self._refusal(changes[0]), *map(self.sighting, changes[:2])],
             f"No acknowledged write returned revision {revision}, and no write with unknown "
             "outcome is left that can have made it.",
         )  # fmt: skip
@@ -180,4 +210,5 @@ class Writers:
             reason = "A result cannot depend on a later request."
             return Finding(Anomaly.FUTURE_READ, key, summary, lines, reason)
         summary = f"a result shows a change that the write of revision {revision} did not make"
+        lines = [*self._refusal(change), *lines]
         return Finding(Anomaly.NEVER_WRITTEN, key, summary, lines, "Each revision has one write.")

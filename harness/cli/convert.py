@@ -159,9 +159,11 @@ def _in_json(history: History) -> Sequence[Operation]:
 def _may_lose_completions(history: History) -> bool:
     if history.completions is None:
         return False
-    transactions = (o for o in history.operations if is_log_transaction(o.value))
+    partial = (
+        o for o in history.operations if is_log_transaction(o.value) or o.f.lower() == "watch"
+    )
     try:
-        return any(history.completions(o, iter) != Completion() for o in transactions)
+        return any(history.completions(o, iter) != Completion() for o in partial)
     except HistoryError:  # what cannot be read cannot be kept
         return True
 
@@ -173,7 +175,7 @@ def _decisive_losses(history: History, name: str) -> Iterator[str]:
     if name not in _WITH_ANNOTATIONS and history.header.get("initial") is not None:
         yield f"{name} has no header for the initial state"
     if _may_lose_completions(history):
-        yield "rebalances, and the results of Kafka transactions that did not succeed, are not kept"
+        yield "rebalances, and the results of operations that did not succeed, are not kept"
     if name == cbor.NAME:
         return
     if history.format == cbor.NAME and (strange := _non_json_value(history.operations)) is not None:

@@ -50,6 +50,10 @@ class HistoryFile(click.Path):
         paths = (Path(name) / f"{file}{ending}" for ending in _COMPRESSED for file in _HISTORIES)
         held = [str(path) for path in paths if path.is_file()]
         if not held:
+            from gong.history.formats import etcd  # noqa: PLC0415 - rarely needed
+
+            if etcd.is_report(Path(name)):
+                return name
             known = " or ".join(_HISTORIES)
             self.fail(f"{name!r} is a directory without {known}; name the file.", param, ctx)
         return InRunDirectory(held[0])

@@ -1,8 +1,9 @@
-"""Read the parts of a Kafka client's completions that an `Operation` does not keep.
+"""Read the parts of completions that an `Operation` does not keep.
 
-Such a client records what a transaction had sent and polled before it failed or timed out, and it
-lists the rebalances during an operation in `:rebalance-log`. Readers drop both, and the file is read
-again when one of them is first needed, so loading costs nothing extra.
+A Kafka client records what a transaction had sent and polled before it failed or timed out, and it
+lists the rebalances during an operation in `:rebalance-log`. A watch that broke has the events that it
+had delivered. Readers drop all these, and the file is read again when one of them is first needed, so
+loading costs nothing extra.
 """
 
 import re
@@ -33,6 +34,8 @@ _NOTHING: Final = Completion()
 _NOT_OK: Final = [word for word, meaning in MEANINGS.items() if meaning in ("fail", "info")]
 _WANTED: Final = re.compile("|".join([*_NOT_OK, "rebalance"]).encode())
 """Most lines have none of these words, and need not be parsed."""
+_OK_EVENT: Final = re.compile(rb'type"?:? *[":](ok|invoke)\b')
+"""Any other line with a watch may have an unknown outcome, even if it has none of those words."""
 
 _Found = dict[str, list[tuple[int, Completion]]]
 """For each process, the completions that have something to keep, with their lines."""
@@ -68,7 +71,9 @@ class Completions:
                 record = _with_plain_names(fields)
                 result = _first(record, (*ANSWER, *VALUE))
                 keys = _rebalanced(record.get("rebalancelog"), line, source)
-                completion = Completion(result if _has_result(result) else None, keys)
+                completion = Completion(
+                    result if result and isinstance(result, list) else None, keys
+                )
                 if completion != _NOTHING:
                     found.setdefault(str(_first(record, PROCESS)), []).append((line, completion))
         return found
@@ -120,7 +125,8 @@ def _in_lines(file: BinaryIO, format: str, watch: Watch) -> list[tuple[int, Any]
 
     records = []
     for line, text in enumerate(watch(file), start=1):
-        if _WANTED.search(text.lower()):
+        lower = text.lower()
+        if _WANTED.search(lower) or (b"watch" in lower and not _OK_EVENT.search(lower)):
             try:
                 record = edn.read_one(text.decode()) if format == EDN else msgspec.json.decode(text)
             except (ValueError, HistoryError):
@@ -152,7 +158,9 @@ def _has_result(steps: Value) -> bool:
 
 
 def _lacks(operation: Operation, result: Value) -> bool:
-    return operation.outcome is not Outcome.OK and result not in (operation.value, operation.output)
+    if operation.outcome is Outcome.OK or result in (operation.value, operation.output):
+        return False
+    return operation.f.lower() == "watch" or _has_result(result)
 
 
 def _rebalanced(events: Value, line: int, source: str) -> tuple[Value, ...]:

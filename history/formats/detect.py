@@ -30,6 +30,10 @@ _SHOWN_MAX: Final = 60
 
 _COMPRESSED_SUFFIXES: Final = frozenset({".gz", ".bz2", ".xz"})
 
+_ETCD_CLIENT: Final = re.compile(
+    r'\{\s*(?:"ClientId".{0,100}"LeaseGrant"|"Request".{0,500}"WithProgressNotify")', re.DOTALL
+)
+
 _OTHERS: Final = (
     (
         r"<.{0,2000}<title>porcupine",
@@ -103,7 +107,8 @@ def load(
 
     The format is detected unless `format` names one. The file may be compressed with gzip, bzip2 or
     xz, and may use UTF-8, UTF-16 or UTF-32. A list of files is merged into one history; they must
-    have been recorded at the same time by processes of one machine.
+    have been recorded at the same time by processes of one machine. The report of one of etcd's
+    robustness tests is read from its directory.
 
     `keyed` says whether values are `[key value]` pairs, as Jepsen writes them; `None` detects this.
     `key_fields` names the fields that together identify an object, such as `["key", "generation"]`.
@@ -125,6 +130,11 @@ def load(
             completions=completions.of_several(parts, merged.header[FILES]),
         )
     source = name_of(path)
+    if format == AUTO and isinstance(path, str | os.PathLike) and os.path.isdir(path):  # noqa: PTH112 - it never raises
+        from gong.history.formats import etcd  # noqa: PLC0415 - only for a directory
+
+        if etcd.is_report(Path(path)):
+            return etcd.read(Path(path))
     warnings: list[str] = []
     if format == AUTO and is_cbor(source):
         format = _CBOR  # noqa: A001 - the argument
@@ -178,6 +188,13 @@ def _recognise(file: BinaryIO, source: str) -> str:
     if begin.startswith(CBOR_MAGIC):
         return _CBOR
     head = begin.decode(errors="replace")
+    if _ETCD_CLIENT.match(head):
+        raise HistoryError(
+            "this is one client of a report of etcd's robustness tests; pass the report's "
+            "directory, which holds the folders client-N",
+            None,
+            source,
+        )
     name = recognise(head)
     if name is None:
         raise HistoryError(f"the format is not recognised{_explained(head)}", None, source)

@@ -97,6 +97,23 @@ def objects_of(file: BinaryIO, *, source: str | None, warnings: list[str]) -> Ob
     return positioned(_Reader(text, source, warnings).read())
 
 
+def concatenated_objects(file: BinaryIO, *, source: str | None) -> Objects:
+    """Yield objects that follow each other, with their lines. None of them is taken for a wrapper.
+
+    Raises:
+        HistoryError: the text has anything else, or is truncated.
+    """
+    text = whole(file, source)
+    decoded(text, source)
+    cursor, begin = Cursor(text), _skip(text, 0)
+    while begin < len(text):
+        end = end_of(text, begin) if text.startswith(b"{", begin) else None
+        if end is None:
+            raise HistoryError("expected a complete JSON object", cursor.error_at(begin), source)
+        yield cursor.record_at(begin)[0], text[begin:end]
+        begin = _skip(text, end)
+
+
 class _Reader:
     """Finds the objects of one JSON text in a single pass."""
 

@@ -10,12 +10,21 @@ from itertools import permutations, product
 from random import Random
 
 import pytest
+from msgspec.structs import replace
 
 import gong
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
 from gong.history import Outcome
-from tests.support.range_histories import PlainStore, Store, covers, history_of, with_wrong_result
+from tests.support.range_histories import (
+    ConditionalStore,
+    PlainStore,
+    Store,
+    covers,
+    history_of,
+    transact,
+    with_wrong_result,
+)
 
 SEEDS = int(os.environ.get("GONG_SEEDS", "300"))
 GAPLESS = "gapless-strict-serializable"
@@ -39,6 +48,10 @@ def asked_changes(write, keys):
     """Return the value that a write gives each key, where None deletes it."""
     if write.f == "write-many":
         return dict(write.value)
+    if write.f == "txn":
+        return {s[1]: [*s, None][2] for s in write.value["then"] if s[0] != "get"}
+    if write.f == "revoke":
+        return dict.fromkeys(dict(write.value))
     if write.f == "put":
         return {write.key: write.value}
     return {key: None for key in keys if covers(write.key, write.value, key)}
@@ -75,7 +88,22 @@ def revision_of(o):
     return o.output or 0
 
 
+def may_find_nothing(o):
+    """Return whether this is a delete that returned only a revision."""
+    return type(o.output) is int and all(v is None for v in asked_changes(o, ()).values())
+
+
+def applied(write, state, revision):
+    changes = asked_changes(write, state)
+    if write.f == "revoke":
+        changes = {key: None for key, row in state.items() if row[:2] in write.value}
+    rows = state | {key: [key, value, revision] for key, value in changes.items()}
+    return {key: row for key, row in rows.items() if row[1] is not None}
+
+
 def is_write(o):
+    if o.f == "txn":
+        return o.output is None or any(result in (None, 1) for result in o.output[2])
     found_nothing = isinstance(o.output, list) and not (o.output and o.output[1:] != [[]])
     found_nothing |= o.output is False
     return o.f not in ("get", "range", "watch") and not found_nothing
@@ -87,19 +115,36 @@ class Log:
     def __init__(self, writes, highest):
         self.writes, self.states = writes, [{}]
         for revision in range(1, highest + 1):
-            state = dict(self.states[-1])
-            if revision in writes:
-                for key, value in asked_changes(writes[revision], state).items():
-                    state[key] = [key, value, revision]
-            self.states.append({key: row for key, row in state.items() if row[1] is not None})
+            state = self.states[-1]
+            self.states.append(
+                applied(writes[revision], state, revision) if revision in writes else state
+            )
+
+    def explains_writes(self, done):
+        states = self.states
+        return all(
+            transact(o.value, states[r - 1], r)[0] for r, o in self.writes.items() if o.f == "txn"
+        ) and all(
+            applied(o, states[o.output], 0) == states[o.output]
+            for o in filter(may_find_nothing, done)
+        )
 
     def has(self, change, reader):
         key, value, revision = change[:3]
         write = self.writes.get(revision)
         is_made = write and asked_changes(write, [key]).get(key, "nothing") == value
-        return is_made and write.call < reader.return_
+        return (
+            is_made
+            and (key in self.states[revision]) == (value is not None)
+            and write.call < reader.return_
+        )
 
     def explains_read(self, o):
+        if o.f == "txn":
+            revision, held, results = o.output
+            rows = [row for result in results if isinstance(result, list) for row in result]
+            expected = transact(o.value, self.states[revision - is_write(o)], revision)
+            return expected[:2] == (held, results) and all(self.has(row, o) for row in rows)
         query, (revision, rows, *count) = o.value or {}, o.output
         if query.get("revision", 0) > revision:
             return False
@@ -146,6 +191,11 @@ class Log:
 def logs(history):
     """Yield every way to give some of the writes without a revision one of the unused revisions."""
     writes = [o for o in history if o.outcome is not Outcome.FAILED and is_write(o)]
+    for used in product(*([[o], []] if may_find_nothing(o) else [[o]] for o in writes)):
+        yield from logs_with([o for chosen in used for o in chosen], history)
+
+
+def logs_with(writes, history):
     known = {revision_of(o): o for o in writes if o.output is not None}
     unknown = [o for o in writes if o.output is None]
     highest = max((revision_of(o) for o in history if o.outcome is Outcome.OK), default=0)
@@ -164,7 +214,9 @@ def respects_real_time(log, done):
                 return False
         for read in (o for o in done if o.output is not False):
             is_current = (
-                read.f != "watch" and not is_write(read) and "revision" not in (read.value or {})
+                read.f != "watch"
+                and read not in log.writes.values()
+                and "revision" not in (read.value or {})
             )
             is_after = earlier.f != "watch" and earlier.return_ < read.call
             if is_current and is_after and revision_of(read) < revision_of(earlier):
@@ -204,7 +256,8 @@ def skips_a_put_without_revision(history):
 def has_log(history, guarantee):
     done = [o for o in history if o.outcome is Outcome.OK]
     return not skips_a_put_without_revision(history) and any(
-        all(log.explains_watch(o) for o in done if o.f == "watch")
+        log.explains_writes(done)
+        and all(log.explains_watch(o) for o in done if o.f == "watch")
         and all(log.explains_read(o) for o in done if o.f != "watch" and isinstance(o.output, list))
         and (guarantee in (None, "serializable") or respects_real_time(log, done))
         and (guarantee != GAPLESS or is_gapless(log, done))
@@ -229,20 +282,26 @@ def test_range_kv_agrees_with_trying_every_order_and_its_certificates_verify():
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("name", "guarantee", "silent"),
+    ("kind", "name", "guarantee", "silent"),
     [
-        ("mvcc-kv", "strict-serializable", 0),
-        ("mvcc-kv", "serializable", 0),
-        ("mvcc-kv", GAPLESS, 0),
-        ("watch", None, 0.15),
+        *product(
+            (Store, ConditionalStore),
+            ["mvcc-kv"],
+            ("strict-serializable", "serializable", GAPLESS),
+            [0],
+        ),
+        (Store, "watch", None, 0.15),
     ],
 )
-def test_verdicts_agree_with_trying_every_log(name, guarantee, silent):
+def test_verdicts_agree_with_trying_every_log(kind, name, guarantee, silent):
     model, seen = gong.find_model(name), Counter()
-    for seed, history in histories(Store, silent=silent, is_gapless=guarantee == GAPLESS):
+    for seed, history in histories(kind, silent=silent, is_gapless=guarantee == GAPLESS):
         seen[expected := has_log(history, guarantee)] += 1
         assert expected or seed % 4, "the oracle rejects a correct store"
-        verdict = gong.check(history, model, consistency=guarantee)
+        declared = [
+            replace(o, value=o.value | {"initial": False}) if o.f == "watch" else o for o in history
+        ]
+        verdict = gong.check(declared, model, consistency=guarantee)
         if isinstance(verdict, gong.Undecided):
             assert verdict.reason.startswith(("no read succeeded", "no watch delivered")), seed
         assert isinstance(verdict, gong.Invalid) != expected, seed

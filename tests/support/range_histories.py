@@ -89,8 +89,9 @@ class Store:
         return [self.revision, rows]
 
     def write(self, changes):
-        if self.is_gapless and all(v is None and k not in self.rows for k, v in changes):
-            return False
+        is_void = all(v is None and k not in self.rows for k, v in changes)
+        if is_void and (self.is_gapless or self.random.random() < 0.5):
+            return self.random.choice((False, self.revision or False))
         self.revision += 1 + (self.random.random() < self.gaps)
         for key, value in changes:
             old = self.rows.pop(key, None)
@@ -116,6 +117,53 @@ class Store:
         if random.random() < 0.3:
             batches.append(self.revision)
         return batches[: random.choice((None, None, None, -1))]
+
+
+class ConditionalStore(Store):
+    """The same store, with conditional transactions and leases."""
+
+    KINDS = ("put", "put", "txn", "txn", "txn", "revoke", "revoke", "delete", "range", "watch")
+
+    def request(self):
+        random, (f, key, value) = self.random, super().request()
+        keys = random.sample(self.keys, random.randint(1, 2))
+        rows = [self.rows.get(k, [k, 0, 0]) for k in keys]
+        if f == "revoke":
+            return f, None, [[k, random.choice((v, v, v + 1))] for k, v, _ in rows]
+        if f != "txn":
+            return f, key, value
+        steps = [random.choice((["put", k, self.value()], ["delete", k])) for k in keys]
+        steps.insert(random.randrange(3), ["get", random.choice(self.keys)])
+        conditions = [[k, random.choice((made, made, 0, made + 1))] for k, _, made in rows]
+        otherwise = [["get", keys[0]]] * random.randrange(2)
+        return f, None, {"if": conditions[: random.randrange(3)], "then": steps, "else": otherwise}
+
+    def perform(self, f, key, value):
+        if f == "revoke":
+            return self.write([(k, None) for k, v in value if self.rows.get(k, [])[:2] == [k, v]])
+        if f != "txn":
+            return super().perform(f, key, value)
+        held, results, after = transact(value, self.rows, self.revision + 1)
+        if changed := [k for k in self.keys if after.get(k) != self.rows.get(k)]:
+            before = dict(self.rows)
+            self.write([(k, after[k][1] if k in after else None) for k in changed])
+            _, results, _ = transact(value, before, self.revision)
+        return [self.revision, held, results]
+
+
+def transact(request, rows, revision):
+    """Return whether a transaction's conditions hold, its results, and the rows after it."""
+    rows, results = dict(rows), []
+    held = all(rows.get(key, [0, 0, 0])[2] == wanted for key, wanted in request["if"])
+    for name, key, *value in request["then" if held else "else"]:
+        if name == "put":
+            rows[key] = [key, *value, revision]
+            results.append(None)
+        elif name == "get":
+            results.append([rows[key]] if key in rows else [])
+        else:
+            results.append(int(rows.pop(key, None) is not None))
+    return held, results, rows
 
 
 class PlainStore(Store):
@@ -171,14 +219,19 @@ def with_wrong_result(history, random):
     """Change one result a little, or make one operation fail or start late. It may stay valid."""
     victim = random.choice(history)
     choice = random.random()
-    if victim.outcome is Outcome.OK and choice < 0.8:
+    if victim.f == "txn" and choice < 0.8:
+        conditions = [[key, random.randrange(4)] for key, _ in victim.value["if"]]
+        changed = replace(victim, value=victim.value | {"if": conditions})
+    elif victim.outcome is Outcome.OK and choice < 0.8:
         others = [o.output for o in history if o.f == victim.f and o.outcome is Outcome.OK]
         if victim.f == "write-many":  # only a write of nothing but deletes may return false
             others = [output for output in others if output is not False] or others
         output = random.choice(others) if choice < 0.15 else _altered(victim, random)
         changed = replace(victim, output=output)
     elif choice < 0.9:
-        changed = replace(victim, outcome=Outcome.FAILED, return_=victim.return_ or 1000)
+        changed = replace(
+            victim, outcome=Outcome.FAILED, output=None, return_=victim.return_ or 1000
+        )
     else:
         changed = replace(victim, call=1000, return_=victim.return_ and 1001)
     return [changed if o is victim else o for o in history]
