@@ -23,7 +23,7 @@ from gong.checker.models.traits import traits_of
 from gong.checker.values import show, token
 from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Valid, Verdict
 from gong.history import History, Operation, Outcome
-from gong.history.operation import READS
+from gong.history.operation import READS, is_transaction
 
 OPERATIONS_MAX: Final = 50_000
 """The number of operations to examine. A recorder's mistakes appear early, and lint must be fast.
@@ -88,7 +88,8 @@ def lint(
     if isinstance(model, GuaranteeModel):  # the other warnings concern the search for an order
         first = list(history.operations[:LOOKED_AT])
         clocks = _mixed_clocks(first) if history.has_times else ()
-        return [*clocks, *_failed_timeouts(history, verdict), *coverage]
+        keys = _numbers_as_text("key", "object", _named_keys(first, model))
+        return [*clocks, *keys, *_failed_timeouts(history, verdict), *coverage]
     operations, horizon = _beginning(history)
     remarks = _remarks(history, model)
     operations = [operation for operation in operations if operation.process not in remarks]
@@ -158,6 +159,15 @@ def _keys(operations: list[Operation], model: Model) -> Iterator[str]:
             f"key (first {_place(without[0])}); operations without a key are checked together as "
             "a separate object"
         )
+
+
+def _named_keys(operations: list[Operation], model: Model) -> set[Hashable]:
+    """Return the keys of operations and of micro-operations, if their type matters to the model."""
+    if model.name == "kafka-log":  # its polls name the keys as strings
+        return set()
+    steps = (step for o in operations if is_transaction(o.value) for step in o.value)
+    inner = (key for step in steps if isinstance(step, list | tuple) for key in step[1:2])
+    return {*(token(o.key) for o in operations), *map(token, inner)}
 
 
 def _numbers_as_text(name: str, noun: str, values: Collection[Any]) -> Iterator[str]:
@@ -322,7 +332,7 @@ def _values(operations: list[Operation], model: Model, horizon: int | None) -> I
     for operation in operations:
         key = token(operation.key)
         for value in _put(operation):
-            if operation.outcome is Outcome.FAILED:
+            if operation.outcome is Outcome.FAILED or operation.is_mismatch:
                 failed.setdefault((key, token(value)), operation)
             else:
                 written.setdefault(key, set()).add(token(value))
@@ -340,6 +350,8 @@ def _values(operations: list[Operation], model: Model, horizon: int | None) -> I
             revived.setdefault((key, found), (put, operation))
         else:
             unwritten.setdefault((key, found), operation)
+    # A mismatch is not a timeout, and the explanation shows it.
+    revived = {name: pair for name, pair in revived.items() if not pair[0].is_mismatch}
     for put, got in list(revived.values())[:_EXAMPLES_MAX]:
         yield (
             f"{put.f} {show(put.value)} was recorded as failed ({_place(put)}) but read later "
@@ -387,9 +399,7 @@ def _put(operation: Operation) -> list[Any]:
     """The values that an operation would make readable."""
     if operation.f == "cas":
         pair = operation.value
-        is_pair = (
-            isinstance(pair, list | tuple) and len(pair) == 2 and operation.output is not False
-        )
+        is_pair = isinstance(pair, list | tuple) and len(pair) == 2
         return [pair[1]] if is_pair else []
     return [operation.value] if operation.f in _PUTS else []
 

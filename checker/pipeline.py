@@ -24,6 +24,7 @@ from gong.checker.budget import Budget, Meter, is_resident_below
 from gong.checker.columnar.operations import columns_for, picked
 from gong.checker.engine import Engine, Ordered, Progress, Result, Task, Violated
 from gong.checker.errors import OperationError
+from gong.checker.explain.explanation import Anomaly
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.arguments import validate_operations
 from gong.checker.input.interpretation import interpreted
@@ -102,6 +103,8 @@ def run(
         names.refuse_violation()
         _guard(names.history, model, decision.found if isinstance(decision, Unshrunk) else decision)
     verdict = shrink(decision, options)
+    if isinstance(verdict, NotLinearizable | Invalid):
+        verdict = _with_refused_write(verdict, names.history, model, meter)
     if isinstance(verdict, NotLinearizable) and isinstance(history, History):
         verdict = _with_caveat(verdict, history, model, meter, options)
     return with_counts(verdict, names.history)
@@ -462,6 +465,24 @@ def _scope(task: Task, found: Violated) -> Iterator[Operation]:
 
 
 # Explain
+
+
+def _with_refused_write(
+    verdict: NotLinearizable | Invalid,
+    history: History | list[Operation],
+    model: Model,
+    meter: Meter,
+) -> NotLinearizable | Invalid:
+    if verdict.counterexample.anomaly != Anomaly.NEVER_WRITTEN:
+        return verdict
+    from gong.checker.localize.refused_write import with_refused_write  # noqa: PLC0415 - see above
+
+    try:
+        with limited(meter.rest()):
+            found = with_refused_write(verdict.counterexample, history, model)
+    except LimitReached:  # the shorter explanation is also right
+        return verdict
+    return replace(verdict, counterexample=found)
 
 
 def _with_caveat(

@@ -8,7 +8,7 @@ from itertools import repeat
 
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.beginning import beginning, place_of
-from gong.checker.input.value_flow import FLOWS
+from gong.checker.input.value_flow import flow_of
 from gong.checker.model import Model
 from gong.checker.models.names import GETS
 from gong.checker.models.traits import traits_of
@@ -70,7 +70,7 @@ def _fates(failed: int, unknown: int) -> str:
 
 def _empty_transactions(history: History, model: Model) -> Iterator[str]:
     """Weak isolation levels allow every read to be empty, so a store that drops all writes passes."""
-    flow = FLOWS.get(model.name) if model.name.startswith("txn-") else None
+    flow = flow_of(model) if model.name.startswith("txn-") else None
     if flow is not None and not any(
         value is not None and (key, value) not in flow.written(row)
         for row in beginning(history, len(history.operations))

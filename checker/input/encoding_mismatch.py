@@ -45,6 +45,10 @@ class EncodingMismatches:
             if token(self._written.get((token(key), form))) == token(value):
                 del self._written[token(key), form]
 
+    def original(self, key: Value, value: Value) -> Value:
+        """Return a written value of which `value` is an encoding, or None."""
+        return self._written.get((token(key), _form(value)))
+
     def refuse(self, row: Row, put: Container[Name]) -> None:
         """Check the result of a read or removal. `put` contains every written key and value.
 

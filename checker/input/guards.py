@@ -1,7 +1,7 @@
 """The guards that every violation passes, whatever its model, before it is reported.
 
 A recorder can cause a false violation in three ways: it records a timeout as a failure, it records an
-error or a placeholder as a result, or it reads values back in another type or encoding. A history is
+error or a placeholder as a result, or it reads keys or values back in another encoding. A history is
 refused if such a mistake explains the counterexample, and gets a warning if it merely might.
 
 Registers and collections also meet these guards before a search, which the mistakes would make slow;
@@ -28,8 +28,9 @@ from gong.checker.input.suspect_answers import (
     of_lost,
     refuse_other_kind,
     reject_sentinel_values,
+    show_timeout,
 )
-from gong.checker.input.value_flow import FLOWS, Flow, may_update
+from gong.checker.input.value_flow import Flow, flow_of, has_rows_in_map, may_update
 from gong.checker.model import Model
 from gong.checker.models.traits import traits_of
 from gong.checker.values import Value, show, token
@@ -45,8 +46,8 @@ _RETURN_ANY_VALUE: Final = frozenset({"generate", "echo"})
 _ABORTED: Final = re.compile(r"lock[ _-]?(wait[ _-]?)?time|statement[ _-]?time", re.IGNORECASE)
 """Timeouts that a database reports after it has rolled the statement back."""
 
-_ABORT_CONFIRMED: Final = (":abort-ok?", "abort-ok?")
-"""Jepsen's Kafka client sets this field of an error if the broker confirmed the abort."""
+_ABORT_CONFIRMED: Final = (("abort-ok?", True), ("definite?", True), ("tried-commit?", False))
+"""With these fields of an error, Jepsen's Kafka client says that the transaction cannot commit."""
 
 _ADVICE: Final = "A timeout has an unknown outcome: record it as info, not as fail"
 
@@ -56,32 +57,33 @@ _Recorded = History | list[Operation]
 def refuse_false_violation(history: _Recorded, model: Model, found: Counterexample) -> None:
     """Raise `OperationError` if a mistake in the recording explains the counterexample."""
     reject_sentinel_values(history, model)
-    flow = FLOWS.get(model.name) if type(model).__module__.startswith("gong.checker.") else None
+    flow = flow_of(model)
     if traits_of(model).is_collection or (flow and "enqueue" in model.operations):
         refuse_batches(interpreted(history, model), model)
     if flow is None or are_results_literal():
         return
     history = interpreted(history, model)
-    cited = _cited(history, found)
+    cited = cited_by(history, found)
     _refuse_errors_as_results(history, cited)
     _refuse_unwritten(history, model, flow, cited)
 
 
 def timeout_warnings(history: History, found: Counterexample) -> Iterator[str]:
     """Warn if an update that failed with a timeout could have affected the counterexample."""
-    cited = _cited(history, found)
+    cited = cited_by(history, found)
     keys = {token(found.key), *(token(operation.key) for operation in cited)}
     end = max((operation.return_ or operation.call for operation in cited), default=0)
     for update in _timed_out(history):
         if update.call <= end and token(update.key) in keys:
             yield (
-                f"{update.f} ({place_of(update)}) failed with {show(update.error)}, and the "
-                f"violation may be false if it took effect. {_ADVICE}"
+                f"{update.f} ({place_of(update)}) failed with {show_timeout(update.error)}, and "
+                f"the violation may be false if it took effect. {_ADVICE}"
             )
             return
 
 
-def _cited(history: _Recorded, found: Counterexample) -> list[Operation]:
+def cited_by(history: _Recorded, found: Counterexample) -> list[Operation]:
+    """Return the operations of a counterexample, or the last ones of a very long one."""
     indices = {found.operation, *found.operations[-LOOKED_AT:]}
     if isinstance(history, History) and history.columns is not None:
         return [history.operations[index] for index in sorted(indices)]
@@ -92,7 +94,7 @@ def _operations(history: _Recorded) -> Sequence[Operation]:
     return history.operations if isinstance(history, History) else history
 
 
-def _ended_with(
+def ended_with(
     history: _Recorded,
     outcome: Outcome,
     test: Callable[[Value], bool],
@@ -109,9 +111,9 @@ def _ended_with(
             and (names is None or o.f in names)
             and test(o.output if is_ok else o.error)
         )
-    column = columns.native.output if is_ok else columns.native.error
-    if column is None:
-        return ()
+    # The output of a failure is null, so that column can stand in for missing errors.
+    errors = columns.native.error
+    column = columns.native.output if is_ok or errors is None else errors
     names = names or columns.native.names
     words = [word for word in columns.words(column, names, outcome) if test(columns.value(word))]
     return map(columns.operation, columns.find(words, column, names, outcome))
@@ -119,15 +121,17 @@ def _ended_with(
 
 def _timed_out(history: _Recorded) -> Iterator[Operation]:
     def is_unknown(error: Value) -> bool:
-        if isinstance(error, dict) and any(error.get(name) is True for name in _ABORT_CONFIRMED):
+        if isinstance(error, dict) and any(
+            error.get(name, error.get(f":{name}")) is flag for name, flag in _ABORT_CONFIRMED
+        ):
             return False
-        return is_timeout(error) and not _ABORTED.search(show(error))
+        return is_timeout(error) and not _ABORTED.search(str(error))
 
-    return filter(may_update, _ended_with(history, Outcome.FAILED, is_unknown))
+    return filter(may_update, ended_with(history, Outcome.FAILED, is_unknown))
 
 
 def _refuse_errors_as_results(history: _Recorded, cited: list[Operation]) -> None:
-    for o in _ended_with(history, Outcome.OK, says_not_done, _ACKNOWLEDGED):
+    for o in ended_with(history, Outcome.OK, says_not_done, _ACKNOWLEDGED):
         if token(o.output) != token(o.value):
             raise OperationError(f"{place_of(o)}: {problem(Answer.DONE, o.f, o.output)}")
     for o in cited:
@@ -153,13 +157,17 @@ def _refuse_unwritten(history: _Recorded, model: Model, flow: Flow, cited: list[
         model.initial[1].value if isinstance(model, VersionedStore) else model.initial,
     ]
     written: set[tuple[Hashable, Hashable]] = set()
-    encodings = EncodingMismatches(initial, model)
+    encodings, key_encodings = EncodingMismatches(initial, model), EncodingMismatches((), model)
+    keys: set[Hashable] = set()
 
     def learn(rows: Iterable[Row]) -> None:
         for row in rows:
             for key, value in () if row.outcome is Outcome.FAILED else flow.written(row):
                 written.add((token(key), token(value)))
                 encodings.put(key, value)
+                if token(key) not in keys:
+                    keys.add(token(key))
+                    key_encodings.put(None, key)
 
     def refuse() -> None:
         for read in (o for o in cited if o.outcome is Outcome.OK):
@@ -172,6 +180,12 @@ def _refuse_unwritten(history: _Recorded, model: Model, flow: Flow, cited: list[
                 if name in timed_out:
                     raise of_lost(timed_out[name], read)
                 row = Row("read", key, None, value, place_of(read), Outcome.OK)
+                twin = None if name[0] in keys else key_encodings.original(None, key)
+                if twin is not None and not has_rows_in_map(read):
+                    raise OperationError(
+                        f"{row.place}: {read.f} returned the key {show(key)}, but the key "
+                        f"{show(twin)} was written. Record keys with the same type and encoding"
+                    )
                 refuse_other_kind(row, written, initial, model)
                 encodings.refuse(row, written)
                 if is_word(value):

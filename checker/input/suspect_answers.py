@@ -39,7 +39,7 @@ _NOTHING: Final = re.compile(
 )
 _SENTINELS: Final[tuple[Value, ...]] = (False, -1, [], {})
 """Values other than strings that programs return to mean "no value"."""
-_TIMEOUT: Final = re.compile(r"time[ _-]?out|timed[ _-]?out|deadline exceeded", re.IGNORECASE)
+_TIMEOUT: Final = re.compile(r"timed?[ _-]?out|deadline[ _-]?exceeded", re.IGNORECASE)
 
 _TEXTS_MAX: Final = 1_000
 """The number of distinct strings to examine. A recorder's placeholder appears early."""
@@ -238,15 +238,23 @@ def reject_placeholder(read: Operation) -> None:
 def of_lost(write: Operation, read: Operation) -> OperationError:
     """Return the error for a write that was recorded as failed after a timeout, but was read."""
     return OperationError(
-        f"{place_of(write)}: {write.f} {show(write.value)} failed with {show(write.error)}, but "
-        f"its value was read later ({place_of(read)}). A timeout has an unknown outcome: record "
-        "it as info, not as fail"
+        f"{place_of(write)}: {write.f} {show(write.value)} failed with "
+        f"{show_timeout(write.error)}, but its value was read later ({place_of(read)}). A timeout "
+        "has an unknown outcome: record it as info, not as fail"
     )
 
 
 def is_timeout(error: Value) -> bool:
     """Whether the error describes a timeout, in which case the outcome is really unknown."""
-    return error is not None and _TIMEOUT.search(show(error)) is not None
+    return error is not None and _TIMEOUT.search(str(error)) is not None
+
+
+def show_timeout(error: Value) -> str:
+    """Format an error for a message. Of a long one, this keeps the part that names the timeout."""
+    found = None if _TIMEOUT.search(show(error)) else _TIMEOUT.search(str(error))
+    if found is None:
+        return show(error)
+    return show(f"…{found.string[max(0, found.start() - 15) : found.end() + 20]}…")
 
 
 def name_put(row: Row | Operation) -> _Name | None:

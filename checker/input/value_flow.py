@@ -8,6 +8,7 @@ from itertools import chain
 from typing import Final, NamedTuple
 
 from gong.checker.input.beginning import Row
+from gong.checker.model import Model
 from gong.checker.predicates import RowReader
 from gong.checker.values import Value
 from gong.history import Operation
@@ -45,6 +46,11 @@ def may_update(operation: Operation) -> bool:
         steps = filter(None, map(_items, operation.value))
         return any(str(name).removeprefix(":") in names for name, *_ in steps)
     return operation.f not in _OBSERVERS
+
+
+def has_rows_in_map(operation: Operation) -> bool:
+    """Whether a predicate read returned a JSON object, which cannot show the type of its keys."""
+    return any(isinstance(rows, dict) for _, rows in _steps(operation.output, "rp"))
 
 
 def _items(value: Value) -> Collection[Value]:
@@ -125,7 +131,7 @@ def _polled(row: Row) -> Iterator[_Pair]:
 
 def _rows(row: Row) -> Iterator[_Pair]:
     """Find the rows of a snapshot, or the events in the batches of a watch."""
-    for part in _items(row.output):
+    for part in _items(row.output[2] if row.f == "txn" else row.output):
         yield from ((found[0], found[1]) for found in _items(part) if len(_items(found)) > 2)
 
 
@@ -134,12 +140,14 @@ def _plain_rows(row: Row) -> Iterable[_Pair]:
 
 
 def _argument_or_pairs(row: Row) -> Iterable[_Pair]:
+    if row.f == "txn" and isinstance(row.value, dict):
+        return _steps(row.value.get("then"), "put")
     if row.f != "write-many":
         return _argument(row)
     return (tuple(pair) for pair in _items(row.value) if len(_items(pair)) == 2)
 
 
-FLOWS: Final = {
+_FLOWS: Final = {
     **dict.fromkeys(("mvcc-kv", "watch"), Flow(_argument_or_pairs, _rows)),
     "range-kv": Flow(_argument, _plain_rows),
     **dict.fromkeys(("versioned-kv", "revisioned-kv"), Flow(_argument, _without_version)),
@@ -157,3 +165,8 @@ FLOWS: Final = {
     "txn-rw-register": Flow(_micro_writes, _micro_reads),
 }
 """By the name of a built-in model. `gong.checker.models.traits` describes the others."""
+
+
+def flow_of(model: Model) -> Flow | None:
+    """Return the flow of a built-in model. A user's model may have the same name."""
+    return _FLOWS.get(model.name) if type(model).__module__.startswith("gong.checker.") else None

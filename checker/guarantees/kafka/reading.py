@@ -3,6 +3,9 @@
 In gong's form a poll says at which offsets it starts. In Jepsen's form an operation is a transaction
 of sends and polls. Its consumer is assigned some keys, and each poll continues where the consumer's
 previous poll ended.
+
+A poll returns a limited batch from some of its keys. It therefore shows the end of a log only if it
+returns nothing for any key.
 """
 
 from collections.abc import Hashable, Iterator
@@ -82,12 +85,14 @@ class _Reader:
             self._send(operation, key, value, operation.output if operation.is_ok else None)
         elif f in ("poll", FINAL_POLL):
             if operation.is_ok and key is not None:
-                self._poll_from(operation, key, value, operation.output)
+                self._poll_from(operation, key, value, operation.output, may_end=True)
             elif operation.is_ok:
                 starts = _per_key(operation, value)
                 asked = dict.fromkeys(name for name, at in starts.items() if at is not None)
-                for name, pairs in (asked | _per_key(operation, operation.output)).items():
-                    self._poll_from(operation, name, starts.get(name), pairs)
+                results = asked | _per_key(operation, operation.output)
+                is_empty = not any(results.values())
+                for name, pairs in results.items():
+                    self._poll_from(operation, name, starts.get(name), pairs, may_end=is_empty)
         elif f in ("assign", "subscribe"):
             self._assign(operation)
         elif f == COMMIT and operation.outcome is not Outcome.FAILED:
@@ -126,13 +131,15 @@ class _Reader:
             log.vague_sends.append(send)
         return send
 
-    def _poll_from(self, operation: Row, key: Value, start: Value, pairs: Value) -> None:
+    def _poll_from(
+        self, operation: Row, key: Value, start: Value, pairs: Value, *, may_end: bool
+    ) -> None:
         """Take the result for one key of a poll in gong's form."""
         if start is not None and type(start) is not int:
             start = integer(operation, start, _OFFSETS)
         log, is_known = self._log(key), start not in _NO_OFFSET
         if _add_entries(log, operation, start - 1 if is_known else None, pairs) is None:
-            if operation.f == FINAL_POLL and (is_known or start is None):
+            if may_end and operation.f == FINAL_POLL and (is_known or start is None):
                 log.ends[start or 0] = operation
         elif not is_known and start is not None:
             # The poll may have started anywhere, so it passed nothing before its first message.
@@ -223,15 +230,15 @@ class _Reader:
                 continue
             if not isinstance(result, dict):
                 raise refusal(operation, "return an object with an entry for each key", result)
-            empty = dict(previous) if is_final else {}
             for key, pairs in result.items():
                 log = self._log(key)
                 last = _add_entries(log, operation, previous.get(log.name), pairs)
                 if last is not None:
+                    if is_final and log.name in previous:  # an earlier, empty poll was only slow
+                        log.ends.pop(previous[log.name] + 1, None)
                     previous[log.name] = last
                     log.has_aborted_polls |= is_aborted
-                    empty.pop(log.name, None)
-            for name, offset in empty.items():
+            for name, offset in previous.items() if is_final and not any(result.values()) else ():
                 self._log(name).ends[offset + 1] = operation
         if operation.f == "poll" and results == [None]:  # it may have failed after it had moved
             consumer.previous.clear()
