@@ -75,7 +75,7 @@ def _execute_without(skipped: set[int], source: bytes, file: str, module: Module
         text = b"\n".join(line if number in numbers else b"" for number, line in lines.items())
         code = compile(text, file, "exec", flags)
         exec(code, vars(module))  # noqa: S102 - this imports the user's file
-        return code.co_flags
+        return int(code.co_flags)
 
     def find_missing(name: str) -> object:
         if name.startswith("__"):

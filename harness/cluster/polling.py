@@ -21,35 +21,28 @@ _PAUSE_MAX_S: Final = 0.5
 
 
 class Polling:
-    """The pauses of one wait, which grow with the time that it has taken.
+    """The pauses of one wait. Created by `polling`.
 
-    A failover takes a few milliseconds in one system and half a minute in another, and each poll
-    costs the servers CPU time. A change is noticed within `shortest_s` or this `share` of the wait.
+    A failover takes a few milliseconds in one system and half a minute in another. However many
+    signs there are, a pause therefore takes at least `shortest_s`, and this `share` of the wait so far.
     """
 
-    def __init__(self, shortest_s: float, *, share: float = 0.02) -> None:
+    def __init__(self, logs: FileWatch, shortest_s: float, share: float, quiet_s: float) -> None:
         self._shortest_s, self._share = shortest_s, share
         self._began = trio.current_time()
-
-    async def pause(self) -> None:
-        """Sleep until the next poll is due."""
-        waited_s = trio.current_time() - self._began
-        await trio.sleep(max(self._shortest_s, min(self._share * waited_s, _PAUSE_MAX_S)))
-
-
-class _AfterSigns(Polling):
-    def __init__(self, logs: FileWatch, shortest_s: float, share: float, quiet_s: float) -> None:
-        super().__init__(shortest_s, share=share)
         self._logs, self._quiet_s = logs, quiet_s
         self._disturbances = disturbances()
         self._patience_s = shortest_s
         """How long to wait for a sign. It starts low, because a sign may precede its change."""
 
     async def pause(self) -> None:
-        deadline = trio.current_time() + self._patience_s
-        await super().pause()
+        """Sleep until the next question is due."""
+        now = trio.current_time()
+        await trio.sleep(
+            max(self._shortest_s, min(self._share * (now - self._began), _PAUSE_MAX_S))
+        )
         with (
-            trio.move_on_at(deadline) as quiet,
+            trio.move_on_at(now + self._patience_s) as quiet,
             move_on_when(lambda: disturbances() != self._disturbances),
         ):
             await self._logs.wait()
@@ -65,4 +58,4 @@ def polling(
 ) -> Iterator[Polling]:
     """Return pauses that grow to `quiet_s` without a sign. `logs` is the directory of the logs."""
     with watching_files(logs) as watch:
-        yield _AfterSigns(watch, shortest_s, share, quiet_s)
+        yield Polling(watch, shortest_s, share, quiet_s)

@@ -30,6 +30,7 @@ from gong.harness.testing.loop import LoopThread
 from gong.harness.testing.manual_faults import ManualFaults
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.verdict import ASKING, ManualRun
+from gong.harness.waiting import until
 from gong.harness.workloads import Load, Played, Workload
 from gong.harness.workloads.custom import CustomLoad
 from gong.harness.workloads.load import TXN
@@ -42,7 +43,6 @@ from gong.node.runtime.nursery import bare_errors
 
 _WARM_UP_TIMEOUT_S: Final = 10.0
 """How long a load may run before its block begins, if some kind of operation gets no response."""
-_LOOK_AGAIN_S: Final = 0.02
 _VALUES_PER_LOAD: Final = 10_000_000
 _CLIENTS_MAX: Final = 100_000
 """The limit for all loads of a test together. After an unknown outcome, a client's process number
@@ -244,9 +244,13 @@ class RunningSystem(ManualFaults):
         The first fault then has data to damage, and a short block is not inconclusive by chance.
         """
         events, answered = self.recording.load.events, set[str | None]()
+
+        def has_more() -> bool:
+            return len(events) > seen
+
         with trio.move_on_after(_WARM_UP_TIMEOUT_S):
             while not (answered and answered >= set(workload.operations)):
-                await trio.sleep(_LOOK_AGAIN_S)
+                await until(has_more)
                 new = events[seen:]
                 seen += len(new)
                 answered |= _answered(new)
