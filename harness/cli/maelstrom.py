@@ -7,7 +7,6 @@ from typing import Any, Final, TypeVar
 
 import click
 from click.core import ParameterSource
-from msgspec.structs import replace
 
 from gong.harness.adapters.maelstrom.network import LATENCIES
 from gong.harness.adapters.maelstrom.settings import NODES_MAX
@@ -267,4 +266,4 @@ def test(
 def _stored_plan(run: Path) -> Plan:
     if (plan := RunDirectory(run).read_plan()) is None:
         raise InputError(f"--replay: {run} has no plan.json; expected a run directory")
-    return tuple(replace(fault, awaits_failover=False) for fault in plan)
+    return tuple(fault.fixed() for fault in plan)

@@ -34,7 +34,7 @@ from gong.harness.cluster.network.ports import free_ports
 from gong.harness.cluster.network.routed import RoutedProxies
 from gong.harness.cluster.network.traffic import traffic_of
 from gong.harness.cluster.polling import polling
-from gong.harness.cluster.roles import has_port, layout_of, start_order
+from gong.harness.cluster.roles import layout_of
 from gong.harness.cluster.run_keys import new_run_id
 from gong.harness.cluster.servers import Launch, LocalServer, Server, launch_of, prepare
 from gong.harness.cluster.session import Session
@@ -67,6 +67,7 @@ class SystemCluster(Supervisor):
         nursery: trio.Nursery,
     ) -> None:
         self.system = system
+        self.layout = layout_of(system, len(nodes))
         self.logs = logs
         self.ports: Mapping[tuple[int, str], int] = {}
         """The ports allocated so far, by node number and port name."""
@@ -95,7 +96,7 @@ class SystemCluster(Supervisor):
         self.places = tuple(nodes)
         self.client_places: tuple[Node, ...] = tuple(
             replace(
-                _as_seen(node, CLIENTS, network) if has_port(system, node.number) else node,
+                _as_seen(node, CLIENTS, network) if self.layout.has_port(node.number) else node,
                 group=lambda: self.client_places,
             )
             for node in nodes
@@ -154,20 +155,19 @@ class SystemCluster(Supervisor):
     async def start_all(self) -> None:
         """Prepare and start all nodes, and wait until each is healthy; raises StartError."""
         system = self.system
-        layout = layout_of(system)
-        for nodes in start_order(system, self.nodes):
+        layout = self.layout
+        for nodes in map(layout.nodes_in, layout.stages):
             for node in (self.places[number - 1] for number in nodes):
                 node.data.mkdir(parents=True, exist_ok=True)
                 await prepare(system, system.set_up, node)
             await self.start(*nodes)
-            if layout is not None and not isinstance(self.network, RoutedProxies):
+            if layout.calls and not isinstance(self.network, RoutedProxies):
                 await trio.sleep(_LINKS_OPEN_S)
-        if workers := [node for node in self.nodes if not has_port(system, node)]:
+        if workers := [node for node in self.nodes if not self.layout.has_port(node)]:
             await trio.sleep(_WORKER_START_S)
             await self.start(*workers)  # this reports those that have exited
         await prepare(system, system.begin, self.places)
-        if layout is not None:
-            restarted = [node for node in self.nodes if layout.role_of(node) in layout.restarted]
+        if restarted := sorted(layout.nodes_in(layout.restarted)):
             await self._nursery.start(self._restart_during_run, restarted)
 
     async def _restart_during_run(
@@ -336,7 +336,8 @@ class SystemCluster(Supervisor):
         """Ask the adapter whether the node is healthy, whatever gong has done to it."""
         if self._hooks and not self.system.implements("is_healthy"):
             return await self._says(self._can_connect, node)
-        if layout_of(self.system) and self._members[node].server.exit_status() is not None:
+        may_exit = self._members[node].is_restarted or not self.layout.has_port(node)
+        if may_exit and self._members[node].server.exit_status() is not None:
             return False  # it is about to be restarted
         return await self._says(self.system.is_healthy, node)
 
@@ -354,7 +355,7 @@ class SystemCluster(Supervisor):
 
     def _is_in_reach(self, node: Node) -> bool:
         """Return whether clients can reach the node too: a link opens shortly after its port."""
-        if isinstance(self.network, RoutedProxies) or not has_port(self.system, node.number):
+        if isinstance(self.network, RoutedProxies) or not self.layout.has_port(node.number):
             return True
         seen = self.client_places[node.number - 1]
         there, here = (node.host, node.port()), (seen.host, seen.port())
@@ -423,7 +424,7 @@ class SystemCluster(Supervisor):
         why = wrong_address(server.processes(), place.host, self._ports_of(place))
         if isinstance(server, RemoteServer) and not await ask(listens, place.host, place.port()):
             why = await server.why_unreachable()
-        is_probed = layout_of(self.system) or not self.system.implements("is_healthy")
+        is_probed = self.layout.calls or not self.system.implements("is_healthy")
         if not why and not self._hooks and is_probed and not self._last_errors.get(node):
             why = f"gong cannot connect to {place.address()}"
         return "; ".join(filter(None, (why, self._last_errors.get(node))))
@@ -434,7 +435,7 @@ class SystemCluster(Supervisor):
             self.network.forget()  # closing a server heals its partitions
         self._restarting.cancel()
         try:
-            if layout := layout_of(self.system):
+            if (layout := self.layout).restarted or layout.dependencies:
                 await self._wait_launches()
                 self.check_alive()
                 # A service would log errors if its database stopped first.
@@ -488,10 +489,9 @@ async def open_system(
         return cluster.version(number)
 
     run_id = new_run_id()
-    if layout := layout_of(system):
-        names = layout.names
+    names = names or layout_of(system, nodes or system.nodes).names
     for number in range(1, (nodes or system.nodes) + 1):
-        node_name = names[number - 1] if names else f"n{number}"
+        node_name = names[number - 1]
         places.append(
             Node(
                 number=number,

@@ -1,6 +1,6 @@
-"""The roles of a system whose nodes run different programs, and the links between those roles."""
+"""The roles of a system's nodes, and the links between them. Replicas all have the same role."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
@@ -9,6 +9,7 @@ from gong.harness.cluster.network.interface import CLIENTS
 
 CLIENTS_ROLE: Final = "clients"
 """The name of gong's own clients as the caller of a link."""
+_REPLICA: Final = "node"
 
 Link: TypeAlias = tuple[int, int]
 """A node that opens connections, which may be `CLIENTS`, and the node that accepts them."""
@@ -23,7 +24,7 @@ class Layout:
     calls: tuple[tuple[str, str], ...]
     """Each pair of a caller and a role whose address it has. A caller may be `CLIENTS_ROLE`."""
     stages: tuple[tuple[str, ...], ...]
-    """The roles that start together, in the order of their first start."""
+    """The roles or nodes that start together, in the order of their first start."""
     listening: frozenset[str]
     """The roles that have a port."""
     dependencies: frozenset[str]
@@ -57,6 +58,14 @@ class Layout:
         nodes = self.roles[role]
         return nodes[(node - nodes[0]) % len(nodes)]
 
+    def nodes_in(self, names: Iterable[str]) -> list[int]:
+        """Return the nodes of these roles or with these names."""
+        return [node for name in names for node in self.nodes_of(name)]
+
+    def has_port(self, node: int) -> bool:
+        """Return whether the node may listen. gong allocates no port and no proxy for a worker."""
+        return self.role_of(node) in self.listening
+
     @property
     def links(self) -> list[Link]:
         """The links between nodes that `calls` stand for. The clients call every node of a role."""
@@ -69,30 +78,38 @@ class Layout:
         ]
 
 
+class _OfReplicas(Layout):
+    @property
+    def names(self) -> list[str]:
+        return [f"n{node}" for node in self.roles[_REPLICA]]
+
+
+def layout_of_replicas(count: int, *, start_in_order: bool = False) -> Layout:
+    """Return the layout of nodes that are all alike. It declares no links, because all have one."""
+    nodes = tuple(range(1, count + 1))
+    return _OfReplicas(
+        roles={_REPLICA: nodes},
+        calls=(),
+        stages=tuple((f"n{node}",) for node in nodes) if start_in_order else ((_REPLICA,),),
+        listening=frozenset({_REPLICA}),
+        dependencies=frozenset(),
+        restarted=frozenset(),
+    )
+
+
 class WithRoles(System):
-    """The base class of systems that have a `Layout`."""
+    """The base class of systems that declare their `Layout`."""
 
     layout: Layout
     drain_limit_s: float | None = None
     """The time after healing for which the results of the final reads may keep changing."""
 
 
-def layout_of(system: object) -> Layout | None:
-    """Return the layout of a system, or None if all its nodes are alike."""
-    return system.layout if isinstance(system, WithRoles) else None
-
-
-def has_port(system: System, node: int) -> bool:
-    """Return whether the node may listen. gong allocates no port and no proxy for a worker."""
-    layout = layout_of(system)
-    return layout is None or layout.role_of(node) in layout.listening
-
-
-def start_order(system: System, nodes: Sequence[int]) -> list[list[int]]:
-    """Return the groups of nodes that start together, in the order of their first start."""
-    if layout := layout_of(system):
-        return [[node for role in stage for node in layout.roles[role]] for stage in layout.stages]
-    return [[node] for node in nodes] if system.start_in_order else [list(nodes)]
+def layout_of(system: System, nodes: int) -> Layout:
+    """Return the layout that a system declares, or else that of so many replicas."""
+    if isinstance(system, WithRoles):
+        return system.layout
+    return layout_of_replicas(nodes, start_in_order=system.start_in_order)
 
 
 def stated_settle_s(system: System) -> float | None:

@@ -106,12 +106,10 @@ class ClusterControl(FaultRecord):
         return self._cluster.places[node - 1]
 
     def role(self, name: str) -> tuple[int, ...]:
-        """Return the nodes of a role of a `gong.Stack`."""
-        roles = layout.roles if (layout := layout_of(self.system)) else {}
+        """Return the nodes of a role of a `gong.Stack`. Replicas all have the role `node`."""
+        roles = layout_of(self.system, len(self._all_hosts)).roles
         if name not in roles:
-            raise ValueError(
-                f"there is no role {name!r}; the roles are {', '.join(roles) or 'none'}"
-            )
+            raise ValueError(f"there is no role {name!r}; the roles are {', '.join(roles)}")
         return roles[name]
 
     def client(self, node: int) -> NodeClient:

@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator, Collection, Iterator, Mapping
 from contextlib import asynccontextmanager
 from functools import partial
-from random import Random, SystemRandom
+from random import SystemRandom
 from typing import Any, ClassVar, Final
 
 import trio
@@ -19,12 +19,12 @@ from gong.harness.cluster.network.bypasses import bypasses_of
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.cluster.nodes import SystemCluster, open_system
-from gong.harness.cluster.roles import layout_of, stated_settle_s
 from gong.harness.errors import InputError, UserCodeError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.selection import SWARM
 from gong.harness.run.adapter_run import AdapterRun, concurrency_of
+from gong.harness.run.application import parts_for
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import long_value_hints
 from gong.harness.run.checks.leftovers import leftover_hint
@@ -34,6 +34,7 @@ from gong.harness.run.fault_selection import NO_CALLS, NO_MESSAGES, best_network
 from gong.harness.run.host_requirements import count_nodes, lacks_of_hosts
 from gong.harness.run.options import RunOptions, validate
 from gong.harness.run.system_under_test import RunContext, SystemFactory
+from gong.harness.streams import stream
 
 _NOT_IN_MAELSTROM: Final = frozenset({Need.KILL, Need.DISK, Need.CLOCK, Ability.DUPLICATE})
 """Correct Maelstrom nodes need not survive faults with these needs."""
@@ -67,7 +68,7 @@ class Adapted(SystemFactory):
         with as_input_error(UnknownSystem, UserCodeError, where="--system"):
             self.adapter = adapter or adapter_of(test.system)
         self.checks = (partial(_hints, value_bytes_max=self.adapter.value_bytes_max),)
-        self.layout, self.lease_s = layout_of(self.adapter), stated_settle_s(self.adapter)
+        self.topology, self.run_class = parts_for(self.adapter)
         self.operation_timeout_s = self.adapter.operation_timeout_s
         self.cluster_sizes = self.adapter.cluster_sizes
         if isinstance(self.adapter, Program):
@@ -161,7 +162,7 @@ class Adapted(SystemFactory):
     async def open(self, context: RunContext) -> AsyncIterator[AdapterRun]:
         """Create the cluster in the run directory."""
         options = context.options
-        nodes, random = options.replicas, Random(options.seed)
+        nodes, random = options.replicas, stream(options.seed, "network")
         async with (
             self._on_hosts(context)
             if options.hosts
@@ -189,7 +190,7 @@ class Adapted(SystemFactory):
                 context.observed.warnings += bypasses_of(network).warnings(names)
 
     def _running(self, cluster: SystemCluster, context: RunContext) -> AdapterRun:
-        return AdapterRun(cluster, context)
+        return self.run_class(cluster, context, self.topology)
 
     @asynccontextmanager
     async def _on_hosts(self, context: RunContext) -> AsyncIterator[Network]:

@@ -4,7 +4,6 @@ import time
 from collections.abc import Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
-from random import Random
 from typing import Final
 
 import trio
@@ -14,14 +13,15 @@ from gong.harness.cluster.final_reads import read_each_node
 from gong.harness.cluster.interface import DEFECTS, MAIN, Node, System
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.polling import polling
-from gong.harness.cluster.roles import Layout, layout_of
 from gong.harness.run.leaders import recording_leaders
 from gong.harness.run.loading import Loading
 from gong.harness.run.observations import DRAINING, Quiet
 from gong.harness.run.options import RunOptions
-from gong.harness.run.quiet import patience_for, results_of, wait_quiet, waits_for_quiet
+from gong.harness.run.quiet import patience_for, results_of, wait_quiet
 from gong.harness.run.system_under_test import NodePlace, RunContext
+from gong.harness.run.topology import Topology
 from gong.harness.run.value_probe import longest_value
+from gong.harness.streams import stream
 from gong.harness.user_code import with_place
 from gong.harness.workloads import (
     Played,
@@ -54,19 +54,22 @@ def concurrency_of(options: RunOptions) -> int:
 def heal_limit_s(system: System) -> float:
     """Return how long the system may take to serve again after healing.
 
-    A system that is slow to start may be as slow to elect a leader. A stack needs no more time for
-    its final reads, because `wait_serving` has already given it its `start_timeout_s`.
+    A system that is slow to start may be as slow to elect a leader.
     """
-    return HEAL_TIMEOUT_S if layout_of(system) else max(HEAL_TIMEOUT_S, system.start_timeout_s)
+    return max(HEAL_TIMEOUT_S, system.start_timeout_s)
 
 
 class AdapterRun(Loading):
     """The nodes of one run, and the clients of one load."""
 
+    _clients_are_bound = True
+    """Whether each client talks to one node, which may be cut off or be a secondary."""
+
     def __init__(
         self,
         cluster: SystemCluster,
         context: RunContext,
+        topology: Topology,
         *,
         served: set[int] | None = None,
         processes: range | None = None,
@@ -76,13 +79,13 @@ class AdapterRun(Loading):
         self.cluster = cluster
         self.workload: Workload
         """The workload as the client runs it. `fit` sets it."""
-        self._system = cluster.system
+        self._system, self._topology = cluster.system, topology
         self._value_bytes_max = cluster.system.value_bytes_max
         self._processes = processes or range(concurrency_of(context.options))
         self._clients: list[Client] = []
         self._regulars: list[Client] = []
         self._early_error = ""
-        """How the final reads of a stack failed before the load, if they did."""
+        """How the final reads failed before the load, if that counts."""
         self._served = set() if served is None else served
         """The nodes whose clients had a request served before the first fault."""
         context.observed.last_words = cluster.reported
@@ -93,7 +96,10 @@ class AdapterRun(Loading):
         try:
             await self.cluster.start_all()
         finally:
-            self._context.observed.program = "" if layout_of(self._system) else self.cluster.program
+            self._context.observed.program = self._program()
+
+    def _program(self) -> str:
+        return self.cluster.program
 
     def watched(self) -> AbstractAsyncContextManager[None]:
         """Record the changes of leader during the block."""
@@ -112,24 +118,28 @@ class AdapterRun(Loading):
 
         Another error may only mean that there is no data yet, so it is kept for later.
         """
-        if not waits_for_quiet(layout_of(self._system), self.workload):
+        if not self._topology.waits_for_quiet(self.workload):
             return None
         scratch = Recorder(None, keep_events=True)
-        client = self._client(0).with_recorder(scratch)
+        client, errors = self._client(0).with_recorder(scratch), list[str]()
 
         async def perform(request: Request) -> Response:
             if not isinstance(response := await client.perform(request), Ok):
-                if layout_of(self._system):  # a cluster may still be electing its first leader
-                    self._early_error = f"the final read {request.f} failed with {response.error}"
+                errors.append(f"the final read {request.f} failed with {response.error}")
                 trying.cancel()
             return response
 
         async with closing_all([client]):
             with trio.move_on_after(HEAL_TIMEOUT_S) as trying:
-                await play(self.workload.final(()), [perform], random=Random(0))
-        if client.defects and layout_of(self._system):
-            return f"the client has a bug: {client.defects[0]}"
+                await play(self.workload.final(()), [perform], random=stream(0, "initial reads"))
+        if problem := self._judge_initial_reads(client, "".join(errors[:1])):
+            return problem
         return record_initial(self.workload.invariants, scratch.events, self._context.recorder)
+
+    def _judge_initial_reads(self, client: Client, error: str) -> str | None:
+        """Ignore their errors, because a cluster may still be electing its first leader."""
+        del client, error
+        return None
 
     async def _limit_values(self, spare_key: str) -> None:
         """Restrict the write-once keys to what the adapter can store. A declared limit is trusted."""
@@ -194,7 +204,7 @@ class AdapterRun(Loading):
         """Run the workload's load at the rate given in the options."""
         options, workload = self._context.options, self.workload
         # Without reads, standby clients would mostly add operations with unknown outcomes.
-        has_reads = READS & set(workload.operations) and not layout_of(self._system)
+        has_reads = READS & set(workload.operations) and self._clients_are_bound
         has_standbys = options.nemesis and workload.any_client and has_reads
         count = options.clients + (STANDBYS_PER_NODE * options.replicas if has_standbys else 0)
         clients = [self._client(number) for number in range(count)]
@@ -211,9 +221,7 @@ class AdapterRun(Loading):
     async def wait_serving(self) -> str | None:
         """Wait until every node is healthy."""
         await self.cluster.settle()
-        system, layout = self._system, layout_of(self._system)
-        # A service may have to wait for a lease of its previous process.
-        limit_s = system.start_timeout_s + system.settle_s if layout else heal_limit_s(system)
+        limit_s, _ = self._heal_limits_s()
         healthy: list[int] = []
         with trio.move_on_after(limit_s), polling(self.cluster.logs, _HEALTH_PAUSE_S) as pauses:
             while len(healthy := await self.cluster.healthy()) < len(self.cluster.nodes):
@@ -221,28 +229,21 @@ class AdapterRun(Loading):
                     return down
                 await pauses.pause()
             return None
-        if layout is not None:
-            return self._not_back(layout, healthy, limit_s)
+        return self._not_back(healthy, limit_s)
+
+    def _heal_limits_s(self) -> tuple[float, float]:
+        """Return the time that the nodes have to become healthy, and then to serve the final reads."""
+        limit_s = heal_limit_s(self._system)
+        return limit_s, limit_s
+
+    def _not_back(self, healthy: Sequence[int], limit_s: float) -> str:
         names = [place.name for place in self.cluster.places if place.number in healthy]
         said = (
             f"not every node was healthy within {limit_s:.0f} s of healing the cluster; "
             f"healthy nodes: {', '.join(names) or 'none'}"
         )
         advice = "if the system needs longer, raise the adapter's start_timeout_s"
-        return "; ".join((said, *(system.complaints() or [advice])))
-
-    def _not_back(self, layout: Layout, healthy: Sequence[int], limit_s: float) -> str:
-        """Name a node of a stack that has not recovered. A dependency is no fault of the application."""
-        late = [node for node in self.cluster.nodes if node not in healthy]
-        trusted = [node for node in late if layout.role_of(node) in layout.dependencies]
-        node = (trusted or late)[0]
-        said = (
-            f"{layout.names[node - 1]} was not healthy within {limit_s:.0f} s of healing: "
-            f"{self.cluster.last_words(node)}"
-        )
-        if trusted:
-            self._context.observed.add_problems([f"the dependency {said}"])
-        return said
+        return "; ".join((said, *(self._system.complaints() or [advice])))
 
     def _node_down(self) -> str | None:
         """Say which node has exited, if any. Waiting for it would be pointless."""
@@ -277,12 +278,12 @@ class AdapterRun(Loading):
 
         reading = trio.CancelScope()
         places = self._final_places()
-        limit_s = heal_limit_s(self._system) + len(self._keys) * _READ_S
+        limit_s = self._heal_limits_s()[1] + len(self._keys) * _READ_S
         first = concurrency_of(self._context.options) - len(places)
         clients = [self._client(first + number, place) for number, place in enumerate(places)]
-        has_secondaries = len(self._served) < len(places) and not layout_of(self._system)
+        has_secondaries = len(self._served) < len(places) and self._clients_are_bound
         observed, results = self._context.observed, None
-        if waits_for_quiet(layout_of(self._system), self.workload):
+        if self._topology.waits_for_quiet(self.workload):
             observed.quiet = Quiet("cut short")
             if not (has_faults or self.cluster.unexpected_ends):
                 observed.quiet, results = await self._wait_quiet(
@@ -321,13 +322,8 @@ class AdapterRun(Loading):
         return False
 
     def _final_places(self) -> Sequence[Node]:
-        """Return the nodes whose clients read finally. In a stack, they reach every server."""
-        places = self.cluster.client_places
-        if (layout := layout_of(self._system)) is None:
-            return places
-        roles = sorted(layout.roles, key=lambda role: role in layout.dependencies)
-        widest = max(roles, key=lambda role: len(layout.roles[role]) * (role in layout.listening))
-        return [places[node - 1] for node in layout.roles[widest]]
+        """Return the nodes whose clients read finally."""
+        return self.cluster.client_places
 
     async def _wait_quiet(
         self, readers: Sequence[Client], limit_s: float, *, has_secondaries: bool
@@ -341,7 +337,9 @@ class AdapterRun(Loading):
 
             async def read_all(client: Client) -> Played:
                 reads = self.workload.final(self._keys)
-                return await play(reads, [client.perform], random=Random(context.options.seed))
+                return await play(
+                    reads, [client.perform], random=stream(context.options.seed, "reads")
+                )
 
             async with closing_all(copies):
                 problem = await read_each_node(
@@ -350,7 +348,9 @@ class AdapterRun(Loading):
             return None if problem or self._node_down() else scratch.events
 
         context.progress.phase = DRAINING
-        patience = patience_for(self._system, is_virtual=context.options.virtual_time)
+        patience = patience_for(
+            self._system, self._topology, is_virtual=context.options.virtual_time
+        )
         try:
             return await wait_quiet(
                 read,
@@ -412,7 +412,7 @@ class AdapterRun(Loading):
             self._context.recorder,
             number=self._processes[number],
             concurrency=self._processes.stop,
-            converts=not has_model and waits_for_quiet(layout_of(self._system), workload),
+            converts=not has_model and self._topology.waits_for_quiet(workload),
         )
         self._clients.append(client)
         return client

@@ -5,7 +5,6 @@ Nothing in that file affects the run before the moment to which it refers. The t
 identical up to the first change, however sensitive the failure is to the schedule.
 """
 
-import gc
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
@@ -13,7 +12,7 @@ from contextlib import contextmanager
 from functools import partial
 from math import inf
 from pathlib import Path
-from random import Random, SystemRandom
+from random import Random
 from typing import Annotated, Any, Final, Literal
 
 import msgspec
@@ -23,6 +22,7 @@ from msgspec import Meta, Struct
 from gong.harness.faults.plan import Plan, Seconds
 from gong.harness.run.observations import Progress
 from gong.harness.stored_json import read_json
+from gong.harness.streams import reseed_streams, stream
 from gong.harness.workloads import Played, Request, Worker
 from gong.harness.workloads.per_client import READS
 from gong.harness.workloads.steering import ServedBefore
@@ -94,7 +94,7 @@ def read_requests(run: Path) -> list[Sent]:
 
 
 async def follow_branches(changes: Changes, redraw_faults: Callable[[Random], None]) -> None:
-    """At the moment of each branch, give every random generator of this process a new seed.
+    """At the moment of each branch, give every random stream of this process a new seed.
 
     A run without branches waits here too, because one more task would change the order of the others.
     """
@@ -102,12 +102,8 @@ async def follow_branches(changes: Changes, redraw_faults: Callable[[Random], No
     for branch in changes.branches:
         if not branch.is_only_schedule:
             await trio.sleep_until(branch.at / NS_PER_S + offset_s)
-            # Searching the heap also finds the generators of a user's workloads and adapters.
-            gc.unfreeze()
-            for each in gc.get_objects():
-                if issubclass(type(each), Random) and not isinstance(each, SystemRandom):
-                    each.seed(f"{branch.seed} {each.random()}")
-            redraw_faults(Random(branch.seed))
+            reseed_streams(branch.seed)
+            redraw_faults(stream(branch.seed, "faults"))
     await trio.sleep_until(inf)
 
 

@@ -4,14 +4,16 @@ import sys
 from collections.abc import Mapping, Sequence
 from copy import copy
 from dataclasses import KW_ONLY, dataclass, field
+from functools import wraps
+from operator import attrgetter
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from gong.harness.adapters.catalogue import OWN, find_system
 from gong.harness.adapters.settings import Configurable
 from gong.harness.cluster.interface import System
 from gong.harness.faults.fault import Fault
-from gong.harness.run.options import Options, validate
+from gong.harness.run.options import ALIASES, Options, validate
 from gong.harness.user_code import user_code
 from gong.harness.workloads import Workload
 
@@ -22,7 +24,8 @@ class Test(Options):
 
     The other fields are the options of `gong run`, such as `time_limit_s`, and the command line
     overrides them. A field that is not given is None, and takes the adapter's recommendation, or
-    else the option's default.
+    else the option's default. `nodes` and `fault_interval_s` are other names for `replicas` and
+    `nemesis_interval_s`, and the `_s` of a duration may be left out.
 
     Args:
         system: an adapter class or instance, or a name as for `--system`.
@@ -40,6 +43,9 @@ class Test(Options):
     settings: Mapping[str, object] | None = None
     place: str = field(default="", init=False, repr=False, compare=False)
     """The file and line that define the test, for error messages."""
+    if TYPE_CHECKING:
+        nodes: int | None = None
+        fault_interval_s: float | None = None
 
     def __post_init__(self) -> None:
         _require(self.system, System, "system=")
@@ -49,7 +55,8 @@ class Test(Options):
             raise TypeError(f"faults= must be a list, not {self.faults!r}")
         for fault in self.faults or ():
             _require(fault, Fault, "each fault")
-        caller = sys._getframe(2)  # noqa: SLF001 - the caller of __init__
+        caller = sys._getframe(2)  # noqa: SLF001 - the caller of __init__, or its wrapper
+        caller = (caller.f_globals is globals() and caller.f_back) or caller
         if not str(caller.f_globals.get("__name__")).startswith(("gong.", "dataclasses")):
             name = Path(caller.f_code.co_filename).name
             object.__setattr__(self, "place", f"{name}, line {caller.f_lineno}")
@@ -85,6 +92,23 @@ class Test(Options):
         if isinstance(self.settings, Mapping):
             options["settings"] = tuple(f"{name}={value}" for name, value in self.settings.items())
         return options
+
+
+def _add_aliases() -> None:
+    """An alias is not a field, so that `dataclasses.replace` works with either name."""
+    initialize = Test.__init__
+
+    @wraps(initialize)
+    def accept_aliases(self: Test, *arguments: Any, **named: Any) -> None:  # noqa: ANN401
+        renamed = {name: named.pop(alias) for alias, name in ALIASES.items() if alias in named}
+        initialize(self, *arguments, **named | renamed)
+
+    Test.__init__ = accept_aliases  # type: ignore[method-assign]
+    for alias, name in ALIASES.items():
+        setattr(Test, alias, property(attrgetter(name)))
+
+
+_add_aliases()
 
 
 def adapter_of(system: type[System] | System | str) -> System:

@@ -20,6 +20,7 @@ import shutil
 from collections.abc import Mapping
 from dataclasses import asdict, replace
 from datetime import UTC, datetime
+from hashlib import sha256
 from importlib.metadata import version
 from pathlib import Path
 from typing import Any, TypeVar
@@ -41,6 +42,14 @@ class _StoredRun(msgspec.Struct):
 
 class _StoredPlan(msgspec.Struct):
     faults: Plan
+
+
+class _StoredInputs(msgspec.Struct):
+    plan: Plan
+
+
+def _checksum(faults: object) -> str:
+    return sha256(msgspec.json.encode(faults, order="sorted")).hexdigest()[:16]
 
 
 def _new_directory(out: Path, name: str) -> Path:
@@ -85,13 +94,25 @@ class RunDirectory:
 
     def write_plan(self, plan: Plan) -> None:
         """Store the plan of faults."""
-        self._write("plan.json", {"faults": plan})
+        self._write("plan.json", {"faults": plan, "checksum": _checksum(msgspec.to_builtins(plan))})
 
     def read_plan(self) -> Plan | None:
         """Return the stored plan, or None if the run is older than plans. Raises InputError."""
         if not (self.path / "plan.json").exists():
             return None
         return self._read("plan.json", _StoredPlan).faults
+
+    def has_edited_plan(self) -> bool:
+        """Return whether the plan of a run in virtual time has been edited. Raises InputError."""
+        if (plan := self.read_plan()) is None or not self.virtual_inputs.exists():
+            return False
+        stored = self._read("plan.json", dict[str, Any])
+        if "checksum" in stored:
+            return bool(stored["checksum"] != _checksum(stored["faults"]))
+        if self.virtual_inputs.with_name("changes.json").exists():
+            return False  # earlier versions stored no checksum, and shrinking has changed this plan
+        first = self._read(str(self.virtual_inputs.relative_to(self.path)), _StoredInputs).plan
+        return sorted(each.seed for each in plan) != sorted(each.seed for each in first)
 
     def read_options(self) -> RunOptions:
         """Return the stored options. Raises InputError."""

@@ -9,21 +9,19 @@ from gong.harness.cluster.disk.mount import why_not as why_no_disks
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.namespaces import why_not
 from gong.harness.cluster.network.opening import Kind
-from gong.harness.cluster.roles import Layout
 from gong.harness.errors import InputError
 from gong.harness.faults import fault, selection
-from gong.harness.faults.aimed import kinds_of_stack, refuse_aimed
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import ALL, SWARM
 from gong.harness.faults.strategies.old_plans import upgraded
-from gong.harness.faults.strategies.planning import Settings, make_plan
-from gong.harness.faults.strategies.stack_planning import LEASE_S, plan_for_stack
+from gong.harness.faults.strategies.planning import Settings
 from gong.harness.faults.traits import why_not as why_not_kind
 from gong.harness.faults.when import standing_plan, with_moments, with_parsed
 from gong.harness.run.options import RunOptions
 from gong.harness.run.system_under_test import SystemFactory
+from gong.harness.run.topology import Topology
 from gong.harness.virtual.supervisor import is_supervised
 
 NO_MESSAGES: Final = "gong sees the messages only of Maelstrom nodes"
@@ -56,7 +54,7 @@ def select_faults(
 
     `network` is the one that the user has asked for, and `custom` has the user's own faults.
     """
-    registry = registry_for(options, custom, system.layout)
+    registry = registry_for(options, custom, system.topology)
     if plan is None:
         selection.requested(options.nemesis, registry)  # the system plans only known kinds
         plan = system.plan(options, registry)
@@ -85,14 +83,18 @@ def select_faults(
     elif options.nemesis and not names:
         raise InputError(f"--faults: {options.nemesis[0]}: {options.system} supports no fault")
     else:
-        lease_s = (system.lease_s or LEASE_S) if system.layout else None
         plan = plan_for(
-            options, names, timeout_s=system.operation_timeout_s, registry=registry, lease_s=lease_s
+            options,
+            names,
+            timeout_s=system.operation_timeout_s,
+            registry=registry,
+            topology=system.topology,
         )
     needs = _needs(names, registry)
     if not options.hosts:
         has_links = any(isinstance(need, Ability) for need in needs)
-        has_links |= bool(system.layout and names)  # proxies show which roles are used
+        # Proxies also show which of the declared links are used.
+        has_links |= bool(names and system.topology.layout(options.replicas).calls)
         network = "proxies" if Need.CALLS in needs else network
         chosen = network or (system.network(needs) if has_links else "direct")
         if options.virtual_time and chosen == "namespaces":
@@ -115,14 +117,11 @@ def available_kinds(
 
 
 def registry_for(
-    options: RunOptions, custom: Sequence[fault.Kind], layout: Layout | None = None
+    options: RunOptions, custom: Sequence[fault.Kind], topology: Topology
 ) -> dict[str, fault.Kind]:
     """Return every kind of fault that the options can name. Raises InputError."""
     registry = selection.registry_with(with_parsed(custom, options.nemesis), options.nemesis)
-    if layout is not None:
-        return kinds_of_stack(layout, registry, options.nemesis)
-    refuse_aimed(options.nemesis, registry, options.system)
-    return registry
+    return topology.kinds(registry, options)
 
 
 def plan_for(
@@ -131,12 +130,9 @@ def plan_for(
     *,
     timeout_s: float = 5.0,
     registry: Mapping[str, fault.Kind] = KINDS,
-    lease_s: float | None = None,
+    topology: Topology = SystemFactory.topology,
 ) -> Plan:
-    """Generate the plan for these options and kinds of fault, and for this client timeout.
-
-    Only a stack has a `lease_s`, which its long faults outlast.
-    """
+    """Generate the plan for these options and kinds of fault, and for this client timeout."""
     standing = standing_plan([registry[name] for name in kinds], options.seed)
     kinds = [name for name in kinds if all(name != each.kind for each in standing)]
     settings = Settings(
@@ -150,14 +146,9 @@ def plan_for(
         named=tuple(name for name in options.nemesis if name in kinds),
         overlaps=options.mixes_faults if options.overlap is None else options.overlap,
         is_paced=options.vary and options.nemesis_interval_s is None,
-        may_end_early=lease_s is None and not options.progress_within_s,
+        may_end_early=topology.has_majority and not options.progress_within_s,
     )
-    if lease_s is not None:
-        return (
-            *standing,
-            *with_moments(plan_for_stack(kinds, settings, registry, lease_s), registry),
-        )
-    return (*standing, *with_moments(make_plan(kinds, settings, registry), registry))
+    return (*standing, *with_moments(topology.plan(kinds, settings, registry), registry))
 
 
 def _names_for(planned: Sequence[str], names: Sequence[str], *, has_all: bool) -> tuple[str, ...]:

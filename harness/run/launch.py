@@ -23,6 +23,7 @@ from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import show_progress, showing_phase, summary
 from gong.harness.run.observations import Observed, Progress
+from gong.harness.run.options import ALIASES
 from gong.harness.run.preparation import PreparedRun, prepare, prepare_replay
 from gong.harness.run.references import UNNAMED, is_loading_a_file, reference_to
 from gong.harness.run.result import CODES, RunResult
@@ -90,7 +91,7 @@ def run(
     if trio.lowlevel.in_trio_run():
         raise InputError("gong.run blocks; call it with trio.to_thread.run_sync")
     changed = replace(test, **changes)
-    names = {"nemesis" if name == "faults" else name for name in changes}
+    names = {"nemesis" if name == "faults" else ALIASES.get(name, name) for name in changes}
     given = {name: value for name, value in changed.options.items() if name in names}
     is_stored = all(any(part is each for each in test.objects) for part in changed.objects)
     given["test"] = ((is_stored and reference_to(test)) or UNNAMED) if changed.objects else None

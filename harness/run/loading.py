@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext
-from random import Random
 from typing import Any, Final
 
 import trio
@@ -12,6 +11,7 @@ from gong.harness.faults.interface import ClientBarrier
 from gong.harness.run.changes import filtering_requests
 from gong.harness.run.references import PYTEST
 from gong.harness.run.system_under_test import RunContext
+from gong.harness.streams import stream
 from gong.harness.waiting import note_disturbance
 from gong.harness.workloads import Gate, Load, Played, Request, Worker, Workload, play, stagger
 from gong.harness.workloads.per_client import READS
@@ -106,7 +106,7 @@ class Loading:
         if not keys or limit is None:
             return load
         read = workload.operations[0]
-        sizes = Random(f"sizes {options.seed}").choices(VALUE_BYTES, k=len(keys))
+        sizes = stream(options.seed, "sizes").choices(VALUE_BYTES, k=len(keys))
         writes = [
             (position, write)
             for n, position in enumerate(positions(len(keys), options.time_limit_s, self._rate))

@@ -308,6 +308,16 @@ def flags_of(name: str) -> tuple[str, ...]:
     return tuple(filter(None, (OPTIONS[name].alias, flag_of(name))))
 
 
+ALIASES: Final = {
+    alias: name
+    for name in Options.__annotations__
+    for word in [flags_of(name)[0].removeprefix("--").replace("-", "_")]
+    for alias in (word, f"{word}_s" if name.endswith("_s") else word)
+    if alias != name
+}
+"""The fields of `Options` by the other names that follow from their flags, such as `nodes`."""
+
+
 def validate(given: Mapping[str, Any], *, without_range: Collection[str] = ()) -> None:
     """Raise InputError for a field of `RunOptions` that has the wrong type or is out of range."""
     for name, value in given.items():

@@ -10,14 +10,17 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
+from msgspec import structs
+
 from gong.checker import Model
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST, OWN
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS as MAELSTROM_WORKLOADS
-from gong.harness.cluster.roles import layout_of
+from gong.harness.cluster.roles import WithRoles
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Fault, Kind
 from gong.harness.faults.plan import Plan
 from gong.harness.run.adapted import Adapted
+from gong.harness.run.changes import CHANGES, Changes, read_changes
 from gong.harness.run.configuration import fault_names
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
@@ -54,6 +57,8 @@ class PreparedRun:
     """The stored run that this one replays."""
     is_repetition: bool = False
     """Whether it is in virtual time, and has exactly the options and the plan of the stored run."""
+    changes: Changes | None = None
+    """How the replayed run departs from its original, if it was shrunk or is a branch."""
     stop_at: int | None = None
     """The time on the history's clock at which a run in virtual time is killed."""
 
@@ -139,9 +144,14 @@ def as_replay(prepared: PreparedRun, run: Path, given: Mapping[str, Any]) -> Pre
         and fault_names(given.get("nemesis", stored.nemesis)) == fault_names(stored.nemesis)
         and options.test == stored.test
     )
+    changes = (
+        read_changes(directory.path) if is_exact and (directory.path / CHANGES).exists() else None
+    )
+    if is_exact and directory.has_edited_plan():
+        is_exact, changes = False, changes and structs.replace(changes, faults=None)
     if is_exact:
         prepared = replace(prepared, options=replace(stored, out=options.out))
-    return replace(prepared, replayed=directory.path, is_repetition=is_exact)
+    return replace(prepared, replayed=directory.path, is_repetition=is_exact, changes=changes)
 
 
 def _refuse_virtual_time(system: SystemFactory) -> None:
@@ -213,6 +223,8 @@ def _variant(given: Mapping[str, Any]) -> str:
 
 
 def _factory_of(system: str, test: Test) -> type[SystemFactory]:
-    place = _STACKED if layout_of(test.system) else _FACTORIES.get(system.partition(":")[0])
+    place = (
+        _STACKED if isinstance(test.system, WithRoles) else _FACTORIES.get(system.partition(":")[0])
+    )
     factory: type[SystemFactory] = getattr(import_module(place[0]), place[1]) if place else Adapted
     return factory

@@ -18,11 +18,11 @@ import trio
 
 from gong.harness.cluster.client_assertions import reporting_assertions
 from gong.harness.cluster.interface import System
-from gong.harness.cluster.roles import Layout, WithRoles, layout_of, stated_settle_s
+from gong.harness.cluster.roles import stated_settle_s
 from gong.harness.run.checks.invariants import first_look
 from gong.harness.run.observations import Quiet
+from gong.harness.run.topology import Topology
 from gong.harness.workloads import Workload
-from gong.harness.workloads.effects import Effects
 from gong.history import Event, Ok
 from gong.history.history import history_of
 
@@ -60,24 +60,20 @@ _AFTER_ADVANCE_S: Final = 120.0
 """Celery looks for expired tasks every 100 s."""
 
 
-def patience_for(system: System, *, is_virtual: bool) -> Patience:
+def patience_for(system: System, topology: Topology, *, is_virtual: bool) -> Patience:
     """Return the defaults, with what the system states instead."""
     default = _VIRTUAL if is_virtual else _REAL
     settle_s = stated_settle_s(system)
-    limit_s = system.drain_limit_s if isinstance(system, WithRoles) else None
+    limit_s = topology.drain_limit_s
     return Patience(
         holds_s=default.holds_s if settle_s is None else settle_s,
         broken_s=default.broken_s if settle_s is None else settle_s,
         drain_limit_s=limit_s or max(default.drain_limit_s, 3 * (settle_s or 0)),
-        advances_s=_ADVANCES_S if is_virtual and settle_s is None and layout_of(system) else (),
+        advances_s=_ADVANCES_S
+        if is_virtual and settle_s is None and topology.advances_clocks
+        else (),
         settle_s=settle_s,
     )
-
-
-def waits_for_quiet(layout: Layout | None, workload: Workload | None) -> bool:
-    """Return whether the invariants of the workload concern work that may finish late."""
-    invariants = workload.invariants if workload else ()
-    return any(layout or isinstance(each, Effects) for each in invariants)
 
 
 def results_of(events: Sequence[Event]) -> frozenset[str]:

@@ -13,7 +13,6 @@ import signal
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from math import inf
-from random import Random
 from typing import Final, TypeAlias
 
 import trio
@@ -34,9 +33,9 @@ from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fail_fast import Watch, open_watch
 from gong.harness.run.observations import DRAINING, Observed, Progress
 from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.quiet import waits_for_quiet
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.run.testbed import Testbed, open_testbed
+from gong.harness.streams import stream
 from gong.harness.waiting import until
 from gong.harness.workloads import LoadError
 from gong.history import Recorder
@@ -73,7 +72,7 @@ async def run_cluster(
         **({"consistency": options.consistency} if options.consistency else {}),
     }
 
-    waits = waits_for_quiet(run.system.layout, run.test.own_workload)
+    waits = run.system.topology.waits_for_quiet(run.test.own_workload)
 
     def is_idle() -> bool:
         """A pause that outlasts a lease can make healing as long as the wait that follows it."""
@@ -98,7 +97,7 @@ async def run_cluster(
                 confined=confined_needs([run.kinds[fault.kind] for fault in run.plan]),
                 directory=directory,
                 recorder=recorder,
-                random=Random(options.seed),
+                random=stream(options.seed, "load"),
                 observed=observed,
                 progress=progress,
             )
@@ -154,7 +153,7 @@ class _Run:
         self._watch = watch
         self._keeps = keeps
         self._startup_s = 0.0
-        self._is_stack = run.system.layout is not None
+        self._topology = run.system.topology
         self._testbed = testbed
         self._tested = tested = testbed.tested
         self._context = context
@@ -167,7 +166,7 @@ class _Run:
             barrier=tested.barrier,
             clients=context.options.clients,
             interval_s=0.0,  # the plan gives the lengths
-            random=context.random,
+            random=stream(context.options.seed, "faults"),
             fault_stats=context.observed.fault_stats,
             processes=context.options.replicas,
             disks=testbed.disks,
@@ -185,7 +184,7 @@ class _Run:
                 promised_s=context.options.progress_within_s,
                 timeout_s=run.system.operation_timeout_s,
             )
-            if run.system.layout is None
+            if self._topology.has_majority
             else None,
             successes=(lambda: context.progress.ok) if context.options.limits_downtime else None,
         )
@@ -195,8 +194,7 @@ class _Run:
         began = trio.current_time()
         try:
             problem = await self._testbed.start()
-            # The stages and migrations of a stack say nothing about the restart of one service.
-            self._startup_s = 0.0 if self._is_stack else trio.current_time() - began
+            self._startup_s = self._topology.restart_guess_s(trio.current_time() - began)
         except StartError as error:
             self._observed.problem = str(error)
             return

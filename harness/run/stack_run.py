@@ -7,14 +7,15 @@ import trio
 from gong.harness.cluster.clients import Client, closing_all
 from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.nodes import SystemCluster
-from gong.harness.cluster.roles import CLIENTS_ROLE, Layout
+from gong.harness.cluster.roles import CLIENTS_ROLE
 from gong.harness.errors import StartError
 from gong.harness.report.coverage import faults_of
-from gong.harness.run.adapter_run import AdapterRun
+from gong.harness.run.application import ApplicationRun
 from gong.harness.run.masked_outages import masked_outages
 from gong.harness.run.quiet import patience_for
 from gong.harness.run.recovery import Recovery, answer_of
 from gong.harness.run.system_under_test import RunContext
+from gong.harness.run.topology import Topology
 from gong.harness.workloads import Load, Request, Worker, play
 from gong.history import Response, load
 
@@ -22,12 +23,12 @@ _PATIENCE_MAX_S: Final = 300.0
 """Failing requests cost CPU time, so gong sends them for less time than it waits for lost work."""
 
 
-class StackRun(AdapterRun):
+class StackRun(ApplicationRun):
     """The services of one run, and the clients of its load."""
 
-    def __init__(self, cluster: SystemCluster, context: RunContext, layout: Layout) -> None:
-        super().__init__(cluster, context)
-        self._layout = layout
+    def __init__(self, cluster: SystemCluster, context: RunContext, topology: Topology) -> None:
+        super().__init__(cluster, context, topology)
+        self._layout = layout = cluster.layout
         self._recovery = Recovery()
         self._entries = [role for caller, role in layout.calls if caller == CLIENTS_ROLE]
         self._stuck: str | None = None
@@ -59,7 +60,7 @@ class StackRun(AdapterRun):
         self._stuck = await self._repeat_masked_outages()
         if self._stuck:
             return True
-        patience = patience_for(system, is_virtual=context.options.virtual_time)
+        patience = patience_for(system, self._topology, is_virtual=context.options.virtual_time)
         wait_s = patience.settle_s or min(patience.broken_s, _PATIENCE_MAX_S)
         probes = recovery.probes(trio.current_time(), system.start_timeout_s + wait_s)
         async with closing_all(self._regulars):

@@ -5,7 +5,6 @@ from random import Random
 from typing import Any, Final
 
 from gong.harness.cluster.network.opening import Kind
-from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.errors import InputError, StartError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.run.adapted import Adapted
@@ -20,7 +19,6 @@ from gong.harness.run.definition import Test
 from gong.harness.run.fault_selection import OF_PACKETS
 from gong.harness.run.options import RunOptions
 from gong.harness.run.stack_run import StackRun
-from gong.harness.run.system_under_test import RunContext
 from gong.harness.stack.stack import Stack
 
 _RATES: Final = (2.5, 3.5, 5.0)
@@ -42,6 +40,7 @@ class Stacked(Adapted):
 
     def __init__(self, test: Test) -> None:
         super().__init__(test)
+        self.run_class = StackRun
         self.checks = (check_recovery, check_refusals, check_roles, check_calls, _remark_on_disks)
 
     def varied(self, given: Mapping[str, Any], random: Random) -> dict[str, Any]:
@@ -75,18 +74,13 @@ class Stacked(Adapted):
 
     def header(self, options: RunOptions) -> Mapping[str, Any]:
         """Add the names of each role's nodes, and those of the dependencies."""
-        layout = self.layout
-        assert layout is not None
+        layout = self.topology.layout(options.replicas)
         roles = {role: [layout.names[n - 1] for n in nodes] for role, nodes in layout.roles.items()}
         return {
             **super().header(options),
             "roles": roles,
             "dependencies": sorted(layout.dependencies),
         }
-
-    def _running(self, cluster: SystemCluster, context: RunContext) -> StackRun:
-        assert self.layout is not None
-        return StackRun(cluster, context, self.layout)
 
 
 def _remark_on_disks(run: EndedRun) -> Iterator[Finding]:

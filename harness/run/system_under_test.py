@@ -12,7 +12,6 @@ from random import Random
 from typing import Any, ClassVar, Protocol
 
 from gong.harness.cluster.network.opening import Kind as NetworkKind
-from gong.harness.cluster.roles import Layout
 from gong.harness.faults.fault import Kind, Lacks
 from gong.harness.faults.interface import ClientBarrier, Cluster
 from gong.harness.faults.plan import Plan
@@ -23,6 +22,7 @@ from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.options import RunOptions
 from gong.harness.run.result import RunResult
+from gong.harness.run.topology import Topology
 from gong.history import Recorder
 
 
@@ -107,10 +107,7 @@ class SystemFactory(ABC):
     """The checks that apply in addition to those of every run."""
     operation_timeout_s: float = 5.0
     """The longest time for which a client waits for a response."""
-    layout: Layout | None = None
-    """The roles of the nodes, if the system is a stack."""
-    lease_s: float | None = None
-    """How long a stack may leave work untouched, if it says so."""
+    topology: Topology = Topology()
     shares_servers: bool = False
     """Whether the servers or their hosts exist apart from the run, so that no other run may use
     them meanwhile."""
@@ -160,9 +157,7 @@ class SystemFactory(ABC):
 
     def node_names(self, options: RunOptions) -> Sequence[str]:
         """Return the names of the nodes, which are also those of their data directories."""
-        if self.layout is not None:
-            return self.layout.names
-        return [f"n{number}" for number in range(1, options.replicas + 1)]
+        return self.topology.layout(options.replicas).names
 
     @abstractmethod
     def header(self, options: RunOptions) -> Mapping[str, Any]:

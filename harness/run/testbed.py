@@ -8,9 +8,8 @@ from gong.harness.cluster.assertions import collecting_assertions
 from gong.harness.cluster.clocks import Clock, open_clocks, why_clock_faults_are_unavailable
 from gong.harness.cluster.disk.mount import Disk, open_disks
 from gong.harness.cluster.network.calls import Calls
-from gong.harness.cluster.network.interface import CLIENTS
 from gong.harness.cluster.network.proxies import Proxies
-from gong.harness.cluster.roles import CLIENTS_ROLE, Layout
+from gong.harness.cluster.roles import Layout
 from gong.harness.faults.fault import Need
 from gong.harness.log_times import log_sizes
 from gong.harness.run.system_under_test import RunContext, SystemFactory, SystemUnderTest
@@ -49,7 +48,7 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
     options, run = context.options, context.directory.path.absolute()
     nodes = range(1, options.replicas + 1)
     with_clock = context.confined.get(Need.CLOCK, nodes if Need.CLOCK in context.needs else ())
-    if system.layout and options.virtual_time:
+    if system.topology.advances_clocks and options.virtual_time:
         with_clock = nodes  # the wait for an application's work may advance them
     with_disk = system.node_names(options) if Need.DISK in context.needs else ()
     places = {node: run / "data" / name for node, name in enumerate(with_disk, start=1)}
@@ -63,18 +62,16 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
             ) as disks,
             system.open(context) as tested,
         ):
-            calls = _follow_calls(tested, system.layout) if Need.CALLS in context.needs else None
+            layout = system.topology.layout(options.replicas)
+            calls = _follow_calls(tested, layout) if Need.CALLS in context.needs else None
             try:
                 yield Testbed(tested, disks, clocks, calls)
             finally:
                 observed.final_log_sizes = log_sizes(run / "logs")
 
 
-def _follow_calls(tested: SystemUnderTest, layout: Layout | None) -> Calls:
-    def role_of(end: int) -> str:
-        return layout.role_of(end) if layout else CLIENTS_ROLE if end == CLIENTS else "node"
-
+def _follow_calls(tested: SystemUnderTest, layout: Layout) -> Calls:
     network = tested.cluster.network
     assert isinstance(network, Proxies), "a run with Need.CALLS has proxies"
-    network.follow_calls(calls := Calls(role_of))
+    network.follow_calls(calls := Calls(layout.role_of))
     return calls

@@ -117,7 +117,7 @@ def _draw_faults(
     random: Random,
 ) -> tuple[_Focus, list[str]]:
     """Return the focus of the run, and the kinds that it injects in addition to the named ones."""
-    registry = registry_for(options, system.test.own_faults, system.layout)
+    registry = registry_for(options, system.test.own_faults, system.topology)
     named = [registry[name] for name in requested(options.named_faults, registry)]
     if not options.mixes_faults:
         aimed = [

@@ -54,6 +54,7 @@ def judge(
         directory=directory,
         observed=observed,
         requires_stress=run.system.requires_stress,
+        topology=run.system.topology,
         nodes=run.system.node_names(options)[: options.replicas],
         history=history,
         verdict=verdict,

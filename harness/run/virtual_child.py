@@ -141,7 +141,7 @@ def _prepare(folder: Path) -> PreparedRun:
     options = inputs.options
     test = _read_test(folder / TEST) if options.test == UNNAMED else None
     run = prepare(restated(asdict(options), {}), plan=inputs.plan, test=test)
-    registry = registry_for(options, run.test.own_faults, run.system.layout)
+    registry = registry_for(options, run.test.own_faults, run.system.topology) | {**run.kinds}
     return replace(run, options=options, kinds={name: registry[name] for name in inputs.kinds})
 
 

@@ -86,8 +86,8 @@ async def run_virtually(
     folder = directory.virtual_inputs.parent
     folder.mkdir()
     directory.virtual_inputs.write_bytes(_inputs(run, runner.day))
-    if run.is_repetition and run.replayed is not None and (run.replayed / CHANGES).exists():
-        (directory.path / CHANGES).write_bytes(msgspec.json.encode(read_changes(run.replayed)))
+    if run.changes is not None:
+        (directory.path / CHANGES).write_bytes(msgspec.json.encode(run.changes))
     if test is not None:
         (folder / child.TEST).write_bytes(test)
     signals = await _supervise(run, runner, folder, progress)

@@ -50,6 +50,11 @@ def require_virtual_time(run: Path, command: str) -> None:
     for name in _NEEDED:
         if not (run / name).is_file():
             raise InputError(f"{run / name} is missing; expected a run directory as gong writes it")
+    if RunDirectory(run).has_edited_plan():
+        raise InputError(
+            f"{run / 'plan.json'} has been edited; replay the run, and pass the new one to "
+            f"`gong {command}`"
+        )
 
 
 async def replay(run: Path, changes: Changes | None, out: Path) -> Replay:

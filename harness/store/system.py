@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
 from functools import partial
-from random import Random, SystemRandom
+from random import SystemRandom
 from typing import Any, Final
 
 import trio
@@ -28,6 +28,7 @@ from gong.harness.store.placement import spread_leaders
 from gong.harness.store.requests import METHODS, perform
 from gong.harness.store.session_client import SessionClient
 from gong.harness.store.timing import timing_of
+from gong.harness.streams import stream
 from gong.harness.workloads import Request, Worker
 from gong.harness.workloads.custom import fitted
 from gong.harness.workloads.per_client import seeded
@@ -131,7 +132,7 @@ class OwnReplicas(SystemFactory):
         options, open_links = context.options, nullcontext[Network | None](None)
         if options.network != "direct":
             open_links = open_network(  # type: ignore[assignment]
-                options.network, nodes=options.replicas, random=Random(options.seed)
+                options.network, nodes=options.replicas, random=stream(options.seed, "network")
             )
         async with (
             open_links as network,
@@ -236,7 +237,7 @@ class _Own(Loading):
                 self._context.recorder,
                 process=number,
                 concurrency=self._options.clients + 1,
-                random=Random(f"session {self._options.seed} {number}"),
+                random=stream(self._options.seed, "session", number),
                 count=self._context.progress.count,
                 node_names=self._node_names,
             )
@@ -256,7 +257,7 @@ class _Own(Loading):
             master=None if only else self._local.config.master,
             protocol=self._options.protocol,
             timeout_s=timeout_s,
-            random=Random(self._options.seed * 1000 + number),
+            random=stream(self._options.seed, "store client", number),
         )
 
     def _worker(self, client: Client, number: int) -> Worker:

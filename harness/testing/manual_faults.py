@@ -8,7 +8,6 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
-from random import Random
 from typing import Final, Literal, NamedTuple, TypeAlias, get_args
 
 import trio
@@ -28,10 +27,11 @@ from gong.harness.faults.actions.clock import ClockDrift, ClockJump, ClockStrobe
 from gong.harness.faults.actions.disk import Corrupt, DiskErrors, DiskFull, DiskSlow, PowerCut
 from gong.harness.faults.actions.process import KillOne, PauseOne
 from gong.harness.faults.execution.injection import Injection
-from gong.harness.faults.fault import Kind
+from gong.harness.faults.fault import Kind, variant
 from gong.harness.faults.interface import ActiveFault
 from gong.harness.faults.record import FaultRecord
 from gong.harness.run.fault_selection import select_faults
+from gong.harness.streams import stream
 from gong.harness.testing.errors import Misuse, NotJudged
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.verdict import ManualRun
@@ -83,7 +83,7 @@ class ManualFaults:
             barrier=Gate(),
             clients=0,
             interval_s=0.0,
-            random=Random(run.context.options.seed),
+            random=stream(run.context.options.seed, "faults"),
             fault_stats=run.context.observed.fault_stats,
             disks=disks,
             clocks=clocks,
@@ -158,7 +158,8 @@ class ManualFaults:
             raise Misuse(f"cannot inject {str(why).removeprefix('--faults: ')}") from why
         for need in kind.needs:
             self._require_set_up(need)
-        return selected.kinds[name] if self._system.layout else kind
+        chosen = selected.kinds[name]
+        return chosen if custom else variant(kind, tests_failover=chosen.tests_failover)
 
     def kill(self, node: int = 1) -> None:
         """Send SIGKILL to all processes of a node.

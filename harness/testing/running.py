@@ -22,6 +22,7 @@ from gong.harness.cluster.interface import System
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.session import Session
 from gong.harness.run.adapter_run import AdapterRun, concurrency_of
+from gong.harness.run.application import parts_for
 from gong.harness.run.configuration import checked_as
 from gong.harness.run.observations import Observed
 from gong.harness.testing.by_hand import CheckedClient, SessionClient
@@ -212,7 +213,10 @@ class RunningSystem(ManualFaults):
         )
         if len(self._processes) < concurrency_of(options):
             raise Misuse(f"the loads of a test can have at most {_CLIENTS_MAX:,} clients")
-        tested = AdapterRun(self.cluster, context, served=self._served, processes=self._processes)
+        topology, run_class = parts_for(self.cluster.system)
+        tested = run_class(
+            self.cluster, context, topology, served=self._served, processes=self._processes
+        )
         tested.played.keeps_latencies = True
         self._processes = self._processes[concurrency_of(options) :]
         running = set(filter(self.cluster.is_up, self.nodes)) - set(self._paused)

@@ -7,7 +7,6 @@ from collections.abc import Callable, Collection, Mapping
 from copy import copy
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from random import Random
 from typing import Any, Final, Self
 
 import msgspec
@@ -25,6 +24,7 @@ from gong.harness.run.preparation import PreparedRun, prepare
 from gong.harness.run.references import PYTEST, UNNAMED, model_name
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.verdicts import judge
+from gong.harness.streams import stream
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.virtual.supervisor import DATE_VARIABLE, is_supervised
 from gong.harness.workloads import Workload
@@ -92,7 +92,7 @@ class ManualRun:
             needs=needs,
             directory=RunDirectory.create(options, model=prepared.model),
             recorder=Recorder(None, keep_events=True),  # each load records into `recording`
-            random=Random(options.seed),
+            random=stream(options.seed, "load"),
             observed=Observed(asked=()),
             progress=Progress(),
         )

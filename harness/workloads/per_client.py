@@ -10,6 +10,7 @@ from math import inf
 from random import Random
 from typing import Final
 
+from gong.harness.streams import stream
 from gong.harness.workloads.load import Answered, Around, Context, Load, NotYet, Request, Step
 
 READS: Final = frozenset({"contains", "get", "range", "read"})
@@ -27,7 +28,7 @@ def seeded(load: Load, *, seed: int, clients: int) -> Load:
 
     The load must not have timers, because it is asked separately for each client.
     """
-    randoms = tuple(Random(f"client {seed} {client}") for client in range(clients))
+    randoms = tuple(stream(seed, "client", client) for client in range(clients))
     return _Seeded(load, randoms, sent=(0,) * clients)
 
 

@@ -28,6 +28,7 @@ from gong.harness.adapters.maelstrom.services import Body, make_services
 from gong.harness.cluster.network.direct import OnLoopback
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.network.traffic import Traffic
+from gong.harness.streams import stream
 
 ABILITIES: Final = frozenset(Ability) - {Ability.BREAK}
 """Every fault except resets, because there are no connections."""
@@ -148,7 +149,7 @@ class Messages(OnLoopback):
         self._nursery = nursery
         self._wiring = wiring
         self._journal = wiring.journal or Journal()
-        self._services = make_services(Random(random.random()))
+        self._services = make_services(stream(random.random(), "services"))
         self._names = wiring.names or [f"n{number}" for number in range(1, nodes + 1)]
         self._nodes = {name: number for number, name in enumerate(self._names, start=1)}
         ends = range(CLIENTS, nodes + 1)

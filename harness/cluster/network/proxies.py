@@ -24,6 +24,7 @@ from gong.harness.cluster.network.relay import Link, Port
 from gong.harness.cluster.network.relay_fast_path import Mover, open_mover
 from gong.harness.cluster.network.threads import on_trio
 from gong.harness.cluster.network.traffic import Tap
+from gong.harness.streams import stream
 
 
 class Proxies(OnLoopback):
@@ -35,7 +36,7 @@ class Proxies(OnLoopback):
     def __init__(self, nodes: int, random: Random, nursery: trio.Nursery, mover: Mover) -> None:
         ends = range(CLIENTS, nodes + 1)
         self._links = {
-            (source, target): Link(Random(random.random()))
+            (source, target): Link(stream(random.random(), "link", source, target))
             for source, target in product(ends, ends)
             if source != target
         }

@@ -12,6 +12,7 @@ import trio
 from gong.harness.cluster.hooks import HookedNetwork
 from gong.harness.cluster.network.interface import CLIENTS, Ability, Network, hits_of
 from gong.harness.cluster.network.partitions import SHAPES, Cut, cut_links
+from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.roles import layout_of
 from gong.harness.faults.actions.partition_steps import describe_cuts
 from gong.harness.faults.control import ClusterControl
@@ -26,7 +27,8 @@ _LAG_STEP_S: Final = 0.04
 """A lag grows in steps that are much shorter than any election timeout."""
 _CONNECTION_WAIT_S: Final = 2.0
 """How long `break` waits in a stack, whose services may open a connection for each request."""
-_CONNECTION_POLL_S: Final = 0.005
+_REQUEST_S: Final = 0.005
+"""A new connection is reset at any moment within this time, during its first request."""
 SHARE: Final = 0.2
 """The share of packets that are lost, duplicated or reordered. TCP still works at this rate, at a
 tenth of its speed."""
@@ -73,7 +75,7 @@ class Partition(Links):
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Cut the links of one shape."""
         if self.links:
-            await self._cut_in_stack(cluster, random)
+            await self._cut_aimed_links(cluster, random)
             return
         nodes, shape = cluster.nodes, random.choice(self.shapes)
         if cluster.targets:
@@ -94,7 +96,7 @@ class Partition(Links):
             )
         cluster.begin(*hit, details=describe_cuts(cluster, shape, cuts))
 
-    async def _cut_in_stack(self, cluster: ClusterControl, random: Random) -> None:
+    async def _cut_aimed_links(self, cluster: ClusterControl, random: Random) -> None:
         """Cut all links of one node, or of one pair of roles, or of one caller in that pair."""
         links = [link for link in self.links if self.shapes != ("clients",) or CLIENTS in link]
         if self.among or self.shapes == ("one",):
@@ -118,8 +120,8 @@ class Partition(Links):
 
 def _some_links(links: Sequence[Cut], cluster: ClusterControl, random: Random) -> list[Cut]:
     """Choose one of the links, or all that connect the same two roles."""
-    layout = layout_of(cluster.system)
-    if not (links and layout):
+    layout = layout_of(cluster.system, len(cluster.nodes))
+    if not links:
         return []
     chosen = random.choice(links)
     if random.random() < 0.5:
@@ -274,7 +276,10 @@ class Break(Links):
             is_late = trio.current_time() >= min(deadline, cluster.deadline)
             if not self.links or is_late or hits_of(network, self.ability) > hits:
                 break
-            await trio.sleep(_CONNECTION_POLL_S)
+            with trio.move_on_at(min(deadline, cluster.deadline)):
+                if isinstance(network, Proxies):
+                    await network.wait_connection()
+                await trio.sleep(random.uniform(0, _REQUEST_S))
         cluster.begin(*_callers(self.links))
 
 

@@ -43,7 +43,12 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
         or why_faults_proved_nothing(options, stats)
     )
     has_served_by = "served_by" in dir(run.observed.client)
-    gaps = run_warnings(run.coverage, run.history, has_served_by=has_served_by)
+    gaps = run_warnings(
+        run.coverage,
+        run.history,
+        has_served_by=has_served_by,
+        has_majority=run.topology.has_majority,
+    )
     for fault, gap in gaps.items():
         yield Finding(Level.WARNING, gap, UNLESS_FAILED, kind=FindingKind.FAULT_GAP, subject=fault)
     yield from findings(Level.WARNING, effect_warnings(options, stats), UNLESS_FAILED)
@@ -164,7 +169,11 @@ def fault_warnings(history: History) -> Iterator[str]:
 
 
 def run_warnings(
-    covered: Sequence[Coverage], history: History, *, has_served_by: bool = False
+    covered: Sequence[Coverage],
+    history: History,
+    *,
+    has_served_by: bool = False,
+    has_majority: bool = True,
 ) -> dict[str, str]:
     """Return a warning for each kind of fault that left something untested in a run."""
     names = {operation.f.lower() for operation in history.operations}
@@ -176,7 +185,7 @@ def run_warnings(
         gaps = []
         # Nothing can succeed while all nodes are down. Such a fault tests the recovery.
         is_total = all(len(each.nodes) == size and each.nodes for each in faults)
-        if not (is_total or "roles" in history.header):  # a stack needs each of its roles
+        if has_majority and not is_total:
             gaps += _missing_operations(faults, names)
         if kind in of_failovers:
             gaps += _missing_failover(faults, size)

@@ -13,6 +13,7 @@ from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed
 from gong.harness.run.options import RunOptions
 from gong.harness.run.result import CODES, FindingKind, Found, Outcome
+from gong.harness.run.topology import Topology
 from gong.history import History
 from gong.history.analysis import Timings, Unavailability
 
@@ -26,6 +27,7 @@ class EndedRun:
     directory: RunDirectory
     observed: Observed
     requires_stress: bool
+    topology: Topology
     nodes: Sequence[str]
     """The names of the nodes. With several shards, they are those of the first."""
     history: History

@@ -29,14 +29,14 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
         observed.log_patterns,
         known=run.options.known_failure,
         final_sizes=observed.final_log_sizes,
+        errors_spread=run.topology.errors_spread,
     )
-    is_stack = "roles" in run.history.header
     for found in sorted(logged, key=lambda each: not each.fails):
         if found.fails:
             kind, pattern = FindingKind.LOG_PATTERN, found.what[1:-1]
             yield Finding(Level.FAILURE, f"log pattern: {found}", kind=kind, subject=pattern)
         elif found.during:
-            if not is_stack:
+            if not run.topology.errors_spread:
                 yield Finding(Level.NOTE, str(found), kind=FindingKind.LOGGED_ERROR)
         elif _is_quoted(found, run):
             continue
@@ -46,7 +46,7 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
         else:
             kind = FindingKind.LOGGED_ERROR
             yield Finding(Level.WARNING, str(found), kind=kind, subject=found.exception)
-    if is_stack:
+    if run.topology.errors_spread:
         summary = _during_faults([each for each in logged if each.during])
         yield from findings(Level.NOTE, [summary], kind=FindingKind.LOGGED_ERROR)
 
@@ -81,16 +81,17 @@ def log_findings(
     *,
     known: str | None = None,
     final_sizes: Mapping[str, int] | None = None,
+    errors_spread: bool = False,
 ) -> list[LogFinding]:
     """Return what the logs in this directory show, given the faults of the run's history.
 
     A dead thread does not count if its report matches `known`, or if gong was stopping its server.
-    In a stack, a fault may cause errors in any service and much later, but none before it.
+    If `errors_spread`, a fault may cause errors in any node and much later, but none before it.
     """
     faults = faults_of(history)
     excusing = [fault for fault in faults if fault.declared.excuses_crashes]
     stopping = [fault for fault in faults if fault.declared.stops_gradually]
-    first = faults[0] if faults and "roles" in history.header else None
+    first = faults[0] if faults and errors_spread else None
     arrivals = read_arrivals(logs) if excusing or stopping or first else {}
 
     def time_of(log: Path, offset: int) -> float:

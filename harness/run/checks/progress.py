@@ -46,7 +46,7 @@ class _Period:
 def check_progress(run: EndedRun) -> list[Finding]:
     """Look for a stall. It is a failure if the system promises a bound, and otherwise a warning."""
     history, timings, promised_s = run.history, run.timings, run.options.progress_within_s
-    if "roles" in history.header:  # a stack has no majority
+    if not run.topology.has_majority:
         return []
     bound_s = promised_s or BOUND_DEFAULT_S
     everyone = frozenset(map(node_number, run.nodes))

@@ -48,6 +48,7 @@ from gong.harness.run.maelstrom.running import Running
 from gong.harness.run.options import RunOptions, validate
 from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.run.system_under_test import RunContext
+from gong.harness.streams import stream
 from gong.history.analysis import counts
 
 _OWN_RANGES: Final = ("replicas", "rate", "keys")
@@ -140,7 +141,7 @@ class Exercise(Adapted):
         if options.mixes_faults or (options.vary and options.replicas > 2):
             return None
         standing = standing_plan([kinds[name] for name in options.named_faults], options.seed)
-        return (*standing, *plan_faults(self.settings, Random(options.seed), kinds))
+        return (*standing, *plan_faults(self.settings, stream(options.seed, "plan"), kinds))
 
     def node_names(self, options: RunOptions) -> Sequence[str]:
         """Return the names that the settings give."""

@@ -21,6 +21,7 @@ from gong.harness.run.adapter_run import AdapterRun
 from gong.harness.run.maelstrom.clients import Client, Reactions, Shared, rejected_field
 from gong.harness.run.maelstrom.final_progress import FinalProgress, bound_for
 from gong.harness.run.system_under_test import RunContext
+from gong.harness.run.topology import Topology
 from gong.harness.waiting import until
 from gong.harness.workloads import Load, Request, Worker, time_limit
 from gong.history import Response
@@ -45,7 +46,7 @@ class Running(AdapterRun):
         messages: Messages,
         reactions: Reactions,
     ) -> None:
-        super().__init__(cluster, context)
+        super().__init__(cluster, context, Topology())
         self._settings = settings
         self._binding = binding
         self._reactions = reactions

@@ -44,9 +44,9 @@ def test_the_manual_lists_every_kind():
     assert [kind for kind in FindingKind if f"`{kind}`" not in page] == []
 
 
-def with_fault(folder, name, declares, *, died_at=15, header=None):
+def with_fault(folder, name, declares, *, died_at=15, **more):
     """Return a history with a fault from 10 to 20, and whether a dead thread counts in it."""
-    with Recorder(folder / "h.jsonl", iter((10, 20)).__next__, header=header or {}) as recorder:
+    with Recorder(folder / "h.jsonl", iter((10, 20)).__next__) as recorder:
         start = {"starts": 1, "node": "n1", "nemesis": name, "declares": declares}
         recorder.annotate("nemesis", name, start)
         recorder.annotate("nemesis", f"heal-{name}", {"ends": 1})
@@ -55,7 +55,7 @@ def with_fault(folder, name, declares, *, died_at=15, header=None):
     arrival = {"log": "n1.log", "time": died_at, "size": 99}
     (folder / "log-times.jsonl").write_text(json.dumps(arrival) + "\n")
     history = load(folder / "h.jsonl")
-    return history, log_findings(folder / "logs", history, ())[0].is_dead_thread
+    return history, log_findings(folder / "logs", history, (), **more)[0].is_dead_thread
 
 
 @pytest.mark.parametrize("name", ["terminate", "redeploy"])
@@ -68,5 +68,5 @@ def test_what_a_fault_declares_decides_and_not_its_name(tmp_path, name, stops):
 
 @pytest.mark.parametrize("died_at", [5, 15, 25])
 def test_no_fault_of_a_stack_excuses_a_thread_that_died_before_it(tmp_path, died_at):
-    _, counts = with_fault(tmp_path, "slow", {}, died_at=died_at, header={"roles": {}})
+    _, counts = with_fault(tmp_path, "slow", {}, died_at=died_at, errors_spread=True)
     assert counts == (died_at == 5)

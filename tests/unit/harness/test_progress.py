@@ -11,6 +11,7 @@ from gong.harness.faults.execution.progress import ProgressWait
 from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.progress import check_progress
 from gong.harness.run.options import RunOptions
+from gong.harness.run.topology import Topology
 from gong.history import Recorder
 from gong.history.analysis import Timings
 from tests.support.fault_schedule import Cluster, Run, fault
@@ -42,7 +43,9 @@ def findings(tmp_path):
         history = load(path)
         options = RunOptions(progress_within_s=promised_s)
         timings = Timings(history.operations)
-        run = SimpleNamespace(history=history, timings=timings, options=options, nodes=NODES)
+        run = SimpleNamespace(
+            history=history, timings=timings, options=options, nodes=NODES, topology=Topology()
+        )
         found = check_progress(run)
         levels = {"failures": Level.FAILURE, "warnings": Level.WARNING, "notes": Level.NOTE}
         return SimpleNamespace(

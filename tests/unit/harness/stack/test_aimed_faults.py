@@ -8,6 +8,7 @@ import pytest
 import gong
 from gong.harness.faults.aimed import aimed, confined_needs
 from gong.harness.faults.fault import Need
+from gong.harness.run.application import Application
 from gong.harness.run.fault_selection import registry_for
 from gong.harness.run.preparation import prepare
 from tests.support.pages import blocks, read
@@ -110,7 +111,7 @@ def test_only_a_stack_has_roles_and_its_size_is_fixed():
 
 
 def test_only_the_targets_of_a_disk_fault_get_gongs_disk():
-    kinds = registry_for(prepared("kill:api").options, (), STACK.layout)
+    kinds = registry_for(prepared("kill:api").options, (), Application(STACK))
     power_cut = aimed("power-cut:db", STACK.layout, kinds)
     assert confined_needs([power_cut, kinds["kill:api"]])[Need.DISK] == [1]
     assert Need.DISK not in confined_needs([power_cut, kinds["disk-slow"]])
@@ -121,7 +122,7 @@ def test_the_manuals_shop_has_each_fault_that_the_manual_aims():
     exec(blocks(page, "python")[0], names)
     examples = re.findall(r"`([a-z-]+:(?:worker|api|db|clients)[^`]*)`", page)
     kinds = registry_for(
-        replace(prepared().options, nemesis=tuple(examples)), (), names["shop"].layout
+        replace(prepared().options, nemesis=tuple(examples)), (), Application(names["shop"])
     )
     assert len(examples) > 10
     assert set(examples) <= kinds.keys()

@@ -8,6 +8,7 @@ import trio
 
 import gong
 from gong.harness.errors import UserCodeError
+from gong.harness.run.application import Application
 from gong.harness.run.checks.invariants import check_invariants
 from gong.harness.run.observations import Quiet
 from gong.harness.run.quiet import Patience, patience_for, wait_quiet
@@ -155,6 +156,8 @@ async def test_the_wait_outlasts_pauses_but_not_a_duplicate(
 def test_a_stated_settle_s_replaces_both_defaults_even_if_it_is_the_default_of_adapters():
     api = gong.Service("serve")
     default = Patience(45, 900, 1800, (3600, 43200))
-    assert patience_for(gong.Stack(api=api), is_virtual=True) == default
+    stack = gong.Stack(api=api)
+    assert patience_for(stack, Application(stack), is_virtual=True) == default
     stated = Patience(10, 10, 1800, settle_s=10)
-    assert patience_for(gong.Stack(api=api, settle_s=10), is_virtual=True) == stated
+    stack = gong.Stack(api=api, settle_s=10)
+    assert patience_for(stack, Application(stack), is_virtual=True) == stated

@@ -1,0 +1,93 @@
+"""How the services of a stack differ from replicas, both in a run and in a pytest test."""
+
+from collections.abc import Mapping, Sequence
+
+from gong.harness.cluster.clients import Client
+from gong.harness.cluster.interface import Node, System
+from gong.harness.cluster.roles import Layout, WithRoles, stated_settle_s
+from gong.harness.faults.aimed import kinds_of_stack
+from gong.harness.faults.fault import Kind
+from gong.harness.faults.plan import Plan
+from gong.harness.faults.strategies.planning import Settings
+from gong.harness.faults.strategies.stack_planning import LEASE_S, plan_for_stack
+from gong.harness.run.adapter_run import HEAL_TIMEOUT_S, AdapterRun
+from gong.harness.run.options import RunOptions
+from gong.harness.run.topology import Topology
+from gong.harness.workloads import Workload
+
+
+class Application(Topology):
+    """Services with different roles, each of which is needed."""
+
+    has_majority, errors_spread, advances_clocks = False, True, True
+
+    def __init__(self, system: WithRoles) -> None:
+        self._system = system
+        self.drain_limit_s = system.drain_limit_s
+
+    def layout(self, nodes: int) -> Layout:
+        """Return the layout that the stack declares."""
+        del nodes
+        return self._system.layout
+
+    def kinds(self, kinds: dict[str, Kind], options: RunOptions) -> dict[str, Kind]:
+        """Aim the faults at roles and links."""
+        return kinds_of_stack(self._system.layout, kinds, options.nemesis)
+
+    def plan(self, names: Sequence[str], settings: Settings, kinds: Mapping[str, Kind]) -> Plan:
+        """Return faults that take turns, some of which outlast the leases."""
+        return plan_for_stack(names, settings, kinds, stated_settle_s(self._system) or LEASE_S)
+
+    def restart_guess_s(self, startup_s: float) -> float:
+        """Return 0, because stages and migrations say nothing about the restart of one service."""
+        del startup_s
+        return 0.0
+
+    def waits_for_quiet(self, workload: Workload | None) -> bool:
+        """Return whether there are invariants, any of which may depend on a worker."""
+        return workload is not None and bool(workload.invariants)
+
+
+class ApplicationRun(AdapterRun):
+    """The services of one run, and the clients of one load. Each client reaches every role."""
+
+    _clients_are_bound = False
+
+    def _program(self) -> str:
+        return ""
+
+    def _judge_initial_reads(self, client: Client, error: str) -> str | None:
+        self._early_error = error
+        return f"the client has a bug: {client.defects[0]}" if client.defects else None
+
+    def _heal_limits_s(self) -> tuple[float, float]:
+        # A service may have to wait for a lease of its previous process, but it elects no leader.
+        return self._system.start_timeout_s + self._system.settle_s, HEAL_TIMEOUT_S
+
+    def _not_back(self, healthy: Sequence[int], limit_s: float) -> str:
+        """Name a node that has not recovered. A dependency is no fault of the application."""
+        layout = self.cluster.layout
+        late = [node for node in self.cluster.nodes if node not in healthy]
+        trusted = [node for node in late if layout.role_of(node) in layout.dependencies]
+        node = (trusted or late)[0]
+        said = (
+            f"{layout.names[node - 1]} was not healthy within {limit_s:.0f} s of healing: "
+            f"{self.cluster.last_words(node)}"
+        )
+        if trusted:
+            self._context.observed.add_problems([f"the dependency {said}"])
+        return said
+
+    def _final_places(self) -> Sequence[Node]:
+        """Return the nodes of the largest role, whose clients reach every server between them."""
+        layout = self.cluster.layout
+        roles = sorted(layout.roles, key=lambda role: role in layout.dependencies)
+        widest = max(roles, key=lambda role: len(layout.roles[role]) * (role in layout.listening))
+        return [self.cluster.client_places[node - 1] for node in layout.roles[widest]]
+
+
+def parts_for(system: System) -> tuple[Topology, type[AdapterRun]]:
+    """Return the topology of an adapter's system, and the class that runs a load on it."""
+    if isinstance(system, WithRoles):
+        return Application(system), ApplicationRun
+    return Topology(), AdapterRun

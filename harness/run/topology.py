@@ -1,0 +1,51 @@
+"""What follows from how the nodes of a system relate to each other.
+
+The default is a group of replicas. `gong.harness.run.application` has the topology of a stack.
+"""
+
+from collections.abc import Mapping, Sequence
+
+from gong.harness.cluster.roles import Layout, layout_of_replicas
+from gong.harness.faults.aimed import refuse_aimed
+from gong.harness.faults.fault import Kind
+from gong.harness.faults.plan import Plan
+from gong.harness.faults.strategies.planning import Settings, make_plan
+from gong.harness.run.options import RunOptions
+from gong.harness.workloads import Workload
+from gong.harness.workloads.effects import Effects
+
+
+class Topology:
+    """Nodes that are all alike."""
+
+    has_majority = True
+    """Whether the system should serve while a minority of its nodes is out."""
+    errors_spread = False
+    """Whether a fault may cause errors in the logs of any node, and much later."""
+    advances_clocks = False
+    """Whether in virtual time the wait for unfinished work may advance the nodes' clocks."""
+    drain_limit_s: float | None = None
+    """How long after healing the results of the final reads may change, if the system says so."""
+
+    def layout(self, nodes: int) -> Layout:
+        """Return the roles and the names of the nodes."""
+        return layout_of_replicas(nodes)
+
+    def kinds(self, kinds: dict[str, Kind], options: RunOptions) -> dict[str, Kind]:
+        """Return the kinds of fault as they apply to these nodes. Raises InputError."""
+        refuse_aimed(options.nemesis, kinds, options.system)
+        return kinds
+
+    def plan(self, names: Sequence[str], settings: Settings, kinds: Mapping[str, Kind]) -> Plan:
+        """Return the steps that the usual strategy proposes for these kinds of fault."""
+        return make_plan(names, settings, kinds)
+
+    def restart_guess_s(self, startup_s: float) -> float:
+        """Return how long the restart of a node probably takes, given the start of the system."""
+        return startup_s
+
+    def waits_for_quiet(self, workload: Workload | None) -> bool:
+        """Return whether the invariants of the workload concern work that may finish late."""
+        return workload is not None and any(
+            isinstance(each, Effects) for each in workload.invariants
+        )
