@@ -84,9 +84,8 @@ nav:
   - Faults:
       - faults/injecting.md
       - faults/disk-faults.md
-      - faults/crash-points.md
       - faults/clock-faults.md
-      - faults/events.md
+      - faults/steps.md
       - faults/custom-faults.md
   - Bugs found:
       - findings.md

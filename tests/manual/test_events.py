@@ -4,7 +4,7 @@ from tests.support.pages import Step, follows
 
 
 @follows(
-    "faults/events.md",
+    "faults/steps.md",
     Step("successor.py", prints=r"kill@leader \d"),
     Step("hold@", prints=r"hold@sent:gossip \d"),
 )

@@ -70,7 +70,7 @@ def test_a_failing_run_is_replayed(page):
     page.follow()
 
 
-@follows("faults/crash-points.md", Step("adapter.py", add="--clients 4 --rate 100", seconds=5))
+@follows("faults/steps.md", Step("adapter.py", add="--clients 4 --rate 100", seconds=5))
 def test_the_fixed_server_survives_its_crash_points(page):
     need_disks()
     save_server(page, cache_s=0)
