@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from itertools import permutations
 from typing import Final, TypeAlias
 
 from gong.harness.cluster.interface import System
@@ -75,6 +76,16 @@ class Layout:
             for source in self.nodes_of(caller)
             for target in self.roles[role]
             if source == CLIENTS or target == self.partner(source, role)
+        ]
+
+    @property
+    def possible_links(self) -> list[Link]:
+        """The links from each service to each other node that has a port."""
+        return [
+            (source, target)
+            for source, target in permutations(range(1, len(self.names) + 1), 2)
+            if self.role_of(source) not in self.dependencies
+            and self.role_of(target) in self.listening
         ]
 
 

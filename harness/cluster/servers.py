@@ -26,6 +26,7 @@ from gong.harness.cluster.calling import ask
 from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.interface import DEFECTS, Node, System, search_path
 from gong.harness.cluster.log_excerpt import excerpt
+from gong.harness.cluster.network.interception import interception_prefix
 from gong.harness.errors import StartError
 from gong.harness.user_code import with_place
 from gong.harness.virtual.supervisor import is_supervised
@@ -170,7 +171,11 @@ class LocalServer:
         self._logged_before = self._log.stat().st_size if self._log.exists() else 0
         try:
             self._keeper = await trio.lowlevel.open_process(
-                [*self._inside, *keeper.command_for(str(self._log), streams, *command)],
+                [
+                    *interception_prefix(self._log),
+                    *self._inside,
+                    *keeper.command_for(str(self._log), streams, *command),
+                ],
                 stdin=subprocess.PIPE,
                 cwd=launch.directory,
                 env=environment,

@@ -72,7 +72,10 @@ def _for_stack(kind: Kind, layout: Layout) -> Kind:
     in_all = kind.in_stacks if is_built_in(kind) and not isinstance(kind, When) else kind.in_all
     placement = [each for each in kind.placement if in_all or each is not Placement.EVERY_SWARM]
     links = tuple(layout.links) if kind.acts_on_links else ()
-    return _changed(kind, in_all=in_all, placement=tuple(placement), links=links)
+    possible = tuple(layout.possible_links) if kind.acts_on_links else ()
+    return _changed(
+        kind, in_all=in_all, placement=tuple(placement), links=links, possible_links=possible
+    )
 
 
 def aimed(name: str, layout: Layout, kinds: Mapping[str, Kind], *, in_all: bool = False) -> Kind:
@@ -82,7 +85,10 @@ def aimed(name: str, layout: Layout, kinds: Mapping[str, Kind], *, in_all: bool 
         known = ", ".join(each for each in kinds if ":" not in each)
         raise InputError(f"--faults: {name}: {base!r} is not one of {known}")
     nodes = layout.nodes_of(target)
-    links = [link for link in layout.links if {*link} & {*nodes}] or _between(target, layout)
+    links, possible = (
+        [link for link in among if {*link} & {*nodes}] or _between(target, layout, among)
+        for among in (layout.links, layout.possible_links)
+    )
     if not (links if kind.acts_on_links else nodes and CLIENTS not in nodes):
         raise InputError(f"--faults: {name}: {_why_no_target(kind, target, layout)}")
     return _changed(
@@ -93,16 +99,17 @@ def aimed(name: str, layout: Layout, kinds: Mapping[str, Kind], *, in_all: bool 
         placement=tuple(each for each in kind.placement if each is not Placement.EVERY_SWARM),
         among=tuple(node for node in nodes if node != CLIENTS),
         links=tuple(links) if kind.acts_on_links else (),
+        possible_links=tuple(possible) if kind.acts_on_links else (),
     )
 
 
-def _between(target: str, layout: Layout) -> list[Link]:
+def _between(target: str, layout: Layout, links: Sequence[Link]) -> list[Link]:
     """Return the links that `A-B` stands for, in either order. A and B may contain hyphens."""
     for at in (at for at, character in enumerate(target) if character == "-"):
         first, second = layout.nodes_of(target[:at]), layout.nodes_of(target[at + 1 :])
         if found := [
             (source, end)
-            for source, end in layout.links
+            for source, end in links
             if (source in first and end in second) or (source in second and end in first)
         ]:
             return found
@@ -112,7 +119,7 @@ def _between(target: str, layout: Layout) -> list[Link]:
 def _why_no_target(kind: Kind, target: str, layout: Layout) -> str:
     roles = f"the roles are {', '.join(layout.roles)}"
     if not kind.acts_on_links:
-        is_link = target == CLIENTS_ROLE or _between(target, layout)
+        is_link = target == CLIENTS_ROLE or _between(target, layout, layout.links)
         problem = (
             f"{kind.name} needs a role, not a link" if is_link else f"there is no role {target!r}"
         )

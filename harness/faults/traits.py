@@ -107,6 +107,8 @@ class Traits:
     """The nodes of the role at which the fault is aimed. They are then its `cluster.nodes`."""
     links: tuple[tuple[int, int], ...] = ()
     """In a stack, the links on which the fault may act, each as its caller and the node called."""
+    possible_links: tuple[tuple[int, int], ...] = ()
+    """The links on which it also acts once they are used, because an address may be stored as data."""
     variant_of: str = ""
     """Another kind. Leaving that kind out of `all` leaves this one out too."""
     during: str = ""

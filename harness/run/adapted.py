@@ -10,12 +10,12 @@ import trio
 
 from gong.harness.adapters.catalogue import UnknownSystem
 from gong.harness.adapters.maelstrom.adapter import Program
+from gong.harness.cluster.connections import watching_connections
 from gong.harness.cluster.hooks import NO_NETWORK, missing_hooks
 from gong.harness.cluster.hosts.network import open_hosts
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.cluster.hosts.transport import find_transport, parse_hosts
 from gong.harness.cluster.interface import System
-from gong.harness.cluster.network.bypasses import bypasses_of
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.cluster.nodes import SystemCluster, open_system
@@ -61,7 +61,8 @@ class Adapted(SystemFactory):
     """The system of a test that has an adapter."""
 
     watches_hosts: ClassVar[bool] = True
-    """Whether gong tries the hosts before the run, and ends the run if one is lost."""
+    """Whether gong tries the hosts before the run, and ends the run if one is lost, or if a
+    service connects to a server outside the test."""
 
     def __init__(self, test: Test, adapter: System | None = None) -> None:
         super().__init__(test)
@@ -179,15 +180,26 @@ class Adapted(SystemFactory):
                 network=network,
             ) as cluster,
         ):
+            running, refusals = trio.CancelScope(), list[str]()
+
+            def note_refusal(node: int | None, problem: str) -> None:
+                refusals[:] = refusals or [problem]
+                if self.watches_hosts:
+                    running.cancel()
+                    if node is not None and cluster.is_up(node):
+                        cluster.kill(node)  # a crash at the refusal would count against it
+
             try:
-                yield self._running(cluster, context)
+                async with watching_connections(cluster, context.observed.warnings, note_refusal):
+                    with running:
+                        yield self._running(cluster, context)
+            except Exception as error:  # a test that drives the system by hand has met the refusal
+                for problem in refusals:
+                    error.add_note(problem)
+                raise
             finally:
-                with trio.CancelScope(shield=True):
-                    await cluster.stop()
                 # Even an interrupted run must report a fault that it could not undo.
-                context.observed.add_problems(cluster.hook_errors)
-                names = [place.name for place in cluster.places]
-                context.observed.warnings += bypasses_of(network).warnings(names)
+                context.observed.add_problems([*refusals, *cluster.hook_errors])
 
     def _running(self, cluster: SystemCluster, context: RunContext) -> AdapterRun:
         return self.run_class(cluster, context, self.topology)

@@ -112,8 +112,7 @@ async def run_virtually(
         observed.problem = f"interrupted by {signal.Signals(signals[0]).name}"
         observed.signal = signals[0]
     if report is not None:
-        if observed.problem or observed.stuck or observed.unexpected_ends:
-            observed.add_problems(list(_outside_connections(report)))
+        _note_outside_connections(observed, report)
         if report.why_unrepeatable:
             observed.warnings.append(report.why_unrepeatable)
         observed.virtual_time = _describe(run, directory, report, was_interrupted=bool(signals))
@@ -227,6 +226,13 @@ def _repair(directory: RunDirectory, run: PreparedRun) -> None:
     directory.history.write_bytes(written[: written.rfind(b"\n") + 1] or header)
     if directory.read_plan() is None:
         directory.write_plan(run.plan)
+
+
+def _note_outside_connections(observed: Observed, report: supervisor.Report) -> None:
+    if observed.problem or observed.stuck or observed.unexpected_ends:
+        observed.add_problems(list(_outside_connections(report)))
+    elif report.unanswered_ports:
+        observed.warnings += _outside_connections(report)
 
 
 def _outside_connections(report: supervisor.Report) -> Iterator[str]:

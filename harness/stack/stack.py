@@ -20,6 +20,7 @@ from gong.harness.cluster import keeper
 from gong.harness.cluster.async_library import library_of
 from gong.harness.cluster.interface import listens
 from gong.harness.cluster.log_excerpt import excerpt
+from gong.harness.cluster.network.interception import interception_prefix
 from gong.harness.cluster.roles import WithRoles
 from gong.harness.cluster.servers import inherited_environment
 from gong.harness.errors import InputError, as_input_error
@@ -50,6 +51,8 @@ class Stack(WithRoles, Configurable):
         start_timeout_s: the time limit for starting a node, and for the migrations.
         operation_timeout_s: the time after which the outcome of a client's method is unknown.
         log_patterns: regular expressions for log lines that fail the run.
+        allow_outside: the servers outside the test that services may reach in real time, each as
+            `HOST:PORT`, `*:PORT` or the path of a Unix socket. `*` allows all.
         roles: each a `gong.Service`, or a dependency such as `gong.Postgres()`.
     """
 
@@ -76,11 +79,13 @@ class Stack(WithRoles, Configurable):
         start_timeout_s: float = 60.0,
         operation_timeout_s: float = 15.0,
         log_patterns: Sequence[str] = (),
+        allow_outside: Sequence[str] = (),
         **roles: Part,
     ) -> None:
         self._parts, self._client = roles, client
         self._directory = _callers_directory() / (directory or "")
         self._migrations = [migrate] if isinstance(migrate, str) else [*map(str, migrate or ())]
+        self.allow_outside = _addresses(allow_outside)
         require_variables(env or {})
         wiring = wire(
             roles,
@@ -200,8 +205,9 @@ class Stack(WithRoles, Configurable):
         log = node.data.parents[1] / "logs" / f"{MIGRATE}.log"
         logged = log.stat().st_size if log.exists() else 0
         variables = {**self._shared, **self._settings_of("")}
+        words = _in_shell(command, self._directory, value_of)
         process = subprocess.Popen(  # noqa: S603 - the user's own command
-            keeper.command_for(str(log), (), *_in_shell(command, self._directory, value_of)),
+            [*interception_prefix(log), *keeper.command_for(str(log), (), *words)],
             stdin=subprocess.PIPE,
             env=inherited_environment() | _environment(variables, value_of),
             start_new_session=True,
@@ -292,6 +298,17 @@ def _patterns(given: str | Sequence[str]) -> tuple[str, ...]:
         with as_input_error(re.error, TypeError, where=f"log_patterns: {pattern!r}"):
             re.compile(pattern)
     return patterns
+
+
+def _addresses(given: object) -> tuple[str, ...]:
+    addresses = tuple(map(str, given if isinstance(given, list | tuple | set) else [given]))
+    for address in addresses:
+        if not re.fullmatch(r"\*|[/@].+|[^/\s]+:\d{1,5}", address):
+            raise InputError(
+                f"allow_outside has {address!r}; expected HOST:PORT, *:PORT, the absolute path of "
+                "a Unix socket, or *"
+            )
+    return addresses
 
 
 def _callers_directory() -> Path:

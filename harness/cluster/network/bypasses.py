@@ -1,13 +1,14 @@
 """Traffic between nodes that the faults of their link do not reach."""
 
 from collections.abc import Sequence
+from itertools import permutations
 from typing import Final
 
 from gong.harness.cluster.network.interface import CLIENTS
 from gong.harness.plurals import count_of
 
 ANY_NODE: Final = -1
-"""The target of traffic whose receivers gong does not know."""
+"""The target of traffic whose other end gong does not know."""
 _NOTED_MAX: Final = 1000
 
 
@@ -26,7 +27,7 @@ class Bypasses:
     def note_fault(self, source: int, target: int) -> None:
         """Note a fault on a link."""
         if CLIENTS not in {source, target}:
-            self._disturbed |= {(source, target), (target, source), (source, ANY_NODE)}
+            self._disturbed |= {*permutations((source, target, ANY_NODE), 2)}
 
     def warnings(self, names: Sequence[str]) -> list[str]:
         """Describe the traffic that has avoided a fault, given the names of the nodes."""
@@ -36,7 +37,7 @@ class Bypasses:
                 whom = "" if target == ANY_NODE else f" to reach {names[target - 1]}"
                 by_remedy.setdefault(remedy, []).append(f"{names[source - 1]} used {how}{whom}")
         return [
-            f"some traffic between the nodes bypassed the network faults: {first}"
+            f"the network faults did not reach all traffic of the nodes: {first}"
             + (f" (and {count_of(len(others), 'similar case')})" if others else "")
             + f"; to test it, {remedy}"
             for remedy, (first, *others) in by_remedy.items()

@@ -17,6 +17,7 @@ import trio
 
 from gong.harness.cluster.network.relay import Link, Port
 from gong.harness.cluster.network.relay_fast_path import open_mover
+from gong.harness.waiting import notify
 from gong.node.runtime.descriptors import raise_limit
 
 _MESSAGE_BYTES_MAX: Final = 4096
@@ -34,6 +35,9 @@ async def main(control: int) -> None:
                 message, descriptors, _, _ = socket.recv_fds(gong, _MESSAGE_BYTES_MAX, 1)
                 if not message:
                     break
+                if not descriptors:  # gong has made one of the sockets listen
+                    notify()
+                    continue
                 host, port, probes = json.loads(message)
                 listener = socket.socket(fileno=descriptors[0])
                 ports.start_soon(

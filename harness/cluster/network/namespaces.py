@@ -159,6 +159,7 @@ class Namespaces:
             if relay is not None and (port in ports) != is_listening(relay):
                 if port in ports:
                     relay.listen()
+                    self._clients.send(b"[]")
                 else:
                     relay.shutdown(socket.SHUT_RDWR)
 

@@ -69,6 +69,16 @@ class Proxies(OnLoopback):
             return f"{LOOPBACK}:{port}"
         return on_trio(self._trio, self._way, source, target, port)
 
+    def route_at(self, address: str) -> tuple[int, int, int] | None:
+        """Return the arguments for which `way` has returned the address, if any."""
+        return next((route for route, (own, _) in self._ports.items() if own == address), None)
+
+    async def open_route(self, source: int, target: int, port: int) -> int:
+        """Return the port of the route's proxy, once that has looked whether its target listens."""
+        address = self._way(source, target, port)
+        await self._ports[source, target, port][1].has_probed.wait()
+        return int(address.rpartition(":")[2])
+
     def cut(self, source: int, target: int) -> None:
         """Hold back what `source` sends, including on connections that `target` opened."""
         self._links[source, target].cut()

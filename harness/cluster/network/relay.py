@@ -22,6 +22,7 @@ import trio
 from gong.harness.cluster.network.calls import Connection, Conversation
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.relay_fast_path import Mover
+from gong.harness.waiting import until
 
 _CHUNK_BYTES: Final = 64 * 1024
 _HELD_BYTES_MAX: Final = 1024 * 1024
@@ -101,7 +102,11 @@ class Port:
         probes: bool = True,
         follow: Follow = lambda _: None,
     ) -> None:
-        """Without `probes`, another holder of `listener` makes it listen while the target does."""
+        """Without `probes`, another holder of `listener` makes it listen while the target does.
+
+        It must then see to a call of `notify` in this process.
+        """
+        self.has_probed = trio.Event()
         self._probes = probes
         self._follow = follow
         self._mover = mover
@@ -126,8 +131,8 @@ class Port:
                         await self._wait_target()
                         self._listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                         self._listener.listen(_BACKLOG)
-                    while not is_listening(self._listener):  # noqa: ASYNC110 - there is no event
-                        await trio.sleep(_LOOK_AGAIN_S_MAX)
+                    self.has_probed.set()
+                    await until(lambda: is_listening(self._listener))
                     await self._accept(connections)
         finally:
             self._listener.close()
@@ -145,6 +150,7 @@ class Port:
             with trio.move_on_after(_LOOK_TIMEOUT_S), suppress(OSError), socket.socket() as probe:
                 if not await _connect(probe, self._target):
                     return
+            self.has_probed.set()
             await trio.sleep(pause_s)
             pause_s = min(pause_s * 1.5, _LOOK_AGAIN_S_MAX)
 

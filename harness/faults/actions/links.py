@@ -34,6 +34,16 @@ SHARE: Final = 0.2
 tenth of its speed."""
 
 
+def links_in_use(fault: Fault, cluster: ClusterControl) -> list[Cut]:
+    """Return the fault's links in a stack, including those that only a connection has shown."""
+    connected = getattr(cluster.network, "connected", ())
+    return [
+        *dict.fromkeys(
+            (*fault.links, *(each for each in fault.possible_links if each in connected))
+        )
+    ]
+
+
 class Links(Fault):
     """The base class of network faults. By default, they change all links between nodes alike."""
 
@@ -52,7 +62,7 @@ class Links(Fault):
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Change the links."""
-        self._changed = _both_ways(self.links) or [*permutations(cluster.nodes, 2)]
+        self._changed = _both_ways(links_in_use(self, cluster)) or [*permutations(cluster.nodes, 2)]
         await cluster.set_links(self._change_all, counts=self.ability)
         cluster.begin(*cluster.targets or _callers(self.links), details=self.details)
 
@@ -98,7 +108,8 @@ class Partition(Links):
 
     async def _cut_aimed_links(self, cluster: ClusterControl, random: Random) -> None:
         """Cut all links of one node, or of one pair of roles, or of one caller in that pair."""
-        links = [link for link in self.links if self.shapes != ("clients",) or CLIENTS in link]
+        used = links_in_use(self, cluster)
+        links = [link for link in used if self.shapes != ("clients",) or CLIENTS in link]
         if self.among or self.shapes == ("one",):
             linked = [node for node in cluster.nodes if any(node in link for link in links)]
             hit = [node for node in cluster.targets if node in linked] or random.sample(
@@ -268,7 +279,10 @@ class Break(Links):
         """Reset the connections. That leaves no lasting state in the links."""
         await cluster.set_links(None, counts=self.ability)
         nodes, network = cluster.nodes, cluster.network
-        links = self.links or (*permutations(nodes, 2), *((CLIENTS, node) for node in nodes))
+        links = links_in_use(self, cluster) or (
+            *permutations(nodes, 2),
+            *((CLIENTS, node) for node in nodes),
+        )
         hits, deadline = hits_of(network, self.ability), trio.current_time() + _CONNECTION_WAIT_S
         while True:
             for link in links:

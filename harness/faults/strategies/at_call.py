@@ -11,6 +11,7 @@ from gong.harness.cluster.network.calls import Call, Side
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.roles import stated_settle_s
 from gong.harness.faults.actions.calls import AT_CALLS
+from gong.harness.faults.actions.links import links_in_use
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.coverage.calls import is_minor, point_of
 from gong.harness.faults.coverage.points import DELAY_MAX_S
@@ -131,9 +132,10 @@ class AtCall(Strategy):
 
     def _actions_on(self, source: int, target: int) -> Sequence[Action]:
         """Return the actions that may hit a link. A role that makes calls spares its own callers."""
-        if self.links and (source, target) not in self.links:
+        links = links_in_use(self, self._cluster)
+        if self.links and (source, target) not in links:
             return ()
-        callers = {caller for caller, _ in self.links} & {*self.among}
+        callers = {caller for caller, _ in links} & {*self.among}
         is_spared = source == CLIENTS or (callers and source not in callers)
         return [each for each in self.choices if not (is_spared and each in _OF_CALLERS)]
 

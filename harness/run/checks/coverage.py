@@ -152,7 +152,7 @@ def _cause(options: RunOptions) -> str:
     if options.hosts:
         return ": no host received a packet from another's IPv4 addresses, as happens behind NAT"
     if options.virtual_time:
-        return ": the nodes were idle, or did not use TCP and the ports from `node.port`"
+        return ": the nodes were idle, or did not use TCP or UDP"
     return f": {_BYPASS}" if options.network == "proxies" else ""
 
 
