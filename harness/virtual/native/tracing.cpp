@@ -1,4 +1,5 @@
 // Runs one thread from one ptrace stop to the next, and carries out what the handlers of its calls decide.
+#include <linux/futex.h>
 #include <sys/personality.h>
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
@@ -141,6 +142,9 @@ class Turn {
     if (cost == Cost::kFile) cost = inspect_names(world_, thread_);
     if (cost == Cost::kReceive || cost == Cost::kSend) cost = inspect_descriptor(world_, thread_);
     if (cost == Cost::kFree) return true;
+    // Python wakes a thread while it holds its global lock, so the runner's other threads could only queue for that.
+    const bool is_wake = call_.type->number == SYS_futex && (call_[1] & FUTEX_CMD_MASK) == FUTEX_WAKE;
+    if (is_wake && thread_.process->id == world_.root) return true;
     const Time time = cost_of(thread_, cost);
     thread_.process->cpu_time += time;
     thread_.ready_at = world_.now() + time;
