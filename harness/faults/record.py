@@ -17,6 +17,9 @@ _RECORDED: Final = ("family", "is_confined", "tests_failover", "excuses_crashes"
 class FaultRecord:
     """What one injection of a fault says about itself. Nothing here acts on the cluster."""
 
+    affected: Sequence[int] = ()
+    """The nodes that this fault has hit so far. The action of a step sees only its own."""
+
     def __init__(
         self,
         name: str,
@@ -37,11 +40,6 @@ class FaultRecord:
         self._step = ""
         """The name of the annotation that `begin` has opened, if `end` has not closed it."""
         self._step_nodes: Sequence[int] = ()
-
-    @property
-    def affected(self) -> Sequence[int]:
-        """The nodes that this fault has hit so far."""
-        return self._state.nodes
 
     @property
     def is_alone(self) -> bool:
@@ -78,6 +76,7 @@ class FaultRecord:
     def _hit(self, nodes: Sequence[int]) -> None:
         """Add nodes to the fault. The first call counts the fault and makes it active."""
         self._state.nodes = tuple(dict.fromkeys((*self._state.nodes, *nodes)))
+        self.affected = tuple(dict.fromkeys((*self.affected, *nodes)))
         if not self._state.number:
             self.stats.count(self._name)
             self.stats.traits[self._name] = self._traits

@@ -167,14 +167,29 @@ def with_needs_of(plan: Plan, registry: Mapping[str, Kind], nodes: int) -> dict[
         try:
             if (kind := kinds.get(fault.kind)) is None:
                 raise InputError(f"expected one of {', '.join(registry)}")  # noqa: TRY301
-            if more := [need for need in _needs_of(fault, kind, nodes) if need not in kind.needs]:
-                kinds[fault.kind] = variant(kind, needs=(*kind.needs, *dict.fromkeys(more)))
+            kinds[fault.kind] = _extended(kind, [*_parts_of(fault, kind, nodes)])
         except InputError as why:
             raise InputError(f"fault {number} of the plan, {fault.kind}: {why}") from why
     return kinds
 
 
-def _needs_of(fault: PlannedFault, kind: Kind, nodes: int) -> Iterator[Need | Ability]:
+def _extended(kind: Kind, parts: Sequence[Fault | Need | Ability]) -> Kind:
+    """Let a kind declare what its actions do, so that no check blames a server for their effects."""
+    actions = [kind, *(part for part in parts if isinstance(part, Fault))]
+    needs = [need for action in actions for need in action.needs]
+    needs += [part for part in parts if not isinstance(part, Fault)]
+    traits = {
+        "needs": kind.needs if {*needs} == {*kind.needs} else tuple(dict.fromkeys(needs)),
+        "is_confined": all(action.is_confined for action in actions),
+        "excuses_crashes": any(action.excuses_crashes for action in actions),
+        "stops_gradually": any(action.stops_gradually for action in actions),
+    }
+    is_same = all(getattr(kind, name) == value for name, value in traits.items())
+    return kind if is_same else variant(kind, **traits)
+
+
+def _parts_of(fault: PlannedFault, kind: Kind, nodes: int) -> Iterator[Fault | Need | Ability]:
+    """Yield the faults that the steps inject, and what their moments need. Raises InputError."""
     if fault.options or fault.stays:
         raise InputError("only the steps of a strategy can have `options` or `stays`")
     if fault.at and fault.at.holds_node and is_standing(kind):
@@ -191,7 +206,7 @@ def _needs_of(fault: PlannedFault, kind: Kind, nodes: int) -> Iterator[Need | Ab
             raise InputError("only a strategy can have `steps`")
         for step in fault.steps:
             if isinstance(action := action_of(strategy, step), Fault | type):
-                yield from instance_of(action).needs
+                yield instance_of(action)
 
 
 def check_plan(plan: Plan, registry: Mapping[str, Kind], lacks: Lacks) -> None:

@@ -32,6 +32,8 @@ _INHERITED: Final = (
     "is_momentary",
     "is_confined",
     "excuses_crashes",
+    "stops_gradually",
+    "counts_traffic",
     "affects",
     "family",
 )

@@ -43,9 +43,11 @@ class PowerCut(KillOne):
     async def heal(self, cluster: ClusterControl) -> None:
         """Discard unsynced data. A disk's first cut loses all of it, and so does every third."""
         seed = self._random.getrandbits
+        # A later step of a strategy may have restarted a node.
+        down = [node for node in cluster.affected if not cluster.running(node)]
         losses = [
             await disk.cut_power(seed(32) if len(disk.losses) % 3 and not self._loses_all else None)
-            for disk in cluster.disks(*cluster.affected)
+            for disk in cluster.disks(*down)
         ]
         cluster.results |= {
             "files_with_lost_data": sum(loss.files for loss in losses),

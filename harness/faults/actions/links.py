@@ -248,14 +248,20 @@ class Lag(Links):
         shuffled = random.sample(nodes, len(nodes))
         follower = min(shuffled, key=cluster.leads)
         self._nodes = cluster.targets = [*map(cluster.host_of, cluster.targets)] or [follower]
-        self._began = trio.current_time()
+        self._began, self._growing = trio.current_time(), trio.CancelScope()
         await super().inject(cluster, random)
         cluster.background.start_soon(self._grow, cluster)
 
+    async def heal(self, cluster: ClusterControl) -> None:
+        """Stop the growth, which in a strategy would outlast the step."""
+        self._growing.cancel()
+
     async def _grow(self, cluster: ClusterControl) -> None:
-        while trio.current_time() < self._began + LAG_MAX_S:
-            await trio.sleep(_LAG_STEP_S)
-            self._change_all(cluster.network)
+        with self._growing:
+            while trio.current_time() < self._began + LAG_MAX_S:
+                await trio.sleep(_LAG_STEP_S)
+                if not self._growing.cancel_called:
+                    self._change_all(cluster.network)
 
     def _change(self, network: Network, link: Cut) -> None:
         if link[1] in self._nodes:

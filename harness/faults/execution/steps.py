@@ -5,8 +5,9 @@ this module knows the difference. A step begins to wait as soon as the previous 
 That action is undone after its length, but if the next moment comes first, both are undone together.
 """
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Sequence
+from contextlib import asynccontextmanager, contextmanager
+from dataclasses import dataclass
 from functools import partial
 from math import inf
 from random import Random
@@ -39,6 +40,15 @@ def default_aim(fault: Fault) -> Aim:
     return "leader" if fault.role in {Role.LEADER, Role.ELECTION} else None
 
 
+@dataclass(slots=True)
+class _Injected:
+    """A fault that a step has injected. It must not take the nodes of other steps for its own."""
+
+    methods: Methods
+    targets: list[int]
+    affected: Sequence[int] = ()
+
+
 class Executor:
     """Performs one entry of a plan, and its steps if it is a strategy."""
 
@@ -49,7 +59,7 @@ class Executor:
         self._cluster, self._run, self._state = cluster, run, state
         self._stored = run.planned.steps if run.planned else UNSET
         self._recorded: list[Step] = []
-        self._unhealed: list[Methods] = []
+        self._unhealed: list[_Injected] = []
         self._undo_at = inf
         """When the actions that are in place are due to be undone."""
         self._is_undoing = False
@@ -67,8 +77,19 @@ class Executor:
     async def heal(self) -> None:
         """Call `heal` of the faults that the steps have injected."""
         while self._unhealed:
-            await self._unhealed[-1].heal()
+            with self._acting_as(last := self._unhealed[-1]):
+                await last.methods.heal()
             self._unhealed.pop()
+
+    @contextmanager
+    def _acting_as(self, fault: _Injected) -> Iterator[None]:
+        cluster, targets = self._cluster, self._cluster.targets
+        cluster.targets, cluster.affected = fault.targets, fault.affected
+        try:
+            yield
+        finally:
+            fault.targets, fault.affected = cluster.targets, cluster.affected
+            cluster.targets, cluster.affected = targets, self._state.nodes
 
     async def _perform_all(self, proposals: Iterable[Step | Choice]) -> list[Event]:
         cluster, events = self._cluster, list[Event]()
@@ -211,10 +232,12 @@ class Executor:
         wait = partial(methods.call, "wait") if is_entry and not cluster.event else _at_once
         has_targets = await self._choose(aim, random, wait)
         began = trio.current_time()
-        if has_targets:
-            if not is_entry:
-                self._unhealed.append(methods)
+        if has_targets and is_entry:
             await methods.inject(random)
+        elif has_targets:
+            self._unhealed.append(_Injected(methods, cluster.targets))
+            with self._acting_as(self._unhealed[-1]):
+                await methods.inject(random)
         return began
 
     async def _choose(self, aim: Aim, random: Random, wait: Callable[[], Awaitable[None]]) -> bool:

@@ -54,6 +54,29 @@ async def test_any_entry_of_a_plan_can_wait_for_an_event(autojump_clock, tmp_pat
     assert run.events == [(1.3, "pause", "n3"), (2.3, "resume", "n3")]
 
 
+async def test_the_action_of_a_step_heals_only_its_own_nodes(autojump_clock):
+    healed = []
+
+    class Touch(gong.Fault):
+        async def inject(self, cluster, random):
+            pass
+
+        async def heal(self, cluster):
+            healed.append((cluster.targets, cluster.affected))
+
+    class Twice(Strategy):
+        actions = property(lambda _: {"touch": Touch})
+
+        def propose(self, _cluster, _random):
+            yield Step(kind="touch", target=1, stays=True)
+            yield Step(kind="lag", length_s=0.5)
+            yield Step(kind="touch", target=3, start_s=1)
+
+    cluster = Cluster()
+    await Run(cluster, fault("twice", 0, 0), kinds={"twice": Twice}).schedule.run(9)
+    assert (healed, cluster.network.slowed) == ([([1], (1,)), ([3], (3,))], {})
+
+
 async def isolations(directory, plan):
     run = Run(cluster := Electing(directory), *plan)
     async with trio.open_nursery() as nursery:
