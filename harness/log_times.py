@@ -62,20 +62,18 @@ def timing_logs(
     sizes: dict[str, int] = {}
     done, encoder = threading.Event(), msgspec.json.Encoder()
 
-    def record() -> bool:
+    def record() -> None:
         changed = {log: n for log, n in log_sizes(directory).items() if n != sizes.get(log, 0)}
         if changed:
             sizes.update(changed)
             file.write(encoder.encode_lines(Arrival(log, clock(), n) for log, n in changed.items()))
-        return bool(changed)
 
     def keep_recording() -> None:
         while not done.wait(_IDLE_POLL_S if is_idle() else POLL_S):
-            if not record() and watch.descriptor is not None:
+            if watch.descriptor is not None:
+                _wait_readable(watch.descriptor, has_ended)
                 watch.clear()
-                if not record():  # a write may have come just before `clear`
-                    _wait_readable(watch.descriptor, has_ended)
-                    record()
+            record()
 
     with times_file(directory).open("ab", buffering=0) as file, watching_files(directory) as watch:
         has_ended, end = os.pipe()

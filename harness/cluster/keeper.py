@@ -58,8 +58,7 @@ def children_of(parents: set[int]) -> dict[int, str]:
     for name in os.listdir("/proc"):  # noqa: PTH208 - see above
         if name.isdigit():
             try:
-                with open(f"/proc/{name}/stat", "rb", buffering=0) as file:  # noqa: PTH123
-                    fields = file.read(4096).rpartition(b") ")[2].decode().split()
+                fields = _read(f"/proc/{name}/stat").rpartition(b") ")[2].decode().split()
             except (FileNotFoundError, ProcessLookupError):
                 continue
             state, parent, threads = fields[0], fields[1], fields[17]
@@ -72,6 +71,15 @@ def children_of(parents: set[int]) -> dict[int, str]:
             found[number] = state
             waiting.append(number)
     return found
+
+
+def _read(path: str) -> bytes:
+    """Read a small file with as few calls as possible, because each is expensive in virtual time."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        return os.read(descriptor, 4096)
+    finally:
+        os.close(descriptor)
 
 
 def signal_all(parent: int, number: int) -> int:

@@ -45,9 +45,10 @@ async def wait_leaders(
 
     gong asks at once, and again after each sign of an election, but at most every `pause_s`.
     """
+    leaders: list[int] = []
     with (
         polling(cluster.log_of(1).parent, pause_s, share=min(pause_s, 0.02)) as pauses,
-        _noting_new_traffic(cluster.network),
+        _noting_new_traffic(cluster.network, lambda: leaders),
     ):
         while not accept(leaders := await cluster.leaders()):
             await pauses.pause()
@@ -55,8 +56,11 @@ async def wait_leaders(
 
 
 @contextmanager
-def _noting_new_traffic(network: object) -> Iterator[None]:
-    """Count the first messages on a link that has been silent as signs, where gong sees them."""
+def _noting_new_traffic(network: object, leaders: Callable[[], list[int]]) -> Iterator[None]:
+    """Count the first messages on a link that has been silent as signs, where gong sees them.
+
+    The links of the known `leaders` do not count, because a successor talks to other nodes too.
+    """
     bursts: dict[tuple[int, int, str], tuple[float, float]] = {}
 
     def tap(source: int, target: int, kind: str) -> None:
@@ -64,7 +68,7 @@ def _noting_new_traffic(network: object) -> Iterator[None]:
         first, last = bursts.get((source, target, kind), (now, -inf))
         first = now if now - last > _SILENCE_S else first
         bursts[source, target, kind] = first, now
-        if now - first < _SILENCE_S:
+        if now - first < _SILENCE_S and {source, target}.isdisjoint(leaders()):
             note_disturbance()
 
     if (taps := taps_of(network)) is None:

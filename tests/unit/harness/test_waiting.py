@@ -59,7 +59,7 @@ async def test_a_new_leader_is_noticed_promptly_with_few_questions(
 
     async def leaders():
         questions.append(trio.current_time())
-        return elected
+        return [*elected]
 
     async def elect():
         await trio.sleep(2)
