@@ -18,6 +18,7 @@ FILE_BYTES_MAX: Final = 50_000_000
 BODY_BYTES_MAX: Final = 500
 """A longer body is stored as a string that holds its beginning. Nodes often gossip their whole
 state, which would make the size of the file quadratic."""
+_BUFFER_BYTES: Final = 64 * 1024
 
 
 class Message(msgspec.Struct):
@@ -66,8 +67,7 @@ class _Counts:
     received: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class Sent:
+class Sent(msgspec.Struct, frozen=True):
     """A message in flight."""
 
     id: int
@@ -75,6 +75,8 @@ class Sent:
     by: str
     message: Message
     counts: _Counts
+    heading: Heading
+    involves_client: bool
 
 
 def is_client(name: str) -> bool:
@@ -101,7 +103,7 @@ class Journal:
     @contextmanager
     def storing(self, path: Path) -> Iterator[None]:
         """Store the messages in a file for the duration of the block."""
-        with path.open("wb") as file:
+        with path.open("wb", buffering=_BUFFER_BYTES) as file:
             self._file = file
             try:
                 yield
@@ -111,11 +113,12 @@ class Journal:
     def send(self, message: Message, by: str) -> Sent:
         """Note that a node, client or service has sent a message, and give the message its `id`."""
         number = message.id = self._clients.sent + self._servers.sent
-        counts = self._clients if message.involves_client else self._servers
+        counts = self._clients if (involves_client := message.involves_client) else self._servers
         counts.sent += 1
         if self._log_sent is not None:
             self._log_sent(f"send {_text(message)}")
-        return Sent(number, time.monotonic_ns(), by, message, counts)
+        heading = heading_of(message.body)
+        return Sent(number, time.monotonic_ns(), by, message, counts, heading, involves_client)
 
     def end(self, sent: Sent, *, has_arrived: bool) -> None:
         """Note that a message has arrived or has been lost."""
@@ -126,7 +129,7 @@ class Journal:
         if self._file is None or self._room <= 0:
             return
         arrived = time.monotonic_ns() if has_arrived else None
-        kind, body = heading_of(message.body).type, _shortened(message.body)
+        kind, body = sent.heading.type, _shortened(message.body)
         entry = Entry(sent.id, sent.time, arrived, sent.by, message.src, message.dest, kind, body)
         self._room -= self._file.write(msgspec.json.encode(entry) + b"\n")
 

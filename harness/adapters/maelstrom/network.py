@@ -14,7 +14,8 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from heapq import heappop, heappush
 from itertools import product
-from os import pipe
+from math import inf
+from os import pipe, read
 from random import Random
 from typing import Any, Final
 
@@ -23,7 +24,7 @@ import trio
 
 from gong.harness.adapters.maelstrom.errors import ErrorReply
 from gong.harness.adapters.maelstrom.inbox import Inbox
-from gong.harness.adapters.maelstrom.journal import Journal, Message, heading_of, is_client
+from gong.harness.adapters.maelstrom.journal import Journal, Message, Sent, is_client
 from gong.harness.adapters.maelstrom.services import Body, make_services
 from gong.harness.cluster.network.direct import OnLoopback
 from gong.harness.cluster.network.interface import CLIENTS, Ability
@@ -162,8 +163,8 @@ class Messages(OnLoopback):
         self._sent_late = 0
         self._late: list[tuple[float, int, Callable[[], None]]] = []
         """A heap of delayed deliveries, ordered by time."""
-        self._is_late = trio.Event()
-        """Set when a delivery is added that is due before all others."""
+        self._alarm = trio.CancelScope()
+        """Its deadline is the time of the first of them."""
 
     # ---- nodes and clients
 
@@ -255,7 +256,11 @@ class Messages(OnLoopback):
 
     async def _listen(self, life: _Life, stdout: trio.lowlevel.FdStream) -> None:
         rest = b""
-        while chunk := await stdout.receive_some(_CHUNK_BYTES):
+        while True:
+            # `receive_some` would first try a read that fails, and take a further turn of the loop.
+            await trio.lowlevel.wait_readable(stdout.fileno())
+            if not (chunk := read(stdout.fileno(), _CHUNK_BYTES)):
+                return
             *lines, rest = (rest + chunk).split(b"\n")
             for line in lines:
                 if line.strip() and not line.startswith(_SDK_ANNOUNCEMENT):
@@ -384,28 +389,26 @@ class Messages(OnLoopback):
             else:
                 self._journal.end(sent, has_arrived=receive(message))
 
-        deliver = self._observed(by, message, arrive)
+        deliver = self._observed(sent, arrive)
         now = trio.current_time()
         arrivals = [now] if link is None else self._arrivals(link, now)
         if not arrivals:
             self._journal.end(sent, has_arrived=False)
         for arrival in arrivals:
-            due = arrival + self._latency_s(message)
+            due = arrival + (0.0 if sent.involves_client else self._latency_s())
             if due > now:
                 self._at(due, deliver)
             else:
                 deliver()
 
-    def _observed(
-        self, by: str, message: Message, arrive: Callable[[], None]
-    ) -> Callable[[], None]:
+    def _observed(self, sent: Sent, arrive: Callable[[], None]) -> Callable[[], None]:
         """Show a message for a node to the `Traffic`, and return what delivers it."""
-        source, target = self._nodes.get(by), self._nodes.get(message.dest)
-        if target is not None and is_client(by):
+        source, target = self._nodes.get(sent.by), self._nodes.get(sent.message.dest)
+        if source is None and target is not None and is_client(sent.by):
             return partial(self.traffic.deliver_request, target, arrive)
-        if source is None or target is None or source == target or message.involves_client:
+        if source is None or target is None or source == target or sent.involves_client:
             return arrive
-        heading = heading_of(message.body)
+        heading = sent.heading
         self.traffic.note_sent(source, target, heading.type, is_reply=bool(heading.in_reply_to))
         return partial(self.traffic.arrive, source, target, heading.type, arrive)
 
@@ -413,9 +416,9 @@ class Messages(OnLoopback):
         """Lower the mean latency of all further messages to at most this."""
         self._wiring = replace(self._wiring, latency_s=min(self._wiring.latency_s, mean_s))
 
-    def _latency_s(self, message: Message) -> float:
+    def _latency_s(self) -> float:
         wiring = self._wiring
-        if not wiring.latency_s or message.involves_client:
+        if not wiring.latency_s:
             return 0.0
         return LATENCIES[wiring.distribution](self._random, wiring.latency_s)
 
@@ -444,7 +447,7 @@ class Messages(OnLoopback):
         self._sent_late += 1  # keeps the order of messages that are due at the same time
         heappush(self._late, (time, self._sent_late, deliver))
         if self._late[0][1] == self._sent_late:
-            self._is_late.set()
+            self._alarm.deadline = time
 
     async def carry_late(self) -> None:
         """Deliver delayed messages when they are due, until cancelled."""
@@ -452,9 +455,8 @@ class Messages(OnLoopback):
             now = trio.current_time()
             while self._late and self._late[0][0] <= now:
                 heappop(self._late)[2]()
-            self._is_late = trio.Event()
-            with trio.move_on_at(self._late[0][0] if self._late else float("inf")):
-                await self._is_late.wait()
+            with trio.move_on_at(self._late[0][0] if self._late else inf) as self._alarm:
+                await trio.sleep_forever()
 
     def cut(self, source: int, target: int) -> None:
         """Drop all messages from `source` to `target`."""

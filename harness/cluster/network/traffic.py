@@ -11,7 +11,7 @@ starts a round whenever a client asks it, and a follower does not. If the most f
 usually start in that way, the protocol has no leader.
 """
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -81,12 +81,13 @@ class _Rounds:
             self.asked_at[node] = now
             self.asked += 1
 
-    def add(self, source: int, target: int, peers: int) -> None:
+    def add(self, source: int, target: int, peers: int) -> bool:
+        """Note a request, and return whether it completes a round."""
         now, earlier = trio.current_time(), self.addressed.pop(source, {})
         recent = {n: at for n, at in earlier.items() if now - at < _SILENCE_S[0]} | {target: now}
         if len(recent) < peers:
             self.addressed[source] = recent
-            return
+            return False
         self.count += 1
         self.completed_at[source] = now
         self.prompted += now - self.asked_at.pop(source, -inf) <= _PROMPT_S
@@ -94,6 +95,7 @@ class _Rounds:
         self.streak = (source, length + 1, began)
         if length >= _ROUNDS_MIN and now - began >= _STREAK_MIN_S:
             self.silence_s = min(max(5 * (now - began) / length, _SILENCE_S[0]), _SILENCE_S[1])
+        return True
 
 
 class Traffic:
@@ -114,7 +116,7 @@ class Traffic:
         """The nodes that have sent a new type of request since they last behaved like leaders."""
         self._sent_at: dict[tuple[int, str], float] = {}
         self._peers = max(2, nodes // 2)
-        self._rounds: dict[str, _Rounds] = {}
+        self._rounds: dict[str, _Rounds] = defaultdict(_Rounds)
         self._holds: list[Held] = []
 
     def note_sent(self, source: int, target: int, kind: str, *, is_reply: bool) -> None:
@@ -130,8 +132,7 @@ class Traffic:
             self.sent[kind] += 1
             if is_reply:
                 self.responses[kind] += 1
-            else:
-                self._rounds.setdefault(kind, _Rounds()).add(source, target, self._peers)
+            elif self._rounds[kind].add(source, target, self._peers):
                 self.leader_type = self._infer_leader_type()
         for listener in self.listeners:
             listener("sent", source, kind)
@@ -162,6 +163,9 @@ class Traffic:
 
     def arrive(self, source: int, target: int, kind: str, deliver: Callable[[], None]) -> None:
         """Deliver a message that has passed its link, unless a fault intercepts it."""
+        if not self.interceptors:
+            self.deliver(target, kind, deliver)
+            return
         onward = partial(self.deliver, target, kind, deliver)
         if not any(intercept(source, target, onward) for intercept in self.interceptors):
             onward()
