@@ -38,7 +38,7 @@ from gong.harness.cluster.network.socket_tables import (
     receivers_of,
 )
 from gong.harness.cluster.nodes import SystemCluster
-from gong.harness.cluster.roles import layout_of
+from gong.harness.cluster.roles import WithRoles
 from gong.harness.virtual.supervisor import is_supervised
 from gong.node.runtime.nursery import bare_errors
 
@@ -63,7 +63,7 @@ class _Watch:
         self._cluster, self._warnings, self._on_refusal = cluster, warnings, on_refusal
         self._network, self._bypasses = cluster.network, bypasses_of(cluster.network)
         self._numbers = {place.name: place.number for place in cluster.places}
-        self._is_stack = layout_of(cluster.system) is not None
+        self._is_stack = isinstance(cluster.system, WithRoles)
         self._began_ns = cluster.logs.stat().st_mtime_ns
         self._owners: dict[tuple[str, int | None], int] = {}
         """The node that receives at an address, or `CLIENTS` if it is another allowed program."""
@@ -153,13 +153,14 @@ async def watching_connections(
     cluster: SystemCluster, warnings: list[str], on_refusal: OnRefusal
 ) -> AsyncIterator[None]:
     """Watch the servers that start within the block, which stops them at its end."""
-    system, layout = cluster.system, layout_of(cluster.system)
+    system, layout = cluster.system, cluster.layout
     logs = [cluster.log_of(node) for node in cluster.nodes]
     has_links = isinstance(cluster.network, Proxies | Namespaces) and len(logs) > 1
-    if layout:
+    is_wanted = has_links
+    if isinstance(system, WithRoles):
         services = [n for n in cluster.nodes if layout.role_of(n) not in layout.dependencies]
         logs = [cluster.logs / "migrate.log", *map(cluster.log_of, services)]
-    is_wanted = ANYWHERE not in getattr(system, "allow_outside", ()) if layout else has_links
+        is_wanted = ANYWHERE not in getattr(system, "allow_outside", ())
     watch = _Watch(cluster, warnings, on_refusal)
     with bare_errors():
         async with trio.open_nursery() as nursery:
