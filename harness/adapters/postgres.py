@@ -8,6 +8,7 @@ A standby serves reads from the log that it has received, which may lag behind t
 primary has acknowledged.
 """
 
+import errno
 import os
 import pwd
 import shutil
@@ -225,7 +226,7 @@ def find(program: str) -> str | None:
 
 def init_data(directory: Path, *options: str) -> None:
     """Create a cluster that needs no passwords in the directory of a node. Raises StartError."""
-    shutil.chown(directory, *_account())
+    _hand_over(directory)
     common = ("-U", _USER, "--auth=trust", "--encoding=UTF8", "--no-locale")
     run_on_data(directory, "initdb", *common, *options)
     with (directory / "postgres" / "pg_hba.conf").open("a") as rules:
@@ -234,13 +235,25 @@ def init_data(directory: Path, *options: str) -> None:
 
 def copy_data(source: Path, directory: Path) -> None:
     """Copy the cluster of a stopped node to the directory of another. Raises StartError."""
-    shutil.chown(directory, *_account())
+    _hand_over(directory)
     _run(["cp", "-a", str(source / "postgres"), str(directory / "postgres")])
 
 
 def run_on_data(directory: Path, program: str, *arguments: str) -> None:
     """Run one of PostgreSQL's programs on the cluster in a node's directory. Raises StartError."""
     _run(_on_data(directory, program, *arguments))
+
+
+def _hand_over(directory: Path) -> None:
+    try:
+        shutil.chown(directory, *_account())
+    except OSError as error:
+        if error.errno != errno.EINVAL:
+            raise
+        raise StartError(
+            "PostgreSQL refuses to run as root, and this user namespace has no other user; run "
+            "gong as an ordinary user, or start the container with `--cap-add SYS_ADMIN`"
+        ) from error
 
 
 def _account() -> tuple[int, int]:

@@ -12,7 +12,7 @@ from click.core import ParameterSource
 from gong.harness.cli.common_options import list_option
 from gong.harness.cli.numbers import POSITIVE
 from gong.harness.errors import InputError
-from gong.harness.run.options import OPTIONS, RUNS, SECTIONS, TYPES, flag_of, flags_of
+from gong.harness.run.options import COMMON, OPTIONS, RUNS, SECTIONS, TYPES, flag_of, flags_of
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
@@ -37,12 +37,13 @@ class SectionedCommand(click.Command):
         self.help = f"{cleandoc(self.help or '')}\n\n{examples}"
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """List each section's options. Those that are not declared come last."""
+        """List each section's options. Most of those that are not declared come last."""
         sections: dict[str, list[tuple[str, str]]] = {title: [] for title in SECTIONS}
         for parameter in self.get_params(ctx):
             if isinstance(parameter, click.Option) and (record := parameter.get_help_record(ctx)):
                 declared = OPTIONS.get(str(parameter.name))
-                sections[declared.section if declared else RUNS].append(record)
+                other = COMMON if parameter.name in ("search", "replay") else RUNS
+                sections[declared.section if declared else other].append(record)
         for title, records in sections.items():
             with formatter.section(title):
                 formatter.write_dl(records)

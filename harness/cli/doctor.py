@@ -1,0 +1,92 @@
+"""`gong doctor`: make the checks of the machine that runs make, and show all their results."""
+
+import subprocess
+import tempfile
+from collections.abc import Callable
+from importlib import import_module
+from pathlib import Path
+from typing import Final
+
+import click
+import msgspec
+
+from gong.harness.adapters.catalogue import built_in_adapters
+from gong.harness.cluster import clocks
+from gong.harness.cluster.disk import mount
+from gong.harness.cluster.network import namespaces
+from gong.harness.virtual import supervisor
+
+_EPILOG = """\b
+Example:
+  gong doctor
+"""
+
+
+def _why_no_native_parts() -> str:
+    try:
+        for package in ("checker", "history", "node"):
+            import_module(f"gong.{package}._native")
+    except ImportError as error:
+        return f"checks are slower ({error}); install a C++20 compiler, and reinstall gong"
+    return ""
+
+
+def _why_no_cpuid_trap() -> str:
+    if supervisor.why_not():
+        return "it needs virtual time"
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "report.json")
+        supervisor.start(
+            ["/bin/sh", "-c", ":"], seed=0, output=subprocess.DEVNULL, report=path
+        ).wait()
+        report = supervisor.read_report(path)
+    if report is None:
+        return "the supervisor wrote no report"
+    return (
+        ""
+        if report.traps_cpuid
+        else (
+            "a replay diverges if a program takes random numbers directly from this processor; if "
+            "that happens, use a machine that lists cpuid_fault in /proc/cpuinfo"
+        )
+    )
+
+
+_FEATURES: Final[dict[str, tuple[str, Callable[[], str]]]] = {
+    "native_parts": ("native parts", _why_no_native_parts),
+    "virtual_time": ("virtual time", supervisor.why_not),
+    "cpuid_trap": ("trapping cpuid", _why_no_cpuid_trap),
+    "partitions": ("partitions in real time", namespaces.why_not),
+    "clock_faults": ("clock faults in real time", clocks.why_not),
+    "disk_faults": ("disk faults", lambda: mount.why_not(Path("runs"))),
+}
+"""By their names in JSON: a label, and a function that returns the problem and its remedy, or ""."""
+
+
+@click.command("doctor", epilog=_EPILOG)
+@click.option("--json", "is_json", is_flag=True, help="Print the result as one JSON object.")
+def command(*, is_json: bool) -> None:
+    """Say what this machine can do, and how to enable the rest.
+
+    The command tries virtual time, network namespaces and gong's disk, and looks for the servers of
+    the built-in adapters. Its exit status is 0 even if something is missing.
+    """
+    features = {name: why_not() for name, (_, why_not) in _FEATURES.items()}
+    adapters = built_in_adapters().items()
+    servers = {name: adapter().missing() for name, adapter in adapters if ":" not in name}
+    if is_json:
+        click.echo(
+            msgspec.json.encode({"features": _as_json(features), "servers": _as_json(servers)})
+        )
+        return
+    labelled = {_FEATURES[name][0]: problem for name, problem in features.items()}
+    width = max(map(len, labelled))
+    for title, problems in ("Features:", labelled), ("\nServers:", servers):
+        click.echo(title)
+        for name, why in problems.items():
+            # A remedy is not wrapped, so that its command can be copied.
+            click.echo(f"  {name:{width}}  " + (f"no\n      {why}" if why else "yes"))
+
+
+def _as_json(problems: dict[str, str]) -> dict[str, dict[str, object]]:
+    return {name: {"available": not why, "reason": why or None} for name, why in problems.items()}
