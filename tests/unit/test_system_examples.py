@@ -2,6 +2,7 @@
 
 import ast
 import runpy
+import subprocess
 import sys
 from pathlib import Path
 from types import ModuleType
@@ -74,3 +75,12 @@ def test_a_suite_names_tests_that_exist(file, monkeypatch):
 @each("reproductions/*.py")
 def test_a_reproduction_does_not_depend_on_gong(file):
     assert "gong" not in {name.partition(".")[0] for name in imports(file)}
+
+
+@pytest.mark.slow
+@each("reproductions/*.py")
+def test_a_reproduction_without_its_packages_and_programs_does_not_claim_the_bug(file, tmp_path):
+    command, empty = [sys.executable, "-S", file], {"PATH": str(tmp_path)}
+    done = subprocess.run(command, env=empty, capture_output=True, timeout=60, check=False)
+    assert done.returncode == 2
+    assert b"Traceback" in done.stderr

@@ -17,6 +17,9 @@ from contextlib import suppress
 from http.client import HTTPConnection
 from threading import Thread  # noqa: TID251
 
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
 FAULT = "--no-fault" not in sys.argv
 NODES = ["n1", "n2", "n3"]
 TERMS_AHEAD = 4  # more terms than two restarted nodes need to elect a leader

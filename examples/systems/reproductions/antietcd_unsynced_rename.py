@@ -14,6 +14,9 @@ import tempfile
 import time
 from contextlib import ExitStack, contextmanager
 
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
 FAULT = "--no-fault" not in sys.argv
 
 

@@ -12,7 +12,10 @@ import time
 from contextlib import suppress
 from functools import partial
 
-from dbos import DBOS
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
+from dbos import DBOS  # noqa: E402
 
 FAULT = "--no-fault" not in sys.argv
 broken = asyncio.Event()

@@ -11,7 +11,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import duckdb
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
+import duckdb  # noqa: E402
 
 FAULT = "--no-fault" not in sys.argv
 SLOW_INSERT = "INSERT INTO t SELECT 2 WHERE (SELECT sleep_ms(3000)) IS NULL"

@@ -10,7 +10,10 @@ import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import duckdb
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
+import duckdb  # noqa: E402
 
 FAULT = "--no-fault" not in sys.argv
 ROWS = 3_000_000  # the index exceeds checkpoint_threshold, so the commit skips the log
@@ -33,7 +36,7 @@ with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor() as threads
 
         if error := insert.exception():
             print("The INSERT failed, which is correct only after the fault:", error)
-            sys.exit(not FAULT)
+            sys.exit(0 if FAULT else 2)
         print("The INSERT succeeded and returned", insert.result())
 
     with duckdb.connect(f"{directory}/store.db") as db:

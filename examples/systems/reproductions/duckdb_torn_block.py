@@ -11,7 +11,10 @@ import subprocess
 import sys
 import tempfile
 
-import duckdb
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
+import duckdb  # noqa: E402
 
 FAULT = "--no-fault" not in sys.argv
 FIRST_BLOCK = 3 * 4096  # after the three headers

@@ -10,7 +10,10 @@ import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import duckdb
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
+import duckdb  # noqa: E402
 
 FAULT = "--no-fault" not in sys.argv
 SLOW_SELECT = "SELECT v FROM kv WHERE k = 5 AND (SELECT sleep_ms(3000)) IS NULL"
@@ -37,7 +40,7 @@ with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor() as threads
 
         if error := select.exception():
             print("The SELECT failed, which is correct only after the fault:", error)
-            sys.exit(not FAULT)
+            sys.exit(0 if FAULT else 2)
         print("The SELECT of key 5 returned", select.result())
 
     with duckdb.connect(f"{directory}/store.db") as db:

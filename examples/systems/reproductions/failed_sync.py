@@ -14,6 +14,9 @@ import tempfile
 from contextlib import ExitStack
 from importlib import import_module
 
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
 FAULT = "--no-fault" not in sys.argv
 MODULE, MODE = {"turso": ("turso", "mvcc"), "sqlite": ("sqlite3", "wal")}[sys.argv[1]]
 library = import_module(MODULE)

@@ -20,7 +20,10 @@ import tempfile
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-import nats
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
+import nats  # noqa: E402
 
 HAS_FAULT = "--no-fault" not in sys.argv
 STREAM = {"name": "S", "subjects": ["s"], "num_replicas": 3}

@@ -19,7 +19,10 @@ from pathlib import Path
 from threading import Thread  # noqa: TID251
 from urllib.request import urlopen
 
-import psycopg
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
+import psycopg  # noqa: E402
 
 MODE = sys.argv[1] if sys.argv[1:] else "quorum"
 

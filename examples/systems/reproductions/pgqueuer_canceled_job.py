@@ -10,8 +10,11 @@ import os
 import sys
 from datetime import timedelta
 
-import asyncpg
-from pgqueuer import AsyncpgPoolDriver, PgQueuer, Queries
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
+import asyncpg  # noqa: E402
+from pgqueuer import AsyncpgPoolDriver, PgQueuer, Queries  # noqa: E402
 
 FAULT = "--no-fault" not in sys.argv
 DATABASE = {"host": "127.0.0.1", "port": os.environ["PGPORT"]}

@@ -12,7 +12,10 @@ import sys
 import tempfile
 import time
 
-from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf, replicated
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
+from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf, replicated  # noqa: E402
 
 FAULT = "--no-fault" not in sys.argv
 PATIENT = {"raftMinTimeout": 8, "raftMaxTimeout": 9}  # such a node lets others win elections

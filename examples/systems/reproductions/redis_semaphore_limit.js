@@ -3,6 +3,14 @@
 // Each of three clients cannot reach one of three servers. The exit status is 1 if the bug shows.
 // This needs `redis-server` and `npm install redis-semaphore@5.8.0 ioredis@6`.
 // As a control, pass --no-fault to let every client reach every server.
+
+// Status 1 means that the bug is present, so any other failure exits with 2.
+function fail(error) {
+  console.error(error);
+  process.exit(2);
+}
+process.on("uncaughtException", fail);
+
 const { spawn } = require("child_process");
 const { once } = require("events");
 const fs = require("fs");
@@ -34,4 +42,4 @@ async function main(directory) {
 
 const directory = fs.mkdtempSync(`${os.tmpdir()}/semaphore-`);
 process.on("exit", () => fs.rmSync(directory, { recursive: true }));
-main(directory);
+main(directory).catch(fail);

@@ -12,7 +12,10 @@ import tempfile
 import time
 from contextlib import contextmanager, suppress
 
-from saq import Queue, Status, Worker
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
+from saq import Queue, Status, Worker  # noqa: E402
 
 FAULT = "--no-fault" not in sys.argv
 

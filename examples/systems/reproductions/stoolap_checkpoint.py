@@ -10,7 +10,10 @@ import subprocess
 import sys
 import tempfile
 
-import stoolap
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
+import stoolap  # noqa: E402
 
 FAULT = "--no-fault" not in sys.argv
 KILL = ["strace", "-qq", "-e", "trace=/^rename", "-e", "inject=/^rename:signal=KILL:when=2"]

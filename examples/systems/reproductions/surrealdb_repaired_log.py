@@ -12,7 +12,10 @@ import sys
 import tempfile
 from pathlib import Path
 
-import surrealdb
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
+import surrealdb  # noqa: E402
 
 FAULT = "--no-fault" not in sys.argv
 

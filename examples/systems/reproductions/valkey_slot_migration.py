@@ -12,7 +12,10 @@ import tempfile
 import time
 from contextlib import ExitStack, suppress
 
-import valkey
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
+import valkey  # noqa: E402
 
 KEYS = [f"{{a}}{number}" for number in range(1000)]
 SLOT = 15495  # the slot of the tag {a}

@@ -10,7 +10,10 @@ import sys
 import tempfile
 from pathlib import Path
 
-import valkey
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
+import valkey  # noqa: E402
 
 with tempfile.TemporaryDirectory() as directory:
     command = ["strace", "--follow-forks", "--trace=fsync,fdatasync", "--output=trace"]

@@ -3,6 +3,14 @@
 // The peers are the package's own server. A relay in front of n3 resets the connection once. The
 // exit status is 1 if the bug shows. This needs Node.js 14 and `npm install zmq-raft@0.5.0 debug@4`.
 // As a control, pass --no-fault to keep the connection.
+
+// Status 1 means that the bug is present, so any other failure exits with 2.
+function fail(error) {
+  console.error(error);
+  process.exit(2);
+}
+process.on("uncaughtException", fail);
+
 const { spawn } = require("child_process");
 const { once } = require("events");
 const fs = require("fs");
@@ -69,7 +77,4 @@ process.on("exit", () => {
   servers.forEach((server) => server.kill("SIGKILL"));
   fs.rmSync(directory, { recursive: true, maxRetries: 5 });
 });
-main().catch((error) => {
-  console.error(error);
-  process.exit(2);
-});
+main().catch(fail);

@@ -16,6 +16,9 @@ import sys
 import tempfile
 from contextlib import ExitStack
 
+# Status 1 means that the bug is present, so any other failure exits with 2.
+sys.excepthook = lambda *error: (sys.__excepthook__(*error), sys.exit(2))
+
 FAULT = "--no-fault" not in sys.argv
 WRITE_AND_WAIT = 7  # the flags of sync_file_range, which does not commit the file's size
 APPEND = """
