@@ -1,7 +1,7 @@
 """Make the README's picture of a report: `python docs/tools/report_picture.py`.
 
-This performs the README's search against a real NATS cluster, which serves stale reads, and takes a
-screenshot of the report. It needs Debian's nats-server and chromium.
+This performs the README's first run against a real NATS cluster, which loses an update, and takes a
+screenshot of the report. It needs Debian 12's nats-server and chromium.
 """
 
 import os
@@ -10,6 +10,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+README = Path(__file__).parents[2] / "README.md"
 PICTURE = Path(__file__).parents[1] / "figures" / "report.png"
 
 BROWSER = (
@@ -23,7 +24,8 @@ BROWSER = (
 def main() -> None:
     """Write the picture, and print the output of the run."""
     with tempfile.TemporaryDirectory() as scratch:
-        run = [sys.executable, "-m", "gong", "run", "--system", "nats", "--search", "60"]
+        shown = next(line for line in README.read_text().splitlines() if line.startswith("$ gong"))
+        run = [sys.executable, "-m", *shown.split()[1:]]
         if subprocess.run(run, cwd=scratch, check=False).returncode != 1:  # noqa: S603 - a fixed command
             sys.exit("the run found no violation; try again")
         report = Path(scratch, "runs", "latest", "report.html").as_uri()

@@ -1,9 +1,13 @@
 """The pages that run built-in adapters and the examples."""
 
+import re
 from importlib.util import find_spec
 from random import Random
 
+import pytest
+
 from gong.harness.adapters.catalogue import find_system
+from gong.harness.adapters.programs import find_program
 from gong.harness.cluster.clocks import why_not
 from gong.harness.cluster.network import namespaces
 from gong.harness.cluster.network.ports import free_ports
@@ -17,7 +21,6 @@ LIGHT = "--clients 6 --rate 100"
 NOT_RUN = {
     ("faults/disk-faults.md", "my_store.py --"): "The store is the reader's own.",
     ("README.md", "make "): "It installs gong. `.ci/run` runs both targets.",
-    ("running/ci.md", "sysctl"): "It changes the whole machine.",
     **{
         (f"findings/{page.name}", ""): "It needs a particular release of a third-party system."
         for page in (ROOT / "docs/findings").glob("*.md")
@@ -41,16 +44,13 @@ def need_namespaces():
         is_missing(problem)
 
 
-# Naming the fault lets a short run find the stale read, so the search ends sooner.
-NARROWED = "--seed 201 --jobs 1 --faults partition-new-leaders"
-
-
-# The search ends at its first failure, so a longer limit matters only on a slow machine.
-@follows(
-    "README.md",
-    Step("--system nats", replace={"--search 60": "--search 240"}, add=NARROWED, seconds=12),
-)
-def test_nats_serves_stale_reads(page):
+# About one operation in a hundred is a lost update, so the result does not depend on the seed.
+@follows("README.md", Step("--system nats", seconds=None))
+def test_nats_loses_an_update(page):
+    _, printed = page.shell(f"{find_program('nats-server')} --version")
+    version = re.search(r"v(\d+)\.(\d+)\.(\d+)", printed)
+    if version and tuple(map(int, version.groups())) >= (2, 9, 21):
+        pytest.skip(f"NATS {version[0]} does not have the bug")
     page.follow()
 
 
@@ -73,7 +73,11 @@ def test_redis_survives_a_power_cut_only_if_it_always_syncs(page):
     page.follow()
 
 
-@follows("running/ci.md", Step("--network namespaces", add=LIGHT, seconds=10))
+@follows(
+    "running/ci.md",
+    Step("gong doctor", prints="native parts +(yes|no)"),
+    Step("--network namespaces", add=LIGHT, seconds=10),
+)
 def test_a_job_can_require_namespaces_and_power_cuts(page):
     need_disks()
     need_namespaces()
