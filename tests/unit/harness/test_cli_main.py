@@ -138,7 +138,7 @@ def test_the_help_of_a_run_begins_with_the_common_options(
     assert exit_code("run", "--help") == 0
     section = capsys.readouterr().out.partition("Common options:")[2].partition("\n\n")[0]
     common = ["system", "workload", "faults", "nodes", "clients", "time-limit", "seed"]
-    assert re.findall(r"(?m)^  --([\w-]+)", section) == common
+    assert re.findall(r"(?m)^  --([\w-]+)", section) == [*common, "search", "replay"]
 
 
 @pytest.mark.parametrize(
