@@ -61,6 +61,10 @@ def test_a_computation_is_not_preempted(supervise, program):
     assert report["digest"] == supervise(f"exec {program} nothing")[1]["digest"]
 
 
+def test_a_program_can_time_short_loops_as_dotnet_does(supervise, program):
+    assert supervise(f"{program} calibrate")[0] == "calibrated\n"
+
+
 def test_a_server_in_an_endless_loop_can_be_killed(supervise):
     printed, _ = supervise(
         "while :; do :; done & sleep 0.1; kill -9 $!; wait $!; echo $?", "--patience=1"

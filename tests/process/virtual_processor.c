@@ -58,6 +58,17 @@ int main(int count, char** words) {
     show_action(SIGSEGV);
     return 0;
   }
+  CASE("calibrate") {
+    for (int round = 0; round < 20; ++round) {
+      for (long work = 8, took = 0; took <= 1000; work *= 2) {
+        if (work > 1000000) return 1;
+        const long began = now();
+        for (long done = 0; done < work; ++done) counter = round % 2 ? done : sched_getcpu();
+        took = now() - began;
+      }
+    }
+    return puts("calibrated") < 0;
+  }
   CASE("draw") {
     long number, began = now();
     getrandom(&number, sizeof number, 0);

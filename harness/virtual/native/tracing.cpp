@@ -21,6 +21,9 @@ constexpr int kClockReadsMax = 1000;
 constexpr int kFreeStopsMax = 20'000;
 // Importing a large application must stay below that limit, which a cold cache would reach sooner than a warm one.
 constexpr int kFileStopsPerStop = 16;
+// After the former, this many further reads take time. A program that calibrates itself, as .NET does, doubles its work
+// until two reads of the clock are a microsecond apart.
+constexpr int kSlowReads = 64;
 // Every turn takes this long, however often the thread reads the clock. Python reads it whenever it takes a lock,
 // so even an unused module would otherwise change a run.
 constexpr Time kTurnTime = kMicrosecond;
@@ -28,6 +31,8 @@ constexpr Time kTurnTime = kMicrosecond;
 // A timeout ends up to this much too late. More precise timers would mainly add turns of threads that poll with short
 // sleeps, such as Go's monitor.
 constexpr Time kTimerSlackMax = 2 * kMillisecond;
+
+int free_reads(const Thread& thread) { return thread.slow_reads > 0 ? 0 : kClockReadsMax; }
 
 // One turn of a thread. Each `on_` function handles a kind of stop, and returns whether the turn goes on.
 class Turn {
@@ -107,7 +112,7 @@ class Turn {
     thread_.spin.is_suspected &= status == kInterrupted && !call_.finish && !call_.is_restarting;
     if (thread_.spin.is_suspected) return true;
     thread_.spin.examination.reset();
-    world_.clock->reads_left = kClockReadsMax;
+    has_used_up_reads_ = std::exchange(world_.clock->reads_left, free_reads(thread_)) < 0;
     const bool follows_file_call = call_.type != nullptr && call_.type->cost == Cost::kFile;
     if (!follows_file_call || ++file_stops_ % kFileStopsPerStop == 0) ++stops_;
     if (!WIFSTOPPED(status) || status >> 16 == PTRACE_EVENT_EXIT) {
@@ -139,6 +144,10 @@ class Turn {
 
     Cost cost = call_.type->cost;
     if (cost != Cost::kSpin) thread_.spin = {};
+    if (has_used_up_reads_ && call_.type->number == SYS_clock_gettime) {
+      if (thread_.slow_reads > 0) cost = Cost::kCall;
+      thread_.slow_reads = thread_.slow_reads > 0 ? thread_.slow_reads - 1 : kSlowReads;
+    }
     if (cost == Cost::kFile) cost = inspect_names(world_, thread_);
     if (cost == Cost::kReceive || cost == Cost::kSend) cost = inspect_descriptor(world_, thread_);
     if (cost == Cost::kFree) return true;
@@ -204,6 +213,7 @@ class Turn {
   Call& call_;
   bool is_step_ = thread_.place == Place::kAtCall;  // the call with which the turn begins is a step of the trace
   int stops_ = 0, file_stops_ = 0;
+  bool has_used_up_reads_ = false;
   int signal_ = 0;  // is delivered when the thread is resumed
 };
 
@@ -253,7 +263,7 @@ void run_thread(World& world, Thread& thread) {
   Process& process = *thread.process;
   thread.is_blocked = false;
   thread.watched.clear();
-  *world.clock = {world.now(), world.now() + kTurnTime - 1, world.wall_offset(process), kClockReadsMax, 0};
+  *world.clock = {world.now(), world.now() + kTurnTime - 1, world.wall_offset(process), free_reads(thread), 0};
   Turn(world, thread).run();
   world.time += kTurnTime;
   if (process.clock != nullptr && world.clock->wall_was_read) process.clock->was_read = 1;

@@ -91,6 +91,7 @@ gong_system_call:
   ret
 
 gong_getcpu:
+  decq .Lreads_left(%rip)
   test %rdi, %rdi
   jz 1f
   movl $0, (%rdi)
