@@ -1,17 +1,17 @@
 """Wait until other nodes have taken over the lead."""
 
-from collections.abc import Awaitable, Callable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from math import inf
 from pathlib import Path
-from typing import Final, Protocol
+from typing import Final, Protocol, runtime_checkable
 
 import trio
 
 from gong.harness.cluster.network.traffic import taps_of
-from gong.harness.cluster.polling import polling
-from gong.harness.waiting import note_disturbance
+from gong.harness.cluster.polling import QUIET_S, polling
+from gong.harness.waiting import disturbances, note_disturbance
 
 _SILENCE_S: Final = 0.3
 """Heartbeats are usually more frequent than this, and a round of an election is usually shorter."""
@@ -38,6 +38,16 @@ class _Cluster(Protocol):
     async def leaders(self) -> list[int]: ...
 
 
+@runtime_checkable
+class _AsksNodes(Protocol):
+    """A cluster in which each node's answer costs a request."""
+
+    @property
+    def nodes(self) -> Sequence[int]: ...
+
+    async def update_leaders(self, asked: Collection[int]) -> list[int]: ...
+
+
 async def wait_leaders(
     cluster: _Cluster, accept: Callable[[list[int]], object], *, pause_s: float = 0.02
 ) -> list[int]:
@@ -45,36 +55,65 @@ async def wait_leaders(
 
     gong asks at once, and again after each sign of an election, but at most every `pause_s`.
     """
-    leaders: list[int] = []
-    with (
-        polling(cluster.log_of(1).parent, pause_s, share=min(pause_s, 0.02)) as pauses,
-        _noting_new_traffic(cluster.network, lambda: leaders),
-    ):
-        while not accept(leaders := await cluster.leaders()):
-            await pauses.pause()
-    return leaders
+    if (taps := taps_of(cluster.network)) is None:
+        taps = []
+    election = _Election(cluster)
+    taps.append(election.note_message)
+    try:
+        with polling(cluster.log_of(1).parent, pause_s, share=min(pause_s, 0.02)) as pauses:
+            while not accept(leaders := await election.ask()):
+                await pauses.pause()
+        return leaders
+    finally:
+        taps.remove(election.note_message)
 
 
-@contextmanager
-def _noting_new_traffic(network: object, leaders: Callable[[], list[int]]) -> Iterator[None]:
-    """Count the first messages on a link that has been silent as signs, where gong sees them.
+class _Election:
+    """Follows which nodes have shown a sign of an election, so that mostly those are asked."""
 
-    The links of the known `leaders` do not count, because a successor talks to other nodes too.
-    """
-    bursts: dict[tuple[int, int, str], tuple[float, float]] = {}
+    def __init__(self, cluster: _Cluster) -> None:
+        self._cluster = cluster
+        self._asks_nodes = cluster if isinstance(cluster, _AsksNodes) else None
+        self._leaders: list[int] = []
+        self._bursts: dict[tuple[int, int, str], tuple[float, float]] = {}
+        """The times of the first and the latest message since each link was last silent."""
+        self._log_sizes: dict[int, int] = {}
+        self._active: set[int] = set()
+        """The nodes that have shown a sign since the last question."""
+        self._earlier: set[int] = set()
+        """The nodes that did so before. They are asked again, because a sign may precede its change."""
+        self._disturbances, self._asked_all_at = disturbances(), -inf
 
-    def tap(source: int, target: int, kind: str) -> None:
+    def note_message(self, source: int, target: int, kind: str) -> None:
+        """Count the first messages after a silence as signs, except on a known leader's links."""
         now = trio.current_time()
-        first, last = bursts.get((source, target, kind), (now, -inf))
+        first, last = self._bursts.get((source, target, kind), (now, -inf))
         first = now if now - last > _SILENCE_S else first
-        bursts[source, target, kind] = first, now
-        if now - first < _SILENCE_S and {source, target}.isdisjoint(leaders()):
+        self._bursts[source, target, kind] = first, now
+        if now - first < _SILENCE_S and {source, target}.isdisjoint(self._leaders):
+            self._active.add(source)
+            self._disturbances += 1  # unlike other disturbances, this concerns only one node
             note_disturbance()
 
-    if (taps := taps_of(network)) is None:
-        taps = []
-    taps.append(tap)
-    try:
-        yield
-    finally:
-        taps.remove(tap)
+    async def ask(self) -> list[int]:
+        if (cluster := self._asks_nodes) is None:
+            self._leaders = await self._cluster.leaders()
+        else:
+            self._leaders = await cluster.update_leaders(self._worth_asking(cluster.nodes))
+        return self._leaders
+
+    def _worth_asking(self, nodes: Sequence[int]) -> Collection[int]:
+        active, self._active = self._active, set()
+        for node in nodes:
+            with suppress(FileNotFoundError):  # gong has no log of a server that it does not start
+                size = self._cluster.log_of(node).stat().st_size
+                if size != self._log_sizes.get(node):
+                    self._log_sizes[node] = size
+                    active.add(node)
+        if self._disturbances != disturbances():
+            self._disturbances, active = disturbances(), {*nodes}
+        asked, self._earlier = active | self._earlier, active or self._earlier
+        if 0 < len(asked) < len(nodes) and trio.current_time() < self._asked_all_at + QUIET_S:
+            return asked
+        self._asked_all_at = trio.current_time()
+        return nodes

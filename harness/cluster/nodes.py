@@ -9,7 +9,7 @@ The cluster is a `Supervisor` that asks an adapter how to start each node, and a
 """
 
 import socket
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
@@ -309,9 +309,17 @@ class SystemCluster(Supervisor):
 
     async def leaders(self) -> list[int]:
         """Return the running, unpaused nodes that the adapter reports as leaders."""
+        return await self.update_leaders(self.nodes)
+
+    async def update_leaders(self, asked: Collection[int]) -> list[int]:
+        """Like `leaders`, but rely on the last answers of the nodes that are not `asked`."""
+
+        async def leads(node: int) -> bool:
+            return await self.claims_to_lead(node) if node in asked else self.leads(node)
+
         running = [n for n, m in self._members.items() if m.is_up and not m.is_paused]
         asked_at = trio.current_time()
-        found = await self._those(running if self.has_leaders else (), self.claims_to_lead)
+        found = await self._those(running if self.has_leaders else (), leads)
         if asked_at >= self.asked_at:  # otherwise a later question has overtaken this one
             # A paused leader keeps its place, because it is not a new leader when it resumes.
             earlier = [n for n in self._leaders if n in found or self._members[n].is_paused]

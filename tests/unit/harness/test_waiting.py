@@ -78,3 +78,22 @@ async def test_a_new_leader_is_noticed_promptly_with_few_questions(
     assert await wait_leaders(cluster, bool, pause_s=0.004) == [3]
     assert trio.current_time() - 2 <= (QUIET_S if sign == "none" else 0.01)
     assert len(questions) < 15
+
+
+async def test_a_node_that_shows_no_sign_is_asked_seldom_but_still_asked(tmp_path, autojump_clock):
+    questions = []
+
+    async def update_leaders(asked):
+        questions.extend(asked)
+        (tmp_path / "1.log").write_text("." * len(questions))
+        return [2] if 2 in asked and trio.current_time() > 1 else []
+
+    cluster = SimpleNamespace(
+        nodes=(1, 2),
+        update_leaders=update_leaders,
+        log_of=lambda node: tmp_path / f"{node}.log",
+        network=None,
+    )
+    with trio.fail_after(1.1 + QUIET_S):
+        assert await wait_leaders(cluster, bool) == [2]
+    assert 5 * questions.count(2) < questions.count(1)
