@@ -24,7 +24,10 @@ Action on_bind(World& world, Thread& thread) {
   const Address address = address_of_call(thread);
   const bool wants_name = address.any.sa_family == AF_UNIX && address.size == sizeof(sa_family_t);
   if (wants_name) return respond(bind_next_name(world, socket_of(thread)));
-  if (address.any.sa_family == AF_UNIX) note_owner(world, thread, 0, address);
+  if (address.any.sa_family == AF_UNIX) {
+    note_owner(world, thread, 0, address);
+    if (address.local.sun_path[0] != '\0') return create_file(world, thread, {AT_FDCWD, address.path(), false});
+  }
   if (!address.is_internet()) return proceed();
   const auto finish = [&world, &thread](long result) {
     if (result == 0) note_bound(world, thread, socket_of(thread));

@@ -1,6 +1,7 @@
 // Calls that read and write sockets and pipes. The kernel moves the data, and the supervisor does the waiting.
 #include <sys/ioctl.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/uio.h>
 
 #include <algorithm>
@@ -108,12 +109,43 @@ bool is_below_low_water(const World& world, const Thread& thread, const Descript
   return static_cast<size_t>(unread) < next_buffer(thread).iov_len && !is_any_ready(thread);
 }
 
+bool is_unnamed_pipe(const Call& call) {
+  static const dev_t device = [] {
+    int ends[2];
+    check(pipe2(ends, O_CLOEXEC), "create a pipe");
+    const Descriptor reader(ends[0]), writer(ends[1]);
+    struct stat status;
+    return fstat(*reader, &status) == 0 ? status.st_dev : 0;
+  }();
+  return call.status && makedev(call.status->real.stx_dev_major, call.status->real.stx_dev_minor) == device;
+}
+
+// Returns whether a call would block, if `poll` tells that exactly. This saves the most common calls their attempts,
+// each of which costs one or two further stops.
+std::optional<bool> must_wait(const World& world, const Call& call, const Descriptor& copy, bool is_send) {
+  const long number = call.type->number;
+  const bool is_plain = number == SYS_read || number == SYS_write || (number == SYS_recvfrom && flags_of(call) == 0);
+  if (!is_plain || call.has_news || call.transferred > 0 || call.integer(2) <= 0) return std::nullopt;
+  const bool is_pipe = is_unnamed_pipe(call);
+  if (is_send && !(is_pipe && call[2] <= PIPE_BUF)) return std::nullopt;
+  if (!is_pipe && (world.network.has_low_water_marks || !Address::of(copy, getpeername).is_internet()))
+    return std::nullopt;
+  pollfd state{*copy, static_cast<short>(is_send ? POLLOUT : POLLIN | POLLPRI), 0};
+  if (poll(&state, 1, 0) < 0) return std::nullopt;
+  if (state.revents == (is_send ? POLLOUT : POLLIN)) return false;
+  if (is_send || state.revents != 0 || (fcntl(*copy, F_GETFL) & O_ACCMODE) == O_WRONLY) return std::nullopt;
+  return true;
+}
+
 Action transfer(World& world, Thread& thread, bool is_send) {
   Call& call = thread.call;
   if (!watch(thread, call.integer(0), is_send ? POLLOUT : POLLIN)) return proceed();
   const Descriptor& copy = thread.watched.back().copy;
   const auto is_late = [&] { return has_timed_out(world, thread, copy, is_send ? SO_SNDTIMEO : SO_RCVTIMEO); };
-  if (std::exchange(call.was_attempted, false) && !call.has_news) {
+  const bool has_just_blocked = std::exchange(call.was_attempted, false) && !call.has_news;
+  const std::optional<bool> waits = has_just_blocked ? true : must_wait(world, call, copy, is_send);
+  if (waits) {
+    if (!*waits) return proceed();
     return is_late() ? respond(call.transferred > 0 ? static_cast<long>(call.transferred) : -EAGAIN) : block();
   }
   if (call.type->number == SYS_recvmmsg) return attempt_whole_batch(world, thread);
