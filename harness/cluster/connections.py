@@ -1,11 +1,13 @@
 """Watch where the servers of a run in real time connect to.
 
-| The address belongs to | A stack | Another system |
+A system that has `allow_outside`, as a stack does, is *confined*.
+
+| A connection to | In a confined system | In another system |
 |---|---|---|
 | another node, without their link | is led over the link | is reported as a bypass |
 | nothing that the test has started | is refused | is allowed |
 
-In virtual time, the supervisor does the same.
+In virtual time, the supervisor confines every system.
 """
 
 import errno
@@ -13,7 +15,7 @@ import os
 import re
 import socket
 import sys
-from collections.abc import AsyncIterator, Callable, Iterable
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager, suppress
 from ipaddress import ip_address
 from pathlib import Path
@@ -38,7 +40,6 @@ from gong.harness.cluster.network.socket_tables import (
     receivers_of,
 )
 from gong.harness.cluster.nodes import SystemCluster
-from gong.harness.cluster.roles import WithRoles
 from gong.harness.virtual.supervisor import is_supervised
 from gong.node.runtime.nursery import bare_errors
 
@@ -63,23 +64,33 @@ class _Watch:
         self._cluster, self._warnings, self._on_refusal = cluster, warnings, on_refusal
         self._network, self._bypasses = cluster.network, bypasses_of(cluster.network)
         self._numbers = {place.name: place.number for place in cluster.places}
-        self._is_stack = isinstance(cluster.system, WithRoles)
+        self._allowed: Sequence[str] = getattr(cluster.system, "allow_outside", ())
+        self._confines = hasattr(cluster.system, "allow_outside")
+        self.has_links = isinstance(self._network, Proxies | Namespaces) and len(self._numbers) > 1
         self._began_ns = cluster.logs.stat().st_mtime_ns
         self._owners: dict[tuple[str, int | None], int] = {}
         """The node that receives at an address, or `CLIENTS` if it is another allowed program."""
 
+    def logs(self) -> list[Path]:
+        """Return the logs of the programs to watch. A dependency is trusted."""
+        cluster, layout = self._cluster, self._cluster.layout
+        if ANYWHERE in self._allowed or not (self._confines or self.has_links):
+            return []
+        nodes = [node for node in cluster.nodes if layout.role_of(node) not in layout.dependencies]
+        return [cluster.logs / "migrate.log", *map(cluster.log_of, nodes)]
+
     def note_unwatched(self, why: str) -> None:
-        risk = "reached servers outside the test" if self._is_stack else "bypassed the proxies"
+        risk = "reached servers outside the test" if self._confines else "bypassed the proxies"
         warning = f"gong cannot watch all connections, so they may have {risk}: {why}"
-        is_relevant = self._is_stack or isinstance(self._network, Proxies)
+        is_relevant = self._confines or isinstance(self._network, Proxies)
         if is_relevant and warning not in self._warnings:
             self._warnings.append(warning)
 
     async def decide(self, name: str, attempt: Attempt) -> int | None:
         source, network = self._numbers.get(name, CLIENTS), self._network
         host, port = attempt.host, attempt.port
-        is_confined = isinstance(network, Namespaces) and source != CLIENTS and host[0] != "/"
-        if is_confined or _OF_THE_MACHINE.fullmatch(host) or port == _DNS_PORT:
+        is_isolated = isinstance(network, Namespaces) and source != CLIENTS and host[0] != "/"
+        if is_isolated or _OF_THE_MACHINE.fullmatch(host) or port == _DNS_PORT:
             return None
         is_loopback = host in {LOOPBACK, EVERY_ADDRESS[0]}
         proxies = network if is_loopback and isinstance(network, Proxies) else None
@@ -88,7 +99,7 @@ class _Watch:
             if user == source:
                 return None
         elif (owner := self._owner_of(attempt)) is None:
-            return await self._confine(name, attempt) if self._is_stack else None
+            return await self._confine(name, attempt) if self._confines else None
         else:
             target = owner
         if CLIENTS in {source, target} or source == target:
@@ -96,7 +107,7 @@ class _Watch:
         if port is None:
             self._bypasses.note(source, target, f"the Unix socket {host}")
             return None
-        if proxies and self._is_stack:
+        if proxies and self._confines:
             with suppress(OSError):  # it is then reported as a bypass
                 return attempt.redirect(await proxies.open_route(source, target, port))
         how = f"the address {address_text(host, attempt.port)} instead of its proxy"
@@ -121,7 +132,7 @@ class _Watch:
     async def _confine(self, name: str, attempt: Attempt) -> int | None:
         """Decide about an address at which no process of the test receives."""
         host, port = attempt.host, attempt.port
-        for allowed in getattr(self._cluster.system, "allow_outside", ()):
+        for allowed in self._allowed:
             if await _matches(allowed, attempt):
                 self._owners[host, port] = CLIENTS
                 return None
@@ -143,8 +154,8 @@ class _Watch:
                     self._bypasses.note(node, ANY_NODE, f"the Unix socket {path}")
             if isinstance(self._network, Proxies):
                 for _, port, _ in receivers_of(processes, "udp"):
-                    # In a stack, a socket on any other port usually sends metrics or looks up names.
-                    if not self._is_stack or (port or 0) < _EPHEMERAL_PORT_MIN:
+                    # With another port, an application usually sends metrics or looks up names.
+                    if not self._confines or (port or 0) < _EPHEMERAL_PORT_MIN:
                         self._bypasses.note(node, ANY_NODE, f"UDP port {port}", _USE_NAMESPACES)
 
 
@@ -153,23 +164,15 @@ async def watching_connections(
     cluster: SystemCluster, warnings: list[str], on_refusal: OnRefusal
 ) -> AsyncIterator[None]:
     """Watch the servers that start within the block, which stops them at its end."""
-    system, layout = cluster.system, cluster.layout
-    logs = [cluster.log_of(node) for node in cluster.nodes]
-    has_links = isinstance(cluster.network, Proxies | Namespaces) and len(logs) > 1
-    is_wanted = has_links
-    if isinstance(system, WithRoles):
-        services = [n for n in cluster.nodes if layout.role_of(n) not in layout.dependencies]
-        logs = [cluster.logs / "migrate.log", *map(cluster.log_of, services)]
-        is_wanted = ANYWHERE not in getattr(system, "allow_outside", ())
     watch = _Watch(cluster, warnings, on_refusal)
     with bare_errors():
         async with trio.open_nursery() as nursery:
-            if is_wanted and sys.platform == "linux" and not is_supervised():
+            if (logs := watch.logs()) and sys.platform == "linux" and not is_supervised():
                 await nursery.start(intercept, logs, watch)
             try:
                 yield
             finally:
-                if has_links and not is_supervised():
+                if watch.has_links and not is_supervised():
                     watch.note_datagram_sockets()
                 warnings += bypasses_of(cluster.network).warnings([n.name for n in cluster.places])
                 with trio.CancelScope(shield=True):
