@@ -4,7 +4,7 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 PIP := $(BIN)/python -m pip --disable-pip-version-check
-NATIVE := checker/native harness/native harness/virtual/native history/native node/native
+NATIVE := checker/native harness/cluster/native harness/native harness/virtual/native history/native node/native
 CXX_FILES := $(shell find $(NATIVE) -name '*.[ch]pp')
 
 # Each target installs what it needs when it first runs: gong, and dependency groups from pyproject.toml.
@@ -82,9 +82,7 @@ check: $(GONG) $(LINT) $(TEST) $(DOCS)
 	@$(BIN)/ruff check .
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports
-	@$(BIN)/python -c 'import importlib.util as u, shutil, sys; \
-	  sys.exit(shutil.which("c++") and not u.find_spec("gong.checker._native") and \
-	  "a C++ compiler is installed, but gong.checker._native was not built: see build/install.log" or 0)'
+	@! command -v c++ >/dev/null || $(BIN)/python -m gong.native_parts
 
 format: $(LINT)
 	@$(BIN)/clang-format -i $(CXX_FILES)
@@ -113,7 +111,7 @@ $(BIN)/python:
 
 # pip shows the compiler's progress only in its verbose output, so that goes to a log and the loop prints the steps.
 # The folders are prerequisites too, so that removing a source file also causes a rebuild.
-$(GONG): pyproject.toml CMakeLists.txt $(shell find $(NATIVE)) | $(BIN)/python
+$(GONG): pyproject.toml CMakeLists.txt $(shell find cmake $(NATIVE)) | $(BIN)/python
 	@echo "Installing gong and compiling its C++ modules (two to three minutes on two cores; log: build/install.log)"
 	@mkdir -p build && rm -f $@
 	@{ $(PIP) install --verbose --editable . 2>&1 && touch $@; } | tee build/install.log | \
@@ -123,8 +121,7 @@ $(GONG): pyproject.toml CMakeLists.txt $(shell find $(NATIVE)) | $(BIN)/python
 	    "Installing collected"*) echo "  installing Python packages";; \
 	  esac; done
 	@test -e $@ || { tail -n 40 build/install.log; exit 1; }
-	@$(BIN)/python -c 'import importlib.util as u; u.find_spec("gong.checker._native") or \
-	  print("The C++ modules were not built, so gong runs in pure Python and is slower. See build/install.log.")'
+	@$(BIN)/python -m gong.native_parts || echo "gong runs without these parts, but is slower or lacks features. See build/install.log."
 
 # Dependency groups need pip >= 25.1, which Python 3.11 to 3.13 do not bundle.
 $(VENV)/.group-%: pyproject.toml | $(BIN)/python

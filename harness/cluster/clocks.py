@@ -11,13 +11,13 @@ import platform
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Final, NamedTuple
 
 import trio
 
 from gong.harness.virtual.supervisor import is_supervised
+from gong.native_parts import path_of, why_missing
 
 UNHANDLED_CALLS: Final = (
     "Clock faults do not reach file and socket timestamps, io_uring timeouts, futex_waitv, "
@@ -39,20 +39,11 @@ def why_not() -> str:
     """Return what must be installed before clocks can be moved, or ""."""
     if sys.platform != "linux" or platform.libc_ver()[0] != "glibc":
         return "clock faults need Linux with glibc"
-    if (shim := _shim()) is None:
-        return "clock faults need gong's native parts: install a C++ compiler, and reinstall gong"
+    if (shim := path_of("clock_shim")) is None:
+        return f"clock faults need gong's clock library, but {why_missing('clock_shim')}"
     if {" ", ":"} & set(str(shim)):
         return f"clock faults need gong in a path without a space or a colon, unlike {shim.parent}"
     return ""
-
-
-def _shim() -> Path | None:
-    """Return the library that is built from harness/native."""
-    native = find_spec("gong.node._native")
-    if native is None or native.origin is None:
-        return None
-    path = Path(native.origin).with_name("clock_shim.preload")
-    return path if path.is_file() else None
 
 
 class Skew(NamedTuple):
@@ -86,7 +77,8 @@ class Clock:
         """Return the variables that put a server on this clock, given its own LD_PRELOAD."""
         if is_supervised():
             return {"GONG_CLOCK": str(self._file)}
-        return {"LD_PRELOAD": f"{_shim()}:{preloaded}".rstrip(":"), "GONG_CLOCK": str(self._file)}
+        shim = path_of("clock_shim")
+        return {"LD_PRELOAD": f"{shim}:{preloaded}".rstrip(":"), "GONG_CLOCK": str(self._file)}
 
     def set(self, offset_s: float) -> None:
         """Set the clock to the true time plus `offset_s`."""

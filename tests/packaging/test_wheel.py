@@ -6,6 +6,7 @@ so that the build directory of the checkout stays as it is. That needs the packa
 
 import json
 import os
+import platform
 import shutil
 import subprocess
 import sys
@@ -16,6 +17,8 @@ from pathlib import Path, PurePosixPath
 from zipfile import ZipFile
 
 import pytest
+
+from tests.support.needed import is_missing
 
 pytestmark = pytest.mark.slow
 
@@ -89,14 +92,21 @@ def test_every_module_is_in_the_wheel_and_no_source_of_native_code_is(wheel: Pat
     allowed = {".py", ".pyi", ".typed", ".so", ".html", ".css", ".js", ".j2", ".sh", ".preload"}
     ours = {name for name in names(wheel) if name.parts[0] == "gong"}
     strange = {str(name) for name in ours if name.suffix not in allowed}
-    assert strange <= {"gong/node/gong-supervisor"}
+    assert strange <= {"gong/node/gong-supervisor", "gong/node/gong-keeper"}
 
 
-def test_the_supervisor_is_installed_as_a_program(gong: Path, wheel: Path) -> None:
-    if PurePosixPath("gong/node/gong-supervisor") not in names(wheel):
-        pytest.skip("this wheel was built without the supervisor of virtual time")
-    (program,) = gong.parents[1].glob("lib/python*/site-packages/gong/node/gong-supervisor")
-    assert os.access(program, os.X_OK)
+def test_every_native_part_is_installed_and_starts(gong: Path, tmp_path: Path) -> None:
+    shutil.which("c++") or is_missing("apt install g++")
+    python = gong.parent / "python"
+    run(python, "-m", "gong.native_parts", cwd=tmp_path)
+    modules = "gong.checker._native, gong.history._native, gong.node._native"
+    run(python, "-c", f"import {modules}", cwd=tmp_path)
+    (folder,) = gong.parents[1].glob("lib/python*/site-packages/gong/node")
+    assert all(os.access(program, os.X_OK) for program in folder.glob("gong-*"))
+    if (sys.platform, platform.machine()) == ("linux", "x86_64"):
+        assert (folder / "clock_shim.preload").exists()
+        assert (folder / "gong-keeper").exists()
+        run(folder / "gong-supervisor", cwd=tmp_path, code=125)  # it prints its usage
 
 
 def test_the_wheel_carries_licence_and_script(wheel: Path) -> None:
