@@ -24,7 +24,7 @@ SOURCE = Path(__file__).with_name("virtual_calls.c")
 COMPARED = re.findall(
     r"CASE\((\w+)\)", SOURCE.read_text().partition("kCompared[]")[2].split(";")[0]
 )
-PTRACE, UNSHARE, PIDFD_GETFD = 101, 272, 438
+PTRACE, PERSONALITY, UNSHARE, PIDFD_GETFD = 101, 135, 272, 438
 NOBODY = 65534
 REFUSED = 125
 START = 1_798_761_600
@@ -239,6 +239,12 @@ def test_a_container_that_forbids_a_call_is_explained(tools, call, advice):
     done = run([tools / "calls", "forbid", str(call), *command(tools, "readiness")])
     assert (done.returncode, done.stdout) == (REFUSED, "")
     assert advice in done.stderr
+
+
+def test_a_container_that_insists_on_random_addresses_is_explained(tools):
+    done = run([tools / "calls", "forbid", str(PERSONALITY), *command(tools, "readiness")])
+    assert done.returncode != 0
+    assert "seccomp=unconfined" in done.stderr
 
 
 @pytest.mark.parametrize("victim", ["first process", "supervisor", "interrupt"])

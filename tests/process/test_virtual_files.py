@@ -3,6 +3,7 @@
 import os
 import shutil
 import stat
+import struct
 import subprocess
 import sys
 import tempfile
@@ -21,7 +22,7 @@ PROGRAMS = (sys.executable, "-S", virtual_files.__file__)
 INSIDE = supervisor.MOUNT_POINT / "data"
 WITH_DISK = """
 import subprocess as s, sys
-program = [sys.executable, "-m", "gong.harness.cluster.disk.process", sys.argv[1], "ext4"]
+program = [sys.executable, "-m", "gong.harness.cluster.disk.process", "ext4", sys.argv[1], "0", "1"]
 with s.Popen(program, stdin=s.PIPE, stdout=s.PIPE, cwd="/") as disk:
     assert disk.stdout.readline()
     s.run(sys.argv[3:], cwd=sys.argv[2], check=True)
@@ -67,10 +68,11 @@ def test_files_outside_the_run_directory_get_virtual_times_too(supervised, tmp_p
 
 
 @pytest.mark.parametrize("cwd", [INSIDE, "/dev/shm"], ids=["on it", "beside it"])
-def test_the_same_holds_with_gongs_disk(supervised, tmp_path, cwd):
+def test_the_same_holds_with_gongs_disk_and_a_wrong_clock(supervised, tmp_path, cwd):
     if problem := mount.why_not(tmp_path):
         is_missing(problem)
-    script = 'for name in times named_pipes deadlocks; do "$@" $name; done'
+    (clock := tmp_path / "clock").write_bytes(struct.pack("qq", 3600 * 10**9, 0))
+    script = f'for name in times named_pipes deadlocks; do GONG_CLOCK={clock} "$@" $name; done'
     supervised(sys.executable, "-c", WITH_DISK, INSIDE, cwd, "sh", "-ec", script, "-", *PROGRAMS)
 
 

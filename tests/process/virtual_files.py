@@ -127,7 +127,7 @@ def deadlocks():
 
     def lock_both(first, second, count):
         lock(first)
-        os.pwrite(file, b".", 0)
+        os.write(file, b".")
         while os.fstat(file).st_size < count:
             time.sleep(0.01)
         return lock(second) == errno.errorcode[errno.EDEADLK]

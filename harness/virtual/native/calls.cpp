@@ -40,8 +40,8 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(select, on_select, Cost::kSpin),
     CALL(pselect6, on_select, Cost::kSpin),
 
-    CALL(read, on_receive, Cost::kReceive),
-    CALL(readv, on_receive, Cost::kReceive),
+    CALL(read, on_read, Cost::kReceive),
+    CALL(readv, on_read, Cost::kReceive),
     CALL(recvfrom, on_receive, Cost::kReceive),
     CALL(recvmsg, on_receive, Cost::kReceive),
     CALL(recvmmsg, on_receive, Cost::kReceive),

@@ -118,7 +118,7 @@ Cost inspect_names(World& world, Thread& thread);
 const std::optional<FileStatus>& named_file(World& world, Thread& thread);
 // Attempts a call that creates a file under this name, and gives the file its virtual times.
 Action create_file(World& world, Thread& thread, const FileName& name);
-Handler on_file_read, on_file_write;
+Handler on_read, on_file_read, on_file_write;
 
 // file_status.cpp
 Handler on_stat, on_list_directory;

@@ -4,6 +4,7 @@
 // be caches, such as Python's bytecode, and the schedule must not depend on whether an earlier run has filled them. A
 // cache writes each file once, so a file outside the private directories becomes the run's own when it is written
 // again.
+#include <linux/fuse.h>
 #include <sys/socket.h>
 #include <sys/sysmacros.h>
 #include <termios.h>
@@ -198,6 +199,15 @@ bool is_step(World& world, Thread& thread) {
   return !call.status && !name.path.empty() && takes_steps(files, look_up(files, thread, name.parent()));
 }
 
+// gong's disk belongs to no node, but must stamp files with the time of the node whose request it has just read.
+void adopt_clock_of_caller(World& world, Thread& server) {
+  const auto request = server.read<fuse_in_header>(reinterpret_cast<uint64_t>(next_buffer(server).iov_base));
+  for (const auto& caller : world.threads) {
+    if (request && caller->id == static_cast<pid_t>(request->pid)) server.process->clock = caller->process->clock;
+  }
+  world.clock->wall_offset = world.wall_offset(*server.process);
+}
+
 // The kernel would measure this timeout in real time.
 void refuse_terminal_timeout(const Thread& thread, const Descriptor& terminal) {
   termios mode;
@@ -340,6 +350,17 @@ Action create_file(World& world, Thread& thread, const FileName& name) {
     Files& files = world.files;
     note_creation(world, look_up(files, thread, name), look_up(files, thread, name.parent()), name.last_part());
   });
+}
+
+Action on_read(World& world, Thread& thread) {
+  Action action = on_receive(world, thread);
+  if (thread.call.file != FileKind::kFuseDevice || world.node_clocks.empty() || !thread.process->node.empty())
+    return action;
+  action.finish = [&world, &thread, finish = std::move(action.finish)](long result) {
+    if (result > 0) adopt_clock_of_caller(world, thread);
+    return finish ? finish(result) : result;
+  };
+  return action;
 }
 
 Action on_file_read(World& world, Thread& thread) {

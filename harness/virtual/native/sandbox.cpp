@@ -21,12 +21,6 @@ namespace {
 
 constexpr int kNamespaces = CLONE_NEWPID | CLONE_NEWNET | CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS;
 
-Refusal forbidden(const std::string& what) {
-  return {"this machine does not let gong " + what + " (" + std::strerror(errno) +
-          "). In a container, pass `--security-opt seccomp=unconfined --security-opt apparmor=unconfined "
-          "--security-opt systempaths=unconfined`; on Ubuntu, set kernel.apparmor_restrict_unprivileged_userns=0"};
-}
-
 // Root needs no user namespace, and keeps the ability to start a server as another user.
 void create_namespaces() {
   if (unshare(kNamespaces) == 0) return;
@@ -118,6 +112,13 @@ Descriptor stay_on_one_core() {
 }
 
 }  // namespace
+
+Refusal forbidden(const std::string& what) {
+  return {"this machine does not let gong " + what + " (" + std::strerror(errno) +
+          "). In a container, pass `--cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_PTRACE --security-opt "
+          "seccomp=unconfined --security-opt apparmor=unconfined`; on Ubuntu 24.04, run `sysctl "
+          "kernel.apparmor_restrict_unprivileged_userns=0`; see docs/running/ci.md"};
+}
 
 void enter_sandbox(const std::string& directory, const std::string& mount_point) {
   const pid_t caller = getppid();

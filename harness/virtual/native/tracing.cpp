@@ -223,7 +223,7 @@ class Turn {
     char byte;
     check(read(*is_traced, &byte, 1), "wait for the tracer");
     check(setsid(), "start a session");
-    check(personality(ADDR_NO_RANDOMIZE), "turn off address randomization (personality)");
+    if (personality(ADDR_NO_RANDOMIZE) < 0) throw forbidden("turn off address randomization");
     check(prctl(PR_SET_TSC, PR_TSC_SIGSEGV), "trap the time-stamp counter");
     sigset_t none;
     sigemptyset(&none);

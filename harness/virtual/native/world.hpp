@@ -157,6 +157,8 @@ void fire_timers(World& world);
 void wake_abandoned_futexes(World& world);
 
 // sandbox.cpp and network.cpp
+// Explains that the machine has denied the last system call, and how to allow it.
+Refusal forbidden(const std::string& what);
 // Returns only in the first process of new namespaces. The original process waits for it, and exits as it does.
 void enter_sandbox(const std::string& directory, const std::string& mount_point);
 void configure_network();
