@@ -58,6 +58,13 @@ def test_a_stage_ends_at_its_first_error_and_fails_the_run(ci):
     assert ci("docs").returncode == 0
 
 
+def test_a_stage_that_lacks_its_inputs_is_skipped_and_does_not_pass(ci):
+    done = ci("released")
+    assert done.returncode == 0
+    assert re.search(r"released +\d+:\d\d  skipped\ntotal.*skipped", done.stdout)
+    assert ci("wheel", "released").returncode == 1
+
+
 @pytest.mark.parametrize("arguments", ["slow", "--turn 0", "--turn", "--all docs", "--help"])
 def test_unknown_arguments_are_refused(ci, arguments):
     done = ci(*arguments.split())
