@@ -213,8 +213,10 @@ def _why_unfinished(report: supervisor.Report | None, folder: Path) -> str:
     if report is not None and report.problem is not None:
         return f"the run cannot go on in virtual time: {report.problem}"
     who = "the supervisor" if report is None else f"gong's runner (status {report.status})"
-    lines = (folder / _OUTPUT).read_text(errors="replace").strip().splitlines()
-    return f"{who} ended unexpectedly in virtual time" + (f": {lines[-1].strip()}" if lines else "")
+    # The traceback of an exception group ends with the frame that Python draws around it.
+    printed = (folder / _OUTPUT).read_text(errors="replace").rstrip("+- \n")
+    last = printed.rpartition("\n")[2].lstrip("| ")
+    return f"{who} ended unexpectedly in virtual time" + f": {last}" * bool(last)
 
 
 def _repair(directory: RunDirectory, run: PreparedRun) -> None:

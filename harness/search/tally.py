@@ -212,7 +212,7 @@ def _first_run(folder: Path | None) -> str:
     """Say how far the oldest run in a directory has come."""
     run = min(folder.glob("[!.]*-*/run.json"), default=None) if folder else None
     if run is None or not (history := RunDirectory(run.parent).history).exists():
-        return "the first run is starting"
+        return "waiting for the first run"
     if (shown := read_progress(run.parent)) is None:  # it is in real time, or is being checked
         return f"the first run has recorded {history.stat().st_size // 1000:,} kB of history"
     operations = count_of(sum(shown.figures[n] for n in ("ok", "failed", "unknown")), "operation")

@@ -62,6 +62,7 @@ def _attempt_of(result: RunResult, run: Path | None) -> Attempt:
     return Attempt(
         outcome=result.outcome,
         anomaly=result.anomaly,
+        subject=result.subject,
         reason=result.reason,
         run=None if run is None else str(run),
         failed_at_s=max(times, default=None),

@@ -34,6 +34,7 @@ from gong.harness.run.changes import Branch, read_changes
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.preparation import prepare_replay
 from gong.harness.run.replay import replay_notices
+from gong.harness.run.result import RunResult
 from gong.harness.shrink.attempts import read_failure, read_history
 from gong.harness.shrink.exact import first_response
 from gong.harness.shrink.replays import all_at_once, has_same_prefix, replay, require_virtual_time
@@ -169,7 +170,7 @@ def explain(
         replayed = await replay(run, changed, Path(scratch.name))
         is_valid = replayed.path is not None and has_same_prefix(run, replayed.path, at)
         replayed.discard()
-        return _ending(replayed.result.anomaly, failed) if is_valid else "diverged"
+        return _ending(replayed.result, failed) if is_valid else "diverged"
 
     search = Bisection(
         branch=branch,
@@ -192,11 +193,11 @@ def explain(
     return found, window_stories(run, history, failure, found, _ROWS_MAX)
 
 
-def _ending(anomaly: str | None, failed: Attempt) -> Ending:
-    if anomaly is None:
+def _ending(result: RunResult, failed: Attempt) -> Ending:
+    if result.anomaly is None:
         return "did not fail"
-    is_same = Attempt(outcome="failed", anomaly=anomaly).fails_like(failed)
-    return "failed" if is_same else "failed otherwise"
+    attempt = Attempt(outcome="failed", anomaly=result.anomaly, subject=result.subject)
+    return "failed" if attempt.fails_like(failed) else "failed otherwise"
 
 
 async def _until_interrupted(search: Bisection, budget_s: float) -> None:

@@ -14,6 +14,7 @@ from msgspec import Struct
 
 from gong.harness.faults.plan import FaultTimes
 from gong.harness.report.text import visible
+from gong.harness.run.result import same_subject
 from gong.harness.shrink.candidates import Candidate, smaller
 
 _MISSED_WRITE: Final = frozenset({"stale read", "lost write", "lost update"})
@@ -33,6 +34,8 @@ class Attempt(Struct, frozen=True, kw_only=True):
     """The time of the violation, counted from the first response."""
     suspects: tuple[FaultTimes, ...] = ()
     """The faults that were injected, up to the likeliest cause of the failure."""
+    subject: str = ""
+    """What tells failures with one anomaly apart, such as the message of an assertion."""
 
     @property
     def summary(self) -> str:
@@ -42,6 +45,8 @@ class Attempt(Struct, frozen=True, kw_only=True):
 
     def fails_like(self, other: "Attempt") -> bool:
         """Return whether this attempt failed in the same way as a failed one."""
+        if not same_subject(self.subject, other.subject):
+            return False
         return self.anomaly == other.anomaly or {self.anomaly, other.anomaly} <= _MISSED_WRITE
 
 

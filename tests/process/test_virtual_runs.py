@@ -126,6 +126,7 @@ def test_a_run_that_compiles_its_modules_is_repeated_from_their_cache(
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
     monkeypatch.setenv("PYTHONPYCACHEPREFIX", str(tmp_path / "cache"))
     first = maelstrom("--seed=1")
+    assert first["outcome"] == "passed"
     assert list((tmp_path / "cache").rglob("virtual_child.*.pyc"))
     assert maelstrom("--seed=1")["digest"] == first["digest"]
 

@@ -190,7 +190,7 @@ def test_a_search_says_where_its_cpu_time_went(runs, gong):
 
 def test_a_search_shows_the_progress_of_its_first_run(tmp_path):
     tally = Tally(first_seed=1, limit_s=60, folder=tmp_path)
-    assert tally.progress_line(1).endswith("the first run is starting")
+    assert tally.progress_line(1).endswith("waiting for the first run")
     (folder := tmp_path / "kv-1" / "virtual-time").mkdir(parents=True)
     for name in ("run.json", "history.jsonl"):
         (folder.parent / name).write_text(" " * 2000)
