@@ -86,11 +86,13 @@ async def run_virtually(
     folder = directory.virtual_inputs.parent
     folder.mkdir()
     directory.virtual_inputs.write_bytes(_inputs(run, runner.day))
-    if run.changes is not None:
-        (directory.path / CHANGES).write_bytes(msgspec.json.encode(run.changes))
+    # Opening a file reads the clock, so a run must open this one too to equal its branches.
+    (directory.path / CHANGES).write_bytes(msgspec.json.encode(run.changes or {}))
     if test is not None:
         (folder / child.TEST).write_bytes(test)
     signals = await _supervise(run, runner, folder, progress)
+    if run.changes is None:
+        (directory.path / CHANGES).unlink(missing_ok=True)
     for name in (child.TEST, child.PROGRESS):
         (folder / name).unlink(missing_ok=True)
 
