@@ -153,7 +153,11 @@ class ExactShrinking:
 def _attempt_of(replayed: Replay) -> Attempt:
     result = replayed.result
     return Attempt(
-        outcome=result.outcome, anomaly=result.anomaly, reason=result.reason, run=result.run
+        outcome=result.outcome,
+        anomaly=result.anomaly,
+        subject=result.subject,
+        reason=result.reason,
+        run=result.run,
     )
 
 

@@ -67,15 +67,14 @@ class CrashPoints(Strategy):
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Perform the crashes, and wait for the last recovery."""
         self._coverage, self._random = cluster.stats.crash_points, random
+        if not self._coverage.seen:  # the server may have begun to write since the last turn
+            cluster.stats.not_injected.pop(self.name, None)
         await cluster.events.learn_crash_points()
         await super().inject(cluster, random)
         await cluster.undo()
         self._coverage.unrecovered = ""
-        reasons = cluster.stats.not_injected
         if not self._coverage.seen:
-            reasons[self.name] = _NO_WRITES
-        elif reasons.get(self.name) == _NO_WRITES:
-            del reasons[self.name]
+            cluster.stats.not_injected[self.name] = _NO_WRITES
 
     def propose(self, cluster: ClusterControl, random: Random) -> Iterator[Choice]:
         """Propose a crash under load, and then further ones in the recoveries and soon after them."""
