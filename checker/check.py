@@ -9,7 +9,7 @@ from gong.checker.errors import UnsupportedError
 from gong.checker.indices import indices_of
 from gong.checker.input.arguments import validate_arguments, validate_budget
 from gong.checker.model import Model
-from gong.checker.native_part import native_part
+from gong.checker.native_part import native_part, no_native_engine
 from gong.checker.search import NATIVE, REFERENCE
 from gong.checker.values import Value
 from gong.checker.verdict import Verdict
@@ -90,4 +90,4 @@ def _validate_engine(engine: str) -> None:
     if engine not in ENGINES:
         raise UnsupportedError(f"no engine {engine!r}; expected one of {', '.join(ENGINES)}")
     if engine == NATIVE and native_part("search") is None:
-        raise UnsupportedError("this build has no native engine; use auto or reference")
+        raise no_native_engine()

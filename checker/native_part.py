@@ -5,6 +5,7 @@ from importlib import import_module
 from typing import Any, Final
 
 from gong.checker.errors import UnsupportedError
+from gong.native_parts import why_missing
 
 _MODULE: Final = "gong.checker._native"
 
@@ -25,6 +26,12 @@ def native_part(name: str) -> Any:  # noqa: ANN401 - see `_native.pyi`
             f"the native engine was built but does not load ({why}); reinstall gong, or use the "
             'engine "reference"'
         ) from why
+
+
+def no_native_engine() -> UnsupportedError:
+    """The error for a request for the native engine, which was not built."""
+    reason = why_missing("checker_native")
+    return UnsupportedError(f"this build has no native engine ({reason}); use auto or reference")
 
 
 def unexpected_status(status: str) -> RuntimeError:

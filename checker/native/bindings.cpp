@@ -1,5 +1,5 @@
 // The `gong.checker._native` module. Each folder exposes its own functions in its `bindings.cpp`. Only those files,
-// `common/bindings.hpp` and `common/watch.*` may include Python's headers: CMakeLists.txt compiles all other files
+// `common/bindings.hpp` and `common/watch.*` may include Python's headers: modules.cmake compiles all other files
 // without them.
 #include <nanobind/nanobind.h>
 

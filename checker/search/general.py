@@ -6,10 +6,10 @@ from msgspec import Struct
 
 from gong.checker.budget import Budget, Meter
 from gong.checker.engines.interface import Accepted, Refuted
-from gong.checker.errors import UnsupportedError
 from gong.checker.explain.wording import name
 from gong.checker.limits import LimitReached, limited
 from gong.checker.model import Model
+from gong.checker.native_part import no_native_engine
 from gong.checker.search import NATIVE, REFERENCE
 from gong.checker.search.causes import explain, explain_briefly, mention
 from gong.checker.search.coupled_keys import judge_by_keys
@@ -55,7 +55,7 @@ def judge(
     """
     native = None if engine == REFERENCE else native_search()
     if native is None and engine == NATIVE:
-        raise UnsupportedError("this build has no native engine; use auto or reference")
+        raise no_native_engine()
     try:
         with limited(meter):
             if native is not None and type(model).partition is not Model.partition:

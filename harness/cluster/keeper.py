@@ -22,7 +22,6 @@ import sys
 import time
 from contextlib import suppress
 from functools import cache
-from importlib.util import find_spec
 
 _PR_SET_PDEATHSIG = 1
 _PR_SET_DUMPABLE = 4
@@ -41,11 +40,10 @@ def command_for(log: str, streams: tuple[int, ...], *command: str) -> list[str]:
 @cache
 def native_program() -> str | None:
     """Return the native keeper, or None if it was not built."""
-    module = find_spec("gong.node._native")
-    if module is None or module.origin is None:
-        return None
-    path = f"{module.origin.rpartition('/')[0]}/gong-keeper"
-    return path if os.access(path, os.X_OK) else None
+    from gong.native_parts import path_of  # noqa: PLC0415 - as a program, this runs without gong
+
+    path = path_of("keeper")
+    return str(path) if path and os.access(path, os.X_OK) else None
 
 
 def children_of(parents: set[int]) -> dict[int, str]:

@@ -8,7 +8,6 @@ import sys
 from collections.abc import Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from functools import cache
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
@@ -16,6 +15,7 @@ import msgspec
 
 from gong.harness.shared_cache import shared
 from gong.harness.virtual.supervised import VARIABLE, is_supervised as is_supervised  # noqa: PLC0414
+from gong.native_parts import path_of, why_missing
 
 MOUNT_POINT: Final = Path("/dev/shm/gong-run")  # noqa: S108 - the run has its own /dev/shm
 """Where the processes of a run see its directory, so that their paths are the same in every run."""
@@ -106,11 +106,7 @@ def next_date() -> date:
 
 def program() -> Path | None:
     """Return the supervisor, or None if it was not built."""
-    native = find_spec("gong.node._native")
-    if native is None or native.origin is None:
-        return None
-    path = Path(native.origin).with_name("gong-supervisor")
-    return path if path.is_file() else None
+    return path_of("supervisor")
 
 
 @cache
@@ -123,7 +119,7 @@ def why_not() -> str:
         machine = f"{platform.system()} on {platform.machine()}"
         return f"virtual time needs Linux on x86-64, and this is {machine}"
     if (path := program()) is None:
-        return "virtual time needs gong's native parts: install a C++ compiler, and reinstall gong"
+        return f"virtual time needs gong's supervisor, but {why_missing('supervisor')}"
     # The shell reads from a pipe and waits for children, which tries what the supervisor relies on.
     trial = [str(path), "--", "/bin/sh", "-c", "echo | read line"]
     try:

@@ -55,7 +55,7 @@ def times():
         status = os.stat(file)
         return "".join(k for k in "mc" if began <= getattr(status, f"st_{k}time") <= time.time())
 
-    for create in (os.mkdir, os.mkfifo):
+    for create in (os.mkdir, os.mkfifo, bind):
         assert stamped(create.__name__, create, create.__name__) == "mc", create
     assert stamped(".", Path("a").touch) == "mc"
     file = os.open("a", os.O_RDWR)

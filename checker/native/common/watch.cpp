@@ -45,7 +45,7 @@ void Watch::ask_for_room(std::size_t bytes) {
 
 }  // namespace gong
 
-// The linker sends this module's calls of `operator new` and `operator new[]` here (`--wrap` in CMakeLists.txt). So
+// The linker sends this module's calls of `operator new` and `operator new[]` here (`--wrap` in modules.cmake). So
 // every standard container is counted without an allocator of its own, and other modules are not affected.
 #ifdef GONG_WRAP_NEW
 extern "C" {
