@@ -9,7 +9,7 @@ copied to another host.
 import faulthandler
 import json
 import os
-import select
+import selectors
 import socket
 import sys
 import zlib
@@ -103,19 +103,17 @@ def _serve(address: str, file: str, options: dict[str, Any]) -> None:
 
 
 def _serve_on_this_thread(listener: socket.socket, store: object, options: dict[str, Any]) -> None:
-    clients: dict[int, _Client] = {}
-    readable = select.epoll()
-    readable.register(listener, select.EPOLLIN)
+    readable = selectors.DefaultSelector()
+    readable.register(listener, selectors.EVENT_READ)
     while True:
-        for descriptor, _ in readable.poll():
-            if descriptor == listener.fileno():
+        for key, _ in readable.select():
+            if (client := key.data) is None:
                 client = _Client(listener, store, options)
-                clients[client.socket.fileno()] = client
-                readable.register(client.socket, select.EPOLLIN)
+                readable.register(client.socket, selectors.EVENT_READ, client)
                 client.greet(is_private=False)
-            elif not clients[descriptor].respond():
-                readable.unregister(descriptor)
-                clients.pop(descriptor).socket.close()
+            elif not client.respond():
+                readable.unregister(client.socket)
+                client.socket.close()
 
 
 class _Client:
