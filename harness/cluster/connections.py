@@ -66,6 +66,8 @@ class _Watch:
         self._numbers = {place.name: place.number for place in cluster.places}
         self._allowed: Sequence[str] = getattr(cluster.system, "allow_outside", ())
         self._confines = hasattr(cluster.system, "allow_outside")
+        # Without root, a namespace already keeps setuid programs from working.
+        self.keeps_privileges = not (self._confines or isinstance(self._network, Namespaces))
         self.has_links = isinstance(self._network, Proxies | Namespaces) and len(self._numbers) > 1
         self._began_ns = cluster.logs.stat().st_mtime_ns
         self._owners: dict[tuple[str, int | None], int] = {}

@@ -1,9 +1,11 @@
 """In real time, gong watches where servers connect to. The outside servers are these tests' own."""
 
 import json
+import os
 import socket
 import subprocess
 import sys
+from pathlib import Path
 from random import Random
 from select import select
 
@@ -12,6 +14,7 @@ import trio
 
 import gong
 from gong.harness.cluster.connections import watching_connections
+from gong.harness.cluster.network import connect_filter
 from gong.harness.cluster.network.namespaces import why_not
 from gong.harness.cluster.network.opening import open_network
 from gong.harness.cluster.nodes import open_system
@@ -90,6 +93,28 @@ def test_calls_to_an_address_that_is_stored_as_data_get_faults(tmp_path, time):
     assert "to hook, the response was lost" in result["counterexample"]["explanation"]
 
 
+@pytest.mark.parametrize(
+    ("privileges", "mode", "reason"),
+    [("drop", 0o644, ""), ("drop", 0o4644, "helper would lose"), ("keep", 0o644, "needs root")],
+)
+def test_an_ordinary_user_keeps_the_privileges_of_programs(tmp_path, privileges, mode, reason):
+    tmp_path.chmod(0o755)
+    (tmp_path / "helper").touch()
+    (tmp_path / "helper").chmod(mode)
+    (tmp_path / "start.sh").write_text("grep NoNewPrivs /proc/self/status || ./helper")
+    program = f"import os, runpy, sys; main = runpy.run_path({connect_filter.__file__!r})['main']; "
+    program += "os.geteuid() or os.setuid(65534); main(*sys.argv[1:])"
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
+        listener.bind("")
+        listener.listen()
+        words = listener.getsockname()[1:], "n1", privileges, "sh", "start.sh"
+        status = subprocess.check_output([sys.executable, "-Sc", program, *words], cwd=tmp_path)
+        with listener.accept()[0] as server:
+            assert reason in server.recv(1000).decode()
+    inherited = b"NoNewPrivs:\t1" in Path("/proc/self/status").read_bytes()
+    assert status.split()[1] == (b"0" if reason and not inherited else b"1")
+
+
 class Pair(gong.System):
     """The first node passes numbers on to the second, which also has a port for UDP."""
 
@@ -113,6 +138,8 @@ class Pair(gong.System):
 async def test_traffic_that_bypasses_a_fault_is_reported(tmp_path, kind):
     if kind == "namespaces" and (problem := why_not()):
         pytest.skip(problem)
+    if kind == "proxies" and os.geteuid():
+        pytest.skip("only root watches the connections of an adapter behind proxies")
     warnings: list[str] = []
     async with (
         open_network(kind, nodes=2, random=Random(1)) as network,

@@ -62,6 +62,9 @@ class Attempt:
 class Policy(Protocol):
     """Decides about connections. A server is known by the name of its log."""
 
+    keeps_privileges: bool
+    """Whether to leave a server unwatched if setuid programs would otherwise not work in it."""
+
     async def decide(self, name: str, attempt: Attempt) -> int | None:
         """Return 0 or an error number as the result of the call, or None to let it proceed."""
 
@@ -83,7 +86,8 @@ async def intercept(
         listener.bind("")
         listener.listen()
         address = listener.getsockname()[1:].decode()
-        _prefixes.update({log: (*program, address, log.stem) for log in logs})
+        privileges = "keep" if policy.keeps_privileges else "drop"
+        _prefixes.update({log: (*program, address, log.stem, privileges) for log in logs})
         try:
             async with trio.open_nursery() as servers:
                 task_status.started()
