@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from itertools import permutations
-from typing import ClassVar, Final, TypeAlias
+from typing import Final, TypeAlias
 
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import CLIENTS
@@ -32,8 +32,6 @@ class Layout:
     """The roles that are trusted to be correct, such as a database."""
     restarted: frozenset[str]
     """The roles whose nodes are started again if they exit by themselves."""
-    is_closed: ClassVar[bool] = True
-    """Whether the nodes get all addresses from gong, which therefore confines their connections."""
 
     @property
     def names(self) -> list[str]:
@@ -92,8 +90,6 @@ class Layout:
 
 
 class _OfReplicas(Layout):
-    is_closed = False
-
     @property
     def names(self) -> list[str]:
         return [f"n{node}" for node in self.roles[_REPLICA]]

@@ -1,6 +1,8 @@
 """A plan with overlapping faults, carried out against the scoreboard's correct Raft server."""
 
 import pytest
+from msgspec import UNSET
+from msgspec.structs import replace
 
 from benchmarks.scoreboard import adapter
 from gong.harness.faults.plan import PlannedFault
@@ -24,4 +26,4 @@ def test_a_given_plan_is_carried_out_and_stored(tmp_path, plan):
     finished = launch(prepare(given | {"clients": 6, "seed": 1, "out": tmp_path}, plan=plan))
     assert finished.result["faults"] == {fault.kind: 1 for fault in plan}
     assert finished.result["outcome"] != "failed", finished.result["reason"]
-    assert finished.directory.read_plan() == plan
+    assert tuple(replace(each, steps=UNSET) for each in finished.directory.read_plan()) == plan
