@@ -132,7 +132,9 @@ class Parts:
             return changes
         removed = tuple(each for each in self.requests if each.name in names)
         kept = tuple(each for each in self.requests if each.name not in names)
-        changes = replace(changes, kept=kept, removed=changes.removed + removed)
+        # Without an election, the bursts of later steps come sooner, and go to other clients.
+        if not names <= {*self._steps}:
+            changes = replace(changes, kept=kept, removed=changes.removed + removed)
         times = [each.response_time or self.began for each in removed]
         if hit := [each for each in self.faults if {_name(each), *_step_names(each)} & names]:
             changes = replace(changes, faults=tuple(_remaining(self.faults, names)))
