@@ -47,7 +47,7 @@ help:
 install: $(GONG) $(TEST) $(LINT) $(PACKAGE) $(DOCS)
 
 demo: $(GONG)
-	@$(BIN)/gong run --nodes 5 --clients 20 --rate 400 --time-limit 25 --faults kill-leader --fault-interval 3
+	@$(BIN)/gong run --nodes 5 --clients 20 --rate 400 --time-limit 25 --faults kill-leader --fault-interval 3 --verbose
 
 test: $(GONG) $(TEST)
 	@$(BIN)/pytest -q -n auto --dist loadfile

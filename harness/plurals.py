@@ -1,4 +1,4 @@
-"""Put a count and its noun into a message, in the singular if the count is 1."""
+"""Put a count and its noun, or a duration and its unit, into a message."""
 
 
 def count_of(number: int, noun: str, plural: str = "") -> str:
@@ -9,3 +9,11 @@ def count_of(number: int, noun: str, plural: str = "") -> str:
 def times(number: int) -> str:
     """Return `once` or `1,200 times`."""
     return "once" if number == 1 else f"{number:,} times"
+
+
+def duration(seconds: float) -> str:
+    """Return `35.4 µs`, `120 ms`, `2.5 s` or `3,600 s`."""
+    for unit, size in (("ns", 1e-9), ("µs", 1e-6), ("ms", 1e-3), ("s", 1.0)):
+        if 0 < seconds / size < 999.5:
+            return f"{seconds / size:.3g} {unit}"
+    return f"{seconds:,.0f} s"

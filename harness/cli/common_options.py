@@ -32,6 +32,21 @@ single_option = partial(click.option, multiple=True, callback=_last)
 
 A default is a tuple of one value.
 """
+_VERBOSE = "gong.verbose"
+verbose_option = click.option(
+    "--verbose",
+    is_flag=True,
+    expose_value=False,
+    callback=lambda context, _, is_set: context.meta.update({_VERBOSE: is_set}),
+    help="Also print all figures and notes, a row for each fault, and the clients' errors.",
+)
+
+
+def is_verbose() -> bool:
+    """Return whether the current command was given `verbose_option`."""
+    return bool(click.get_current_context().meta.get(_VERBOSE))
+
+
 out_option = partial(
     click.option,
     "--out",

@@ -13,7 +13,7 @@ from gong.harness.adapters.maelstrom.settings import NODES_MAX
 from gong.harness.adapters.maelstrom.topologies import TOPOLOGIES
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS
 from gong.harness.cli import ExitCode, InputError
-from gong.harness.cli.common_options import list_option
+from gong.harness.cli.common_options import list_option, verbose_option
 from gong.harness.cli.maelstrom_options import read_settings
 from gong.harness.cli.numbers import NOT_NEGATIVE, POSITIVE
 from gong.harness.cli.run import announce, perform_and_announce
@@ -193,6 +193,7 @@ def _option(*names: str, **more: Any) -> Callable[[_Function], _Function]:  # no
 @run_options(*_OF_ANY_RUN)
 @search_options
 @keep_option
+@verbose_option
 @_option("--json", "as_json", is_flag=True, help="Print the last result as one JSON object.")
 @_option("--username", hidden=True)
 @_option("--password", hidden=True)

@@ -9,6 +9,7 @@ import click
 import msgspec
 
 from gong.harness.cli import ExitCode
+from gong.harness.cli.common_options import is_verbose, verbose_option
 from gong.harness.cli.conformance import check_conformance
 from gong.harness.cli.run_options import (
     ALL_OPTIONS,
@@ -60,6 +61,7 @@ recover, 2 undecided (for example, too little happened to prove anything),
     is_flag=True,
     help="Instead of a run, test the adapter and report the requirements that it does not meet.",
 )
+@verbose_option
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON object.")
 def command(
     *,
@@ -121,7 +123,11 @@ def perform_and_announce(
 def announce(finished: FinishedRun, *, as_json: bool) -> None:
     """Print the result of a run."""
     result = RunResult.of(finished.result)
-    click.echo(msgspec.json.encode(finished.result) if as_json else summary(result))
+    click.echo(
+        msgspec.json.encode(finished.result)
+        if as_json
+        else summary(result, is_verbose=is_verbose())
+    )
     if as_json and result.outcome != "passed":
         click.echo(f"  replay       {result.replay}", err=True)
     if "nodes" in result.details:

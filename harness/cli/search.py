@@ -10,7 +10,7 @@ import click
 import msgspec
 import trio
 
-from gong.harness.cli.common_options import jobs_option
+from gong.harness.cli.common_options import is_verbose, jobs_option
 from gong.harness.cli.numbers import POSITIVE
 from gong.harness.cli.run_options import as_arguments, given_by
 from gong.harness.cli.scheduler import connect, scheduler_options
@@ -83,7 +83,11 @@ def perform_search(context: click.Context, given: Mapping[str, Any]) -> ExitCode
         tally = Tally(first_seed=trial.seed, limit_s=params["search"])
         show = partial(_show_progress, tally)
         result = search(perform, as_arguments(options), tally, jobs=jobs, out=Path(out), show=show)
-    click.echo(msgspec.json.encode(result.as_json()) if params["as_json"] else summary(result))
+    click.echo(
+        msgspec.json.encode(result.as_json())
+        if params["as_json"]
+        else summary(result, is_verbose=is_verbose())
+    )
     if params["as_json"] and result.replay:
         click.echo(f"  replay       {result.replay}", err=True)
     return CODES[result.outcome]

@@ -34,7 +34,7 @@ from gong.harness.cluster.network.ports import free_ports
 from gong.harness.cluster.network.routed import RoutedProxies
 from gong.harness.cluster.network.traffic import traffic_of
 from gong.harness.cluster.polling import polling
-from gong.harness.cluster.roles import layout_of
+from gong.harness.cluster.roles import WithRoles, layout_of, noun_for
 from gong.harness.cluster.run_keys import new_run_id
 from gong.harness.cluster.servers import Launch, LocalServer, Server, launch_of, prepare
 from gong.harness.cluster.session import Session
@@ -376,7 +376,9 @@ class SystemCluster(Supervisor):
                 answer = bool(await ask(question, self.places[node - 1]))
             except Exception as error:  # for example, the node exited during the request
                 name = "client" if question == self._can_connect else question.__name__
-                said = f"the adapter's {name}() raised {type(error).__name__}: {error}"
+                said = (
+                    f"the {noun_for(self.system)}'s {name}() raised {type(error).__name__}: {error}"
+                )
                 self._last_errors[node] = said
                 if isinstance(error, DEFECTS) and said not in self.defects:
                     self.defects.append(said)
@@ -429,7 +431,8 @@ class SystemCluster(Supervisor):
 
     async def _why_not_ready(self, node: int) -> str:
         place, server = self.places[node - 1], self._members[node].server
-        why = wrong_address(server.processes(), place.host, self._ports_of(place))
+        ports, is_service = self._ports_of(place), isinstance(self.system, WithRoles)
+        why = wrong_address(server.processes(), place.host, ports, is_service=is_service)
         if isinstance(server, RemoteServer) and not await ask(listens, place.host, place.port()):
             why = await server.why_unreachable()
         is_probed = self.layout.calls or not self.system.implements("is_healthy")

@@ -116,6 +116,11 @@ class WithRoles(System):
     """The time after healing for which the results of the final reads may keep changing."""
 
 
+def noun_for(system: System) -> str:
+    """Return what its author calls a system, for messages."""
+    return "stack" if isinstance(system, WithRoles) else "adapter"
+
+
 def layout_of(system: System, nodes: int) -> Layout:
     """Return the layout that a system declares, or else that of so many replicas."""
     if isinstance(system, WithRoles):

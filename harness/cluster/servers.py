@@ -27,6 +27,7 @@ from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.interface import DEFECTS, Node, System, search_path
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interception import interception_prefix
+from gong.harness.cluster.roles import noun_for
 from gong.harness.errors import StartError
 from gong.harness.user_code import with_place
 from gong.harness.virtual.supervisor import is_supervised
@@ -87,8 +88,8 @@ async def prepare(system: System, method: Callable[..., Any], *arguments: object
             said = f"{type(error).__name__}: {error}"
             if isinstance(error, (LookupError, *DEFECTS)):
                 said = with_place(error, method)
-            raise StartError(f"the adapter's {name}() raised {said}") from error
-    raise StartError(f"the adapter's {name}() took more than {limit_s:.0f} s")
+            raise StartError(f"the {noun_for(system)}'s {name}() raised {said}") from error
+    raise StartError(f"the {noun_for(system)}'s {name}() took more than {limit_s:.0f} s")
 
 
 async def command_of(
@@ -101,7 +102,7 @@ async def command_of(
         method = system.join_command
     command = await prepare(system, method, node)
     if not command:
-        raise StartError(f"the adapter's {method.__name__}() returned an empty command")
+        raise StartError(f"the {noun_for(system)}'s {method.__name__}() returned an empty command")
     return shlex.split(command) if isinstance(command, str) else [*map(str, command)]
 
 

@@ -8,7 +8,7 @@ from typing import Any, Final, TypeVar
 
 from gong.checker import Counterexample, Model, Verdict
 from gong.checker.lost_writes import Recovery, with_lost_write
-from gong.harness.plurals import count_of
+from gong.harness.plurals import count_of, duration
 from gong.harness.report.coverage import Fault, faults_of
 from gong.history import History, Operation
 from gong.history.analysis import NS_PER_S
@@ -143,4 +143,4 @@ def _nearest(faults: Sequence[Fault], begin: float, history: History) -> str:
         return "The first fault was injected later."
     if not history.has_times:
         return f"The last one before it was {last}."
-    return f"The last one, {last}, had ended {(begin - last.end) / NS_PER_S:.3g} s earlier."
+    return f"The last one, {last}, had ended {duration((begin - last.end) / NS_PER_S)} earlier."

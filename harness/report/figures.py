@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from typing import Any, Final
 
+from gong.harness.plurals import duration
 from gong.harness.report.coverage import faults_of
 from gong.harness.report.faults import Faults
 from gong.harness.report.latency import Series
@@ -203,7 +204,7 @@ def _duration(seconds: float, judged: Mapping[str, Any]) -> Figure:
             for name in ("seconds", "healing_s", "checking_s")
         )
         return Figure(name="load", value=load, note=f"healing {healing} · checking {checking}")
-    value = f"{seconds:.1f} s" if seconds >= 1 else f"{seconds * 1e3:.3g} ms"
+    value = f"{seconds:.1f} s" if seconds >= 1 else duration(seconds)
     return Figure(name="duration", value=value)
 
 

@@ -184,7 +184,7 @@ def _subtitle(history: History, options: Mapping[str, Any]) -> str:
     known = {**history.header, **options, **(nested if isinstance(nested, Mapping) else {})}
     is_own = known.get("system", "gong") == "gong"
     # The options always have a protocol, but it applies only to gong's own store.
-    workload = "custom workload" if known.get("workload") == "custom" else known.get("workload")
+    workload = None if known.get("workload") == "custom" else known.get("workload")
     words = [known.get("system"), known.get("protocol") if is_own else None, workload]
     for name, noun in (("replicas", "replica" if is_own else "node"), ("clients", "client")):
         count = known.get(name)

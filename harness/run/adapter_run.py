@@ -13,6 +13,7 @@ from gong.harness.cluster.final_reads import read_each_node
 from gong.harness.cluster.interface import DEFECTS, MAIN, Node, System
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.polling import polling
+from gong.harness.cluster.roles import noun_for
 from gong.harness.run.leaders import recording_leaders
 from gong.harness.run.loading import Loading
 from gong.harness.run.observations import DRAINING, Quiet
@@ -179,9 +180,12 @@ class AdapterRun(Loading):
             except WorkloadError as error:
                 return str(error)
             except trio.TooSlowError:
-                return f"the adapter's client() took more than {self._system.start_timeout_s:.0f} s"
+                limit_s = self._system.start_timeout_s
+                return f"the {noun_for(self._system)}'s client() took more than {limit_s:.0f} s"
             except Exception as error:
-                problems.append(f"the adapter's client() raised {with_place(error)}")
+                problems.append(
+                    f"the {noun_for(self._system)}'s client() raised {with_place(error)}"
+                )
                 if isinstance(error, DEFECTS):
                     return problems[-1]
             else:

@@ -16,6 +16,7 @@ A crash during the check therefore loses neither the options nor the history.
 
 import os
 import platform
+import re
 import shutil
 from collections.abc import Mapping
 from dataclasses import asdict, replace
@@ -52,6 +53,20 @@ def _checksum(faults: object) -> str:
     return sha256(msgspec.json.encode(faults, order="sorted")).hexdigest()[:16]
 
 
+def _name_of(options: RunOptions) -> str:
+    """Return the name of the workload, or that of its test if the user has not named it."""
+    if options.workload != "custom":
+        return options.workload
+    for reference in options.workload_file, options.test:
+        if found := re.search(r"([^/]+)\.py(?::(?:test|workload)|(:\w+))?$", reference or ""):
+            name = found[1] + (found[2] or "")
+            break
+    else:
+        running = re.match(r"[^\[]*::(\w+)", os.environ.get("PYTEST_CURRENT_TEST", ""))
+        name = running[1] if running else "test"
+    return re.sub(r"\W", "-", name)[:40]
+
+
 def _new_directory(out: Path, name: str) -> Path:
     path = out / name
     for number in range(2, 1000):  # two runs of one seed within a second
@@ -76,7 +91,7 @@ class RunDirectory:
         `model` names the model against which the history will be checked.
         """
         started = datetime.now(UTC)
-        name = f"{options.workload}-{started:%Y%m%dT%H%M%SZ}-{options.seed}"
+        name = f"{_name_of(options)}-{started:%Y%m%dT%H%M%SZ}-{options.seed}"
         run = cls(_new_directory(options.out, name))
         run._write("run.json", run._description(options, model, started))
         run._link_latest()

@@ -1,6 +1,7 @@
 """Show the progress of a run on stderr, and format its final summary."""
 
 import errno
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict
@@ -18,9 +19,9 @@ from gong.harness.interrupts import discard_lost_output
 from gong.harness.plurals import count_of, times
 from gong.harness.report.coverage import COVERAGE_COLUMNS, Coverage, columns_for, coverage_row
 from gong.harness.report.remarks import remarks_of
-from gong.harness.report.text import visible
+from gong.harness.report.text import visible, visible_lines
 from gong.harness.run.observations import Progress
-from gong.harness.run.result import Latency, RunResult, Searched
+from gong.harness.run.result import FindingKind, Latency, RunResult, Searched
 
 REFRESH_S: Final = 0.25
 LINE_EVERY_S: Final = 5.0
@@ -29,6 +30,11 @@ FAULTS_LISTED_MAX: Final = 30
 ERRORS_LISTED_MAX: Final = 8
 MESSAGE_MAX: Final = 120
 """The summary shortens longer lists and messages. The JSON and the report have more."""
+_BRIEF_MAX: Final = 3
+"""The number of notes, and of errors, that are shown without `--verbose`."""
+_KINDS_MAX: Final = 5
+_COUNTS: Final = ("Requests of ", "Invariants checked: ")
+"""These lines of the invariants' summary support a pass, but do not explain a violation."""
 
 
 async def show_progress(progress: Progress) -> None:
@@ -96,27 +102,58 @@ def progress_line(progress: Progress, now: float) -> str:
     ).rstrip()
 
 
-def summary(result: RunResult) -> str:
-    """Summarize a run: the verdict, the figures, the coverage of each fault and the errors."""
-    remarks = [f"  {remark}" for remark in remarks_of(result.as_json(), is_brief=True)]
-    lines = [headline(result), *remarks, *[""] * bool(remarks)]
-    searched = [("search", _extent(result.search))] if result.search else []
-    if result.search and any(result.search.cpu_s.values()):
-        searched.append(("CPU time", _shares(result.search.cpu_s)))
-    if result.search and result.run is None:
-        return "\n".join([*lines, *_labelled([*searched, *_totals(result, result.search)])])
-    lines += _labelled(_figures(result))
-    lines += _coverage(result.coverage)
-    lines += _errors(result.errors, result.tracebacks)
-    if result.counterexample:
-        lines += ["", indent(result.counterexample.explanation, "  ")]
-    if result.summary:
-        lines += ["", *(f"  {line}" for line in result.summary)]
-    replay = [("replay", result.replay)] if result.replay and result.outcome != "passed" else []
-    if result.search and result.search.runs > 1 and result.search.operations:
-        searched.append(("all runs", _in_all(result.search)))
-    ending = [*searched, ("report", f"{result.run}/report.html"), *replay]
-    return "\n".join([*lines, "", *_labelled(ending)])
+def summary(result: RunResult, *, is_verbose: bool = False) -> str:
+    """Summarize a run: the verdict, its explanation, what it rests on and the next command.
+
+    With `is_verbose`, it also has all remarks and figures, a row for each fault, and the errors.
+    """
+    errors = ERRORS_LISTED_MAX if is_verbose else _BRIEF_MAX * bool(result.reason)
+    paragraphs = [
+        _explanation(result, is_verbose=is_verbose),
+        _remarks(result, is_verbose=is_verbose),
+        _coverage(result.coverage if is_verbose else ()),
+        _errors(result.errors, result.tracebacks, errors),
+        _labelled(_ending(result, is_verbose=is_verbose)),
+    ]
+    return f"{headline(result)}\n" + "\n\n".join("\n".join(each) for each in paragraphs if each)
+
+
+def _explanation(result: RunResult, *, is_verbose: bool) -> list[str]:
+    texts = [result.counterexample.explanation] if result.counterexample else []
+    is_brief = bool(texts) and not is_verbose
+    texts += (each for each in result.summary if not (is_brief and each.startswith(_COUNTS)))
+    return [indent(each, "  ") for each in texts]
+
+
+def _remarks(result: RunResult, *, is_verbose: bool) -> list[str]:
+    """What a run did not test limits a pass, but is of no use in understanding a failure."""
+    remarks = remarks_of(result.as_json(), is_brief=True)
+    if is_verbose:
+        return [f"  {remark}" for remark in remarks]
+    limits = {visible_lines(f.text) for f in result.findings if f.kind == FindingKind.COVERAGE}
+    if result.outcome == "failed":
+        remarks = [r for r in remarks if r.label != "not tested" and r.text not in limits]
+    hidden = [r for r in remarks if r.label == "note" and r.text not in limits][:-_BRIEF_MAX]
+    lines = [f"  {remark}" for remark in remarks if remark not in hidden]
+    return lines + [f"  The report has {count_of(len(hidden), 'more note')}."] * bool(hidden)
+
+
+def _ending(result: RunResult, *, is_verbose: bool) -> Iterator[tuple[str, str]]:
+    search = result.search
+    if result.run is not None or not search:
+        yield from _figures(result, is_verbose=is_verbose)
+    if search:
+        yield "search", _extent(search)
+        if any(search.cpu_s.values()) and (is_verbose or result.outcome != "failed"):
+            yield "CPU time", _shares(search.cpu_s)
+        if result.run is None:
+            yield from _totals(result, search, is_verbose=is_verbose)
+            return
+        if search.runs > 1 and search.operations:
+            yield "all runs", _in_all(search)
+    yield "report", f"{result.run}/report.html"
+    if result.replay and result.outcome != "passed":
+        yield "replay", result.replay
 
 
 def _extent(search: Searched) -> str:
@@ -140,13 +177,13 @@ def _in_all(search: Searched) -> str:
     return f"{operations} and {count_of(search.faults, 'fault')}{virtual}"
 
 
-def _totals(result: RunResult, search: Searched) -> Iterator[tuple[str, str]]:
+def _totals(result: RunResult, search: Searched, *, is_verbose: bool) -> Iterator[tuple[str, str]]:
     """Say what a search has covered without finding a failure."""
     if search.virtual_seconds:
         yield "virtual time", f"{search.virtual_seconds:,.0f} s"
     yield "operations", _operations(result)
     if result.faults:
-        yield "faults", ", ".join(f"{name} {count:,}" for name, count in result.faults.items())
+        yield "faults", _faults(result, is_verbose=is_verbose)
     if changes := result.leader_changes:
         yield "leader", f"changed {times(changes)}"
     elif search.saw_leader:
@@ -167,23 +204,46 @@ def _labelled(figures: Iterable[tuple[str, str]]) -> list[str]:
     return [f"  {label:<12} {text}" for label, text in figures]
 
 
-def _figures(result: RunResult) -> Iterator[tuple[str, str]]:
+def _faults(result: RunResult, *, is_verbose: bool) -> str:
+    """Count the faults of each kind. In a long list, the targets of a kind count together."""
+    counts = Counter[str]()
+    for name, count in result.faults.items():
+        is_short = is_verbose or len(result.faults) <= _KINDS_MAX or "@" in name
+        counts[name if is_short else name.partition(":")[0]] += count
+    effects = {
+        name: f" (affected {result.affects.get(name, 'activity')} {times(count)})"
+        for name, count in result.effects.items()
+        if is_verbose or not count
+    }
+    return ", ".join(f"{name} {count:,}{effects.get(name, '')}" for name, count in counts.items())
+
+
+def _figures(result: RunResult, *, is_verbose: bool) -> Iterator[tuple[str, str]]:
     if result.program:
         yield "program", result.program
-    yield "operations", f"{_operations(result)}, {count_of(result.retries, 'retry', 'retries')}"
+    retries = f", {count_of(result.retries, 'retry', 'retries')}"
+    yield "operations", _operations(result) + retries * is_verbose
+    if result.faults:
+        changes, faults = result.leader_changes, _faults(result, is_verbose=is_verbose)
+        yield "faults", faults + f"; the leader changed {times(changes)}" * bool(changes)
+    if is_verbose:
+        yield from _measurements(result)
+    if virtual := result.virtual_time:
+        replay = f"; {virtual.comparison}" if virtual.comparison else ""
+        yield "virtual time", f"{virtual.seconds:.1f} s, digest {virtual.digest}{replay}"
+    if result.fail_fast and result.fail_fast.alarm:
+        data = result.fail_fast.data
+        where = f"the data is in {data}" if data else "data on hosts is kept only during --keep"
+        yield "stopped", f"at the first alarm; {where}"
+        yield from _in_place(result)
+    if is_verbose or not result.counterexample:
+        yield from result.system_figures.items()
+
+
+def _measurements(result: RunResult) -> Iterator[tuple[str, str]]:
     yield "throughput", f"{result.throughput:,.0f} per second for {result.seconds:.1f} s"
     ms = result.latency_ms or Latency()
     yield "latency", f"p50 {ms.p50:.1f} ms, p99 {ms.p99:.1f} ms, max {ms.max:.{ms.max < 10:d}f} ms"
-    if result.faults:
-        effects = {
-            name: f" (affected {result.affects.get(name, 'activity')} {times(count)})"
-            for name, count in result.effects.items()
-        }
-        faults = ", ".join(
-            f"{name} {n}{effects.get(name, '')}" for name, n in result.faults.items()
-        )
-        changes = result.leader_changes
-        yield "faults", faults + f"; the leader changed {times(changes)}" * bool(changes)
     if result.kills:
         fewest, slowest_s = min(kill.in_flight for kill in result.kills), result.slowest_election_s
         election = "" if slowest_s is None else f"; a new leader was seen within {slowest_s:.2f} s"
@@ -194,15 +254,6 @@ def _figures(result: RunResult) -> Iterator[tuple[str, str]]:
     yield "unavailable", outages + served * bool(result.faults and result.served_share)
     healing = f"healing and final reads {result.healing_s:.1f} s"
     yield "phases", f"load {result.seconds:.1f} s, {healing}, checking {result.checking_s:.1f} s"
-    if virtual := result.virtual_time:
-        replay = f"; {virtual.comparison}" if virtual.comparison else ""
-        yield "virtual time", f"{virtual.seconds:.1f} s, digest {virtual.digest}{replay}"
-    if result.fail_fast and result.fail_fast.alarm:
-        data = result.fail_fast.data
-        where = f"the data is in {data}" if data else "data on hosts is kept only during --keep"
-        yield "stopped", f"at the first alarm; {where}"
-        yield from _in_place(result)
-    yield from result.system_figures.items()
 
 
 def kept_cluster(result: RunResult) -> str:
@@ -232,7 +283,7 @@ def _coverage(faults: Sequence[Coverage]) -> list[str]:
         for column, (heading, is_number) in enumerate(COVERAGE_COLUMNS.items())
         if heading in shown
     }
-    lines = [""]
+    lines = []
     for row, moment in zip(rows, ("", *(each.moment for each in listed)), strict=True):
         lines.append("".join(f"  {row[n]:{form}}" for n, form in formats.items()))
         if moment:  # it is too long for a column
@@ -242,17 +293,17 @@ def _coverage(faults: Sequence[Coverage]) -> list[str]:
     return lines
 
 
-def _errors(groups: Sequence[ErrorGroup], tracebacks: str | None) -> list[str]:
+def _errors(groups: Sequence[ErrorGroup], tracebacks: str | None, limit: int) -> list[str]:
     """List the most frequent client errors with their counts."""
-    if not groups:
+    if not groups[:limit]:
         return []
-    lines = ["", f"  client errors{f' (tracebacks are in {tracebacks})' if tracebacks else ''}"]
-    for group in groups[:ERRORS_LISTED_MAX]:
+    lines = [f"  client errors{f' (tracebacks are in {tracebacks})' if tracebacks else ''}"]
+    for group in groups[:limit]:
         message = visible(" ".join((group.label or group.message).split()))
         cut = "…" if len(message) > MESSAGE_MAX else ""
         lines.append(f"  {group.count:>9,}  {message[:MESSAGE_MAX]}{cut}")
-    if len(groups) > ERRORS_LISTED_MAX:
-        lines.append(f"  The report lists {len(groups) - ERRORS_LISTED_MAX} more.")
+    if len(groups) > limit:
+        lines.append(f"  The report lists {len(groups) - limit} more.")
     return lines
 
 

@@ -76,7 +76,7 @@ class Loading:
             observed.problem = observed.problem or "the load sent no request"
         elif context.test.own_workload is not None:
             sent = ", ".join(f"{f} ({count:,})" for f, count in self.played.sent.items())
-            observed.notes.append(f"The load sent these requests: {sent}.")
+            observed.coverage_notes.append(f"The load sent these requests: {sent}.")
 
     def _paced(self, load: Load) -> Load:
         if not self._context.options.nemesis:

@@ -120,6 +120,8 @@ class Observed:
     streaming: Streaming = field(default_factory=Streaming)
     faults_skipped: dict[str, str] = field(default_factory=dict)
     """The kinds of fault that were left out, each with the reason and the remedy."""
+    coverage_notes: list[str] = field(default_factory=list)
+    """The notes that only say how much the run has tested."""
     notes: list[str] = field(default_factory=list)
     """Sentences that are shown with any verdict, such as what a power cut lost."""
     warnings: list[str] = field(default_factory=list)

@@ -46,6 +46,7 @@ class FindingKind(StrEnum):
     UNTRIED_CALLS = "untried calls"
     LOGGED_ERROR = "logged error"
     REPLAY_DIVERGED = "replay diverged"
+    COVERAGE = "coverage"
     REMARK = "remark"
 
 

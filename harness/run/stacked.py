@@ -18,6 +18,7 @@ from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.definition import Test
 from gong.harness.run.fault_selection import OF_PACKETS
 from gong.harness.run.options import RunOptions
+from gong.harness.run.result import FindingKind
 from gong.harness.run.stack_run import StackRun
 from gong.harness.stack.stack import Stack
 
@@ -88,4 +89,4 @@ def _remark_on_disks(run: EndedRun) -> Iterator[Finding]:
     traits = run.observed.fault_stats.traits.values()
     if run.options.mixes_faults and not any(Need.DISK in each.needs for each in traits):
         note = "Disk faults were not tested. To inject one, name it, as in power-cut:ROLE."
-        yield Finding(Level.NOTE, note, outcomes=["passed"])
+        yield Finding(Level.NOTE, note, outcomes=["passed"], kind=FindingKind.COVERAGE)

@@ -193,6 +193,7 @@ class RunningSystem(ManualFaults):
             fault_stats=self._observed.fault_stats,
             tracebacks=self._observed.tracebacks,
             notes=self._observed.notes,
+            coverage_notes=self._observed.coverage_notes,
         )
         options = replace(
             shared.options,

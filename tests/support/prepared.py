@@ -35,5 +35,5 @@ def result_of_run(options, directory, observed, *, requires_stress=True):
 
 
 def summary_of(result):
-    """Return the summary of a result in its JSON form."""
-    return summary(RunResult.of(result))
+    """Return the verbose summary of a result in its JSON form."""
+    return summary(RunResult.of(result), is_verbose=True)

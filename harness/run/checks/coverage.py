@@ -62,8 +62,8 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
             "pass --faults all to inject many kinds of fault",
             outcomes=["passed"],
         )
-    yield from findings(Level.NOTE, [*stats.crash_points.notes(), *stats.events.notes()])
-    yield from findings(Level.NOTE, stats.calls.notes())
+    tried = [*stats.crash_points.notes(), *stats.events.notes(), *stats.calls.notes()]
+    yield from findings(Level.NOTE, tried, kind=FindingKind.COVERAGE)
     yield from findings(Level.WARNING, stats.calls.warnings())
     moved_clocks = any(Need.CLOCK in traits.needs for traits in stats.traits.values())
     if run.is_violated and moved_clocks and not options.virtual_time:

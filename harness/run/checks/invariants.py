@@ -140,7 +140,7 @@ def _why_early(quiet: Quiet) -> str:
     return (
         f"the system was still working {quiet.waited_s:,.0f} s after healing, because the results "
         "of the final reads kept changing; lower --rate, or raise the stack's `drain_limit_s` or "
-        "the adapter's `settle_s`"
+        "the system's `settle_s`"
     )
 
 

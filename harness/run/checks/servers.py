@@ -10,9 +10,10 @@ def check_completion(run: EndedRun) -> Iterator[Finding]:
     """The run must have reached its end, with a working adapter."""
     yield from findings(Level.INCOMPLETE, [run.observed.problem], kind=FindingKind.CUT_SHORT)
     if defects := run.observed.defects:
+        part = "client" if "roles" in run.history.header else "adapter"
         yield Finding(
             Level.INCOMPLETE,
-            f"the adapter has a bug: {'; '.join(defects)}",
+            f"the {part} has a bug: {'; '.join(defects)}",
             kind=FindingKind.MISTAKE,
         )
 
@@ -50,4 +51,5 @@ def pass_on_remarks(run: EndedRun) -> Iterator[Finding]:
     """Pass on what the load, the disks and the streaming checker have remarked."""
     observed = run.observed
     yield from findings(Level.WARNING, [*observed.warnings, *observed.streaming.notes])
+    yield from findings(Level.NOTE, observed.coverage_notes, kind=FindingKind.COVERAGE)
     yield from findings(Level.NOTE, observed.notes)

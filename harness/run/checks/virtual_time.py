@@ -20,4 +20,5 @@ def remark_on_virtual_time(run: EndedRun) -> Iterator[Finding]:
         Level.NOTE,
         "All times are virtual, so they say nothing about performance. Threads took turns only at "
         "system calls, which hides data races.",
+        kind=FindingKind.COVERAGE,
     )

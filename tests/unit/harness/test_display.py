@@ -65,7 +65,7 @@ def test_the_leader_is_omitted_if_it_is_unknown() -> None:
     )
     assert progress_line(progress, 2.0).endswith("kill 2")
     lines = summary_of({**RESULT, "leader_changes": 0}).splitlines()
-    assert lines[4] == "  faults       kill-leader 6"
+    assert lines[2] == "  faults       kill-leader 6"
 
 
 async def test_progress_is_printed_periodically_without_a_terminal(
@@ -82,8 +82,8 @@ def test_a_summary_begins_with_the_verdict_and_ends_with_the_report() -> None:
     lines = summary_of(RESULT).splitlines()
     assert lines[0] == "LINEARIZABLE"
     assert "12,345 (12,300 ok, 5 failed, 40 unknown), 99 retries" in lines[1]
-    assert "p50 3.2 ms, p99 12.3 ms, max 480 ms" in lines[3]
-    assert "kill-leader 6; the leader changed 6 times" in lines[4]
+    assert "p50 3.2 ms, p99 12.3 ms, max 480 ms" in lines[4]
+    assert "kill-leader 6; the leader changed 6 times" in lines[2]
     assert "hit 11 or more operations in flight" in lines[5]
     assert "within 0.61 s" in lines[5]
     assert lines[-1].endswith("runs/kv-1/report.html")

@@ -1,0 +1,76 @@
+"""The result of a run fits on one screen, and a pass still says what it did not test."""
+
+from dataclasses import replace
+
+import pytest
+
+from gong.harness.client_errors import ErrorGroup
+from gong.harness.plurals import duration
+from gong.harness.report.coverage import Coverage
+from gong.harness.run.directory import RunDirectory
+from gong.harness.run.display import summary
+from gong.harness.run.preparation import prepare
+from gong.harness.run.result import Found, RunResult, Violation
+
+ROW = Coverage(
+    fault="kill",
+    nodes=("n1",),
+    start_s=1,
+    seconds=1,
+    hit_leader=None,
+    leader_changed=None,
+    reads=0,
+    writes=0,
+)
+BUSY = {
+    "run": "runs/x",
+    "replay": "gong run --replay runs/x",
+    "faults": {f"kill:role{n}": 2 for n in range(20)},
+    "coverage": [ROW] * 40,
+    "errors": [ErrorGroup(pattern="", message="refused", count=1, fail=1, info=0)] * 20,
+    "faults_skipped": {"power-cut": "no FUSE"},
+    "warnings": ["a log has a panic"],
+    "notes": ["2 of 9 calls were tried.", *(f"Power cut {n} lost data." for n in range(20))],
+    "findings": [Found(level="note", kind="coverage", text="2 of 9 calls were tried.")],
+}
+
+
+def test_a_failure_has_its_explanation_first_and_its_command_last():
+    result = RunResult(outcome="failed", counterexample=Violation(explanation="Stale read"), **BUSY)
+    lines = (text := summary(result)).splitlines()
+    assert lines[:2] == ["NOT LINEARIZABLE", "  Stale read"]
+    assert lines[-1].endswith("gong run --replay runs/x")
+    assert len(lines) < 15
+    for shown in ("a log has a panic", "17 more notes", "kill 40"):
+        assert shown in text
+    for hidden in ("no FUSE", "2 of 9", "Power cut 0", "reads ok", "refused", "latency"):
+        assert hidden not in text
+        assert hidden in summary(result, is_verbose=True)
+
+
+def test_a_pass_says_what_it_did_not_test():
+    text = summary(RunResult(outcome="passed", **BUSY))
+    assert "not tested: power-cut: no FUSE" in text
+    assert "2 of 9 calls were tried." in text
+
+
+def test_an_undecided_run_shows_the_most_common_errors():
+    assert summary(RunResult(outcome="undecided", reason="too quiet", **BUSY)).count("refused") == 3
+
+
+@pytest.mark.parametrize(
+    ("test", "name"),
+    [
+        ("a/shop_test.py:test", "shop_test"),
+        ("my shop.py:race", "my-shop-race"),
+        ("<unnamed>", "test_a_run_is_named_after_its_test"),
+    ],
+)
+def test_a_run_is_named_after_its_test(tmp_path, test, name):
+    options = replace(prepare({"out": tmp_path}).options, workload="custom", test=test)
+    assert RunDirectory.create(options).path.name.startswith(f"{name}-2")
+
+
+def test_durations_have_a_unit_instead_of_an_exponent():
+    texts = [duration(each) for each in (0, 3.54e-5, 0.9999, 2.5, 3600)]
+    assert texts == ["0 s", "35.4 µs", "1 s", "2.5 s", "3,600 s"]
