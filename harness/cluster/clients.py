@@ -128,10 +128,11 @@ class Client:
         """Return the open session. If there is none, create the adapter's client first."""
         if self._session is not None and self._session.made is not None:
             return self._session
-        await self.close()  # ends the thread of a session that could not be opened
+        if self._session is not None and self._session.is_blocked:
+            await self.close()  # otherwise a session that could not be opened tries again
         if self._has_success:  # a new connection is a new session, so it must be a new process
             self.process, self._has_success = self.process + self._concurrency, False
-        self._session = Session(self.system, self.node, self.threads)
+        self._session = self._session or Session(self.system, self.node, self.threads)
         await self._session.open()
         return self._session
 

@@ -4,7 +4,7 @@ A worker that never reconnects to its queue would otherwise pass whenever a late
 Only what the run has already done to a link is done again.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -73,14 +73,17 @@ class Outages:
 
 
 def masked_outages(
-    layout: Layout, faults: Sequence[Fault], traits: Mapping[str, Traits | type[Traits]]
+    layout: Layout,
+    faults: Sequence[Fault],
+    traits: Mapping[str, Traits | type[Traits]],
+    connected: Iterable[Link] = (),
 ) -> Outages:
     """Return the outages of each link that came before a fault that may have restarted its caller."""
     outages, names = Outages(), layout.names
     restarts = [each for each in faults if _RESTARTING & {*traits.get(each.name, Traits).needs}]
     # A role comes before those that it calls, so that no restart masks a repeated outage.
     order = [node for stage in layout.stages for role in stage for node in layout.roles[role]]
-    for link in sorted(layout.links, key=lambda link: -order.index(link[1])):
+    for link in sorted({*layout.links, *connected}, key=lambda link: (-order.index(link[1]), link)):
         source, target = link
         if source == CLIENTS:
             continue
@@ -92,12 +95,13 @@ def masked_outages(
             kind = traits.get(fault.name, Traits)
             seconds = min((fault.end - fault.start) / NS_PER_S, _LENGTH_MAX_S)
             is_of_callee = callee in fault.nodes and caller not in fault.nodes
+            is_aimed = link in (*kind.links, *kind.possible_links)
             if is_of_callee and fault.is_crash:
                 outages.killed[target] = seconds
             elif is_of_callee and fault.is_pause:
                 outages.paused[target] = seconds
             elif f"{caller}→{callee}" in fault.value.get("cut", ()):
                 outages.cut[link] = seconds
-            elif Ability.BREAK in kind.needs and link in kind.links and caller in fault.nodes:
+            elif Ability.BREAK in kind.needs and is_aimed and caller in fault.nodes:
                 outages.reset[link] = 0
     return outages

@@ -35,7 +35,6 @@ class FindingKind(StrEnum):
     UNAVAILABLE = "unavailable"
     NO_PROGRESS = "no progress"
     NO_RECOVERY = "no recovery"
-    OUTSIDE_CONNECTION = "outside connection"
     CUT_SHORT = "cut short"
     NOT_CHECKED = "not checked"
     MISTAKE = "mistake in the test"

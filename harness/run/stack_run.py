@@ -73,7 +73,11 @@ class StackRun(ApplicationRun):
         """Return the problem if a node does not come back."""
         context, layout = self._context, self._layout
         faults = faults_of(load(context.directory.history))
-        outages = masked_outages(layout, faults, context.observed.fault_stats.traits)
+        network = self.cluster.network
+        stored = (
+            network.connected & {*layout.possible_links} if isinstance(network, Proxies) else ()
+        )
+        outages = masked_outages(layout, faults, context.observed.fault_stats.traits, stored)
         if not (described := outages.describe(layout)):
             return None
         context.recorder.annotate("nemesis", "repeat-outages", {"outages": described})

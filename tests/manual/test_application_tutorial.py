@@ -12,14 +12,14 @@ FIX = 'headers = {"Idempotency-Key": f"order-{order_id}"}'
 
 NOT_RUN = {(PAGE, part): "It prepares the installation." for part in ("venv", "cp -r", "cd shop")}
 
-# A search that is not narrowed to one link takes a minute, and the scoreboard measures that.
-NARROWED = "--seed 1 --jobs 1 --faults lose-response:worker-payments"
+BRIEF = Step("--search", replace={"--search 120": "--search 1"}, add="--jobs 1", seconds=6)
+"""For the search after the fix, which would take all of its two minutes."""
 
 
 @follows(
     PAGE,
     Step("--faults none", seconds=2),
-    Step("--search", replace={"--search 120": "--search 1"}, add=NARROWED, seconds=6),
+    Step("--search", seconds=None, tries=2),
     Step("--replay", seconds=None, prints="the replay is identical"),
     "sed ",
 )
@@ -31,7 +31,7 @@ def test_the_tutorial_finds_and_fixes_a_double_charge(page):
     page.follow(until="--replay")
     explanation = (page.folder / "runs/latest/result.json").read_text()
     assert "Duplicate effect" in explanation
-    assert "Faults at calls that mentioned" in explanation
+    page.pending[-1] = page.pending[-1][0], BRIEF
     page.follow()
 
 

@@ -85,7 +85,8 @@ def check_calls(run: EndedRun) -> Iterator[Finding]:
 def untried_calls(of_runs: Iterable[Mapping[str, Any] | None]) -> str | None:
     """Return a warning about the calls that no fault has hit, given the field `calls` of results."""
     was_hit: dict[str, bool] = {}
-    for call in (call for each in of_runs if each for call in each["calls"] if call["may_write"]):
+    calls = (call for each in of_runs if each for call in each["calls"] if call["may_write"])
+    for call in sorted(calls, key=lambda call: -call["seen"]):
         name = f"{call['caller']} → {call['callee']}: {call['request']}"
         was_hit[name] = was_hit.get(name) or bool(call["tried"])
     if not (untried := [call for call, is_hit in was_hit.items() if not is_hit]):

@@ -15,11 +15,12 @@ import gong
 from gong.harness.faults import KINDS, Ability, ClusterControl, Need, Placement, Role
 from gong.harness.faults.interface import FaultStats, Target
 from gong.harness.faults.plan import ACTIONS as CALL_ACTIONS
+from gong.harness.faults.record import _RECORDED
 from gong.harness.faults.selection import requested
 from gong.harness.faults.strategies.planning import Settings, make_plan
 from gong.harness.faults.traits import Family, Traits
 from gong.harness.report.coverage import faults_of
-from gong.harness.report.declared import FAMILIES, declared_by
+from gong.harness.report.declared import FAMILIES, declared_by, is_crash, is_pause
 from gong.harness.report.faults import read_faults
 from gong.history import Recorder, load
 from tests.support.fault_schedule import Cluster, Run, fault
@@ -32,10 +33,16 @@ TRAITS = [name for name in Traits.__annotations__ if name != "name"]
 
 MAY_NAME_FAULTS = (
     "faults/kinds.py",  # the registry
+    "faults/actions/calls.py",  # these two define the actions of strategies
+    "faults/actions/crashes.py",
+    "faults/strategies/old_plans.py",  # it converts stored plans
     "report/declared.py",  # it interprets histories that have only names
     "run/maelstrom/planning.py",  # Maelstrom's options have names of their own
     "testing/manual_faults.py",  # its methods are recorded as the faults that they resemble
 )
+OBEY_DECLARATIONS = {"Declared", "declared_by", "is_crash", "is_pause"}
+"""The rest of report/declared.py goes by names alone, so no check may import it."""
+DRAW_ANY_HISTORY = ("report/faults.py", "report/page.py")
 ACTIONS = {"kill", "pause", "partition", "break", "corrupt", "duplicate", "lose", "reorder", "slow"}
 """These are also words in annotations, names of families, and an adapter's hooks."""
 MAY_NAME_ACTIONS = (
@@ -51,6 +58,7 @@ HOMONYMS = {
     "faults/coverage/calls.py": {"pause-caller", "calls"},
     "report/page.py": {"calls"},
     "report/run.py": {"calls"},
+    "run/checks/application.py": {"calls"},
 }
 """Here these words are the actions that any fault can store at a call, and a field of the result."""
 OLD_KINDS = (
@@ -77,17 +85,50 @@ def test_the_manual_names_all_that_a_fault_can_use():
     assert {name for name in members if not name.startswith("_")} - DOCUMENTED == set()
 
 
-@pytest.mark.parametrize("module", sorted(OF_FAULTS, key=str), ids=lambda module: module.__name__)
+def with_helpers(modules):
+    """Add the modules of the functions and classes to which these faults hand their cluster."""
+    found, unseen = set(), list(modules)
+    while unseen:
+        found.add(module := unseen.pop())
+        helpers = {inspect.getmodule(each) for each in given_the_cluster(module).values()}
+        unseen += filter(is_part_of_a_fault, helpers - found)
+    return sorted(found, key=str)
+
+
+def is_part_of_a_fault(module):
+    return re.match(r"gong\.harness\.faults\.(actions|strategies)\.", module.__name__)
+
+
+def given_the_cluster(module):
+    """Return the callables of gong that a module calls with the cluster, its network or system."""
+    found = {}
+    for call in ast.walk(ast.parse(inspect.getsource(module))):
+        if isinstance(call, ast.Call) and isinstance(call.func, ast.Name):
+            arguments = map(ast.unparse, (*call.args, *(each.value for each in call.keywords)))
+            called = vars(module).get(call.func.id)
+            is_ours = getattr(called, "__module__", "").startswith("gong.")
+            if is_ours and any(
+                each.endswith(("cluster", "network", "system")) for each in arguments
+            ):
+                found[call.func.id] = called
+    return found
+
+
+@pytest.mark.parametrize("module", with_helpers(OF_FAULTS), ids=lambda module: module.__name__)
 def test_built_in_faults_use_only_what_the_manual_names(module):
     source = inspect.getsource(module)
     assert not re.search(r"cluster\._|SLF001", source)
     used = re.findall(r"(?<!harness\.)cluster\.(?:stats|events|network|planned)\.(\w+)", source)
     used += re.findall(r"\b(?:leadership|network)\.(\w+)\(", source)
+    called = given_the_cluster(module)
+    used += [name for name in called if not is_part_of_a_fault(inspect.getmodule(called[name]))]
     assert set(used) - DOCUMENTED == set()
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("folder", ["faults", "run", "report", "shrink", "suite", "testing"])
+@pytest.mark.parametrize(
+    "folder", ["faults", "run", "report", "search", "shrink", "suite", "testing"]
+)
 def test_nothing_outside_a_fault_knows_its_name_or_its_class(folder):
     modules, found = {module.__name__ for module in OF_FAULTS}, []
     for path in (ROOT / "harness" / folder).rglob("*.py"):
@@ -104,6 +145,9 @@ def test_nothing_outside_a_fault_knows_its_name_or_its_class(folder):
                 found.append((place, node.value))
             elif isinstance(node, ast.ImportFrom) and node.module in modules:
                 found += [(place, each.name) for each in node.names if not each.name.isupper()]
+            elif isinstance(node, ast.ImportFrom) and node.module == declared_by.__module__:
+                imported = {each.name for each in node.names} - OBEY_DECLARATIONS
+                found += [(place, name) for name in imported if place not in DRAW_ANY_HISTORY]
     assert found == []
 
 
@@ -155,6 +199,17 @@ async def test_the_history_has_what_a_fault_declares(autojump_clock, tmp_path):
     (found,) = faults_of(history)
     assert (found.nodes, found.declared) == (("n3",), ("disk", True, False, True, False))
     assert {(b.family, b.detail) for b in read_faults(history.annotations).bands} == {("disk", "")}
+
+
+@pytest.mark.parametrize("kind", KINDS.values(), ids=KINDS)
+def test_no_name_changes_what_checks_conclude_from_the_record_of_a_fault(kind):
+    declares = {trait: getattr(kind, trait) for trait in _RECORDED}
+
+    def conclusions(name):
+        value = {"nemesis": name, "declares": declares}
+        return tuple(each(name, value) for each in (declared_by, is_crash, is_pause))
+
+    assert set(map(conclusions, (*KINDS, "crash", "freeze"))) == {conclusions("mine")}
 
 
 @pytest.mark.parametrize("name", OLD_KINDS)

@@ -71,7 +71,7 @@ async def test_a_load_that_ends_proves_nothing(autojump_clock):
 
 def test_a_search_names_the_calls_that_none_of_its_runs_has_hit():
     def run(hit):
-        call = {"caller": "api", "callee": "db"}
+        call = {"caller": "api", "callee": "db", "seen": 1}
         return {
             "calls": [
                 call | {"request": r, "tried": r == hit, "may_write": r < "d"} for r in "abcd"
