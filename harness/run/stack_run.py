@@ -50,6 +50,8 @@ class StackRun(ApplicationRun):
 
     async def read_finally(self, *, has_faults: bool = False) -> str | None:
         """Also report a node that has not come back from a repeated outage."""
+        if isinstance(network := self.cluster.network, Proxies):
+            network.stop_following_calls()
         problem = await super().read_finally(has_faults=has_faults)
         return self._stuck or problem
 

@@ -117,6 +117,16 @@ def test_refused_requests_and_an_unused_dependency_are_no_pass(run):
     assert ("unused role", "queue") not in kinds_of(finished)
 
 
+def test_followed_calls_do_not_make_the_wait_more_expensive(run):
+    def steps(fault):
+        finished = run(shop(settle_s=150), [fault], time_limit_s=4)
+        finished.assert_passed()
+        assert "exited by itself" not in str(finished)  # the connections have survived
+        return finished.result["virtual_time"]["steps"]
+
+    assert steps("lose-response:clients-api") < 1.25 * steps("slow:clients-api")
+
+
 def kinds_of(finished):
     return {(each["kind"], each["subject"]) for each in finished.result["findings"]}
 

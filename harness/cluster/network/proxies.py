@@ -105,6 +105,10 @@ class Proxies(OnLoopback):
         """Show `calls` the connections that are opened from now on."""
         self.calls = calls
 
+    def stop_following_calls(self) -> None:
+        """Relay connections in the cheapest way again, because no further fault aims at a call."""
+        self.calls = None
+
     async def wait_connection(self) -> None:
         """Wait until a connection is opened over any link."""
         await self._has_connected.wait()

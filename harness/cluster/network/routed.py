@@ -26,7 +26,7 @@ from gong.harness.cluster.network.traffic import Tap
 
 _LEVEL: Final = int.from_bytes(b"gong")
 """The level of the socket options through which the supervisor takes orders."""
-_Order = IntEnum("_Order", "OPEN CLOSE ALIAS WATCH CUT SLOW BREAK HEAL", start=0)
+_Order = IntEnum("_Order", "OPEN CLOSE ALIAS WATCH CUT SLOW BREAK HEAL TAKE_BACK", start=0)
 _Notice = IntEnum("_Notice", "CONNECTED DELAYED BYPASSED", start=0)
 _NOTICE_HEAD: Final = struct.Struct("3i")
 _NOTICE_BYTES_MAX: Final = 4096
@@ -119,6 +119,14 @@ class RoutedProxies(Proxies):
         """Relay the connections that are opened from now on in this process."""
         super().follow_calls(calls)
         self._tell_interests()
+
+    def stop_following_calls(self) -> None:
+        """Also return the idle connections to the supervisor, so that polls cost this process nothing."""
+        super().stop_following_calls()
+        self._tell_interests()
+        for connection, link in self._relayed.items():
+            if ends := connection.give_up():
+                self._order(_Order.TAKE_BACK, *link, *(end.fileno() for end in ends))
 
     async def wait_connection(self) -> None:
         """Wait until a connection is opened over any link."""

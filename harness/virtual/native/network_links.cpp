@@ -9,7 +9,7 @@
 namespace gong {
 namespace {
 
-enum class Order { kOpen, kClose, kAlias, kWatch, kCut, kSlow, kBreak, kHeal };
+enum class Order { kOpen, kClose, kAlias, kWatch, kCut, kSlow, kBreak, kHeal, kTakeBack };
 
 constexpr size_t kBypassesMax = 1000;
 
@@ -135,6 +135,11 @@ Action on_order(World& world, Thread& thread) {
     case Order::kAlias: relay.aliases[first] = {second, third}; break;
     case Order::kWatch:
       relay.announces_delays = first, relay.announces_connections = second, relay.hands_over = third;
+      break;
+    case Order::kTakeBack:
+      if (first == second) return respond(-EINVAL);
+      take_back(world, relay, *relay.link(first, second), thread.process->copy_descriptor(third),
+                thread.process->copy_descriptor(fourth));
       break;
     default:
       if (first == second && order != Order::kHeal) return respond(-EINVAL);

@@ -104,6 +104,8 @@ struct Relay {
 // network_streams.cpp
 void open_listeners(World& world, Relay& relay);
 void break_connections(Relay& relay, int first, int second);
+// Relays a connection again that was handed over to gong.
+void take_back(World& world, Relay& relay, Link& link, Descriptor caller, Descriptor callee);
 void move_streams(World& world, Relay& relay);
 
 // network_datagrams.cpp

@@ -212,6 +212,17 @@ void open_listeners(World& world, Relay& relay) {
   check(set_socket_option(relay.dead_end, SO_ATTACH_FILTER, sock_fprog{1, &drop}), "filter a socket");
 }
 
+void take_back(World& world, Relay& relay, Link& link, Descriptor caller, Descriptor callee) {
+  Connection connection{{{&link}, {relay.link(link.target, link.source)}},
+                        Address::of(caller, getpeername),
+                        Address::of(callee, getpeername),
+                        0};
+  connection.directions[0].source = std::move(caller);
+  connection.directions[1].source = std::move(callee);
+  const uint64_t id = ++world.last_id;
+  if (open_connection(world, relay, id, connection)) relay.connections.emplace(id, std::move(connection));
+}
+
 long route_connection(World& world, const Thread& thread, const Descriptor& socket, Address address) {
   // Programs repeat `connect` to learn its outcome. After a failure, the socket is closed but still shut down.
   const auto info = socket_option<tcp_info>(socket, TCP_INFO, IPPROTO_TCP);
