@@ -197,14 +197,23 @@ Action on_stat(World& world, Thread& thread) {
   if (!file || !(file->is_on_disk || is_made_up(world.files, file->id().first) || record_of(world, *file))) {
     return proceed();
   }
-  return attempt({}, [&world, &thread, &call](long result) {
+  const long number = call.type->number;
+  const uint64_t address = call[number == SYS_statx ? 4 : number == SYS_newfstatat ? 2 : 1];
+  // A descriptor needs no check of permissions, so the supervisor can respond itself, which saves a stop.
+  const bool is_fstat = number == SYS_fstat || (number == SYS_newfstatat && call.integer(3) == AT_EMPTY_PATH);
+  if (struct stat status; is_fstat && call.names[0].path.empty() && !file->is_on_disk &&
+                          fstat(*thread.process->copy_descriptor(call.integer(0)), &status) == 0) {
+    timespec born;
+    rewrite_status(world, status, born);
+    return respond(thread.write(address, status));
+  }
+  return attempt({}, [&world, &thread, number, address](long result) {
     if (result != 0) return result;
-    if (call.type->number == SYS_statx) {
-      auto status = thread.read<struct statx>(call[4]);
+    if (number == SYS_statx) {
+      auto status = thread.read<struct statx>(address);
       if (status) rewrite_status(world, *status);
-      return status ? thread.write(call[4], *status) : result;
+      return status ? thread.write(address, *status) : result;
     }
-    const uint64_t address = call[call.type->number == SYS_newfstatat ? 2 : 1];
     auto status = thread.read<struct stat>(address);
     if (timespec born; status) rewrite_status(world, *status, born);
     return status ? thread.write(address, *status) : result;
