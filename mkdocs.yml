@@ -75,6 +75,7 @@ nav:
       - running/run-results.md
       - running/virtual-time.md
       - running/search.md
+      - running/fixes.md
       - running/debugging.md
       - running/assertions.md
       - running/pytest.md

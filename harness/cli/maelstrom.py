@@ -232,6 +232,11 @@ def test(
         click.echo(f"note: {note}", err=True)
     plan = None if replay is None else _stored_plan(replay)
     shared = {name: value for name, value in given_in(context).items() if name in _OF_ANY_RUN}
+    if searches and replay is not None:
+        program = {"system": chosen["system"], "seed": seed}
+        if program["system"] == RunDirectory(replay).read_options().system:
+            del program["system"]
+        return perform_search(context, shared | program, replay)
     if searches:
         if any(each.startswith("nodes=") for each in chosen["settings"]):
             del chosen["replicas"]  # the names give it, and it may exceed the range of `gong run`

@@ -1,6 +1,9 @@
 """`gong run`: run a workload against a cluster while injecting faults, and check the history."""
 
+import sys
 from collections.abc import Callable
+from contextlib import chdir
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, get_args
@@ -19,11 +22,16 @@ from gong.harness.cli.run_options import (
     run_options,
 )
 from gong.harness.cli.search import is_search, perform_search, search_options
+from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import kept_cluster, summary
 from gong.harness.run.launch import FinishedRun, Reporting, launch, launch_and_keep
 from gong.harness.run.preparation import PreparedRun, prepare, prepare_replay
+from gong.harness.run.references import is_reference
 from gong.harness.run.replay import replay_notices
 from gong.harness.run.result import RunResult
+from gong.harness.run.virtual_child import read_test
+from gong.harness.run.virtual_run import import_path_of
+from gong.harness.search.scenario import Attempt
 
 _EXAMPLES = """\b
 Examples:
@@ -35,6 +43,7 @@ Examples:
   gong run bank_test.py --time-limit 60
   gong run --system my_adapter.py:System --search 300
   gong run --replay runs/latest
+  gong run --replay runs/latest --search 120
 """
 _EPILOG = """\b
 Exit status: 0 passed, 1 the guarantee was violated or the cluster did not
@@ -48,6 +57,9 @@ recover, 2 undecided (for example, too little happened to prove anything),
 @run_options(*ALL_OPTIONS)
 @search_options
 @click.option("--tried", multiple=True, hidden=True)  # a search passes `already_tried`
+@click.option("--attempt", hidden=True)  # or an `Attempt` as JSON
+@click.option("--import-path", multiple=True, hidden=True)  # and how to load the test
+@click.option("--pickled", type=Path, hidden=True)
 @click.option("--report", type=click.Choice(get_args(Reporting)), default="always", hidden=True)
 @keep_option
 @click.option(
@@ -55,6 +67,11 @@ recover, 2 undecided (for example, too little happened to prove anything),
     type=click.Path(exists=True, file_okay=False, path_type=Path),
     metavar="RUN",
     help="Repeat the options and the faults of a stored run. Other options replace stored ones.",
+)
+@click.option(
+    "--own-environment",
+    is_flag=True,
+    help="Give a replay in virtual time the variables of this shell, and not those of its run.",
 )
 @click.option(
     "--conformance",
@@ -92,17 +109,48 @@ def command(
         if "test" in given:
             raise click.UsageError("name the test either as an argument or with --test")
         given["test"] = file
+    import_path = options["import_path"]
+    if replay is not None:
+        replay = _enter_project(context, replay, given)
+        import_path = import_path_of(replay)
+        for notice in replay_notices(replay, given):
+            click.echo(notice, err=True)
+    sys.path += [entry for entry in import_path if entry not in sys.path]
     if searches:
-        return perform_search(context, given)
+        return perform_search(context, given, replay)
     if tried:
         given["already_tried"] = tried
-    for notice in replay_notices(replay, given) if replay else ():
-        click.echo(notice, err=True)
-    run = prepare(given) if replay is None else prepare_replay(replay, given)
+    run = _prepared(given, replay, options)
     if report != "always":  # another command has started this run, and may delete it
         announce(finished := launch(run, report=report), as_json=as_json)
         return finished.code
     return perform_and_announce(run, keep=keep, announce=partial(announce, as_json=as_json)).code
+
+
+def _enter_project(context: click.Context, run: Path, given: dict[str, Any]) -> Path:
+    """Change to the directory of a run's test, unless `given` names files. Return the run's path."""
+    project = RunDirectory(run).relocation().new
+    if context.params["search"] is not None:
+        parent = run.resolve().parent
+        given.setdefault("out", run.parent if run.parent.resolve() == parent else parent)
+    names_files = "system" in given or any(is_reference(str(each)) for each in given.values())
+    if project == Path.cwd() or names_files:
+        return run
+    if "out" in given:
+        given["out"] = given["out"].absolute()
+    run = run.absolute()
+    context.with_resource(chdir(project))
+    return run
+
+
+def _prepared(given: dict[str, Any], replay: Path | None, options: dict[str, Any]) -> PreparedRun:
+    if replay is not None:
+        run = prepare_replay(replay, given)
+        return replace(run, has_own_environment=options["own_environment"])
+    test = options["pickled"] and read_test(options["pickled"])
+    if options["attempt"]:
+        return msgspec.json.decode(options["attempt"], type=Attempt).prepare(given, test)
+    return prepare(given, test=test)
 
 
 def perform_and_announce(

@@ -1,6 +1,6 @@
 """Derive command-line options from the declarations in `gong.harness.run.options`."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from functools import cache
 from inspect import cleandoc
 from pathlib import Path
@@ -12,7 +12,7 @@ from click.core import ParameterSource
 from gong.harness.cli.common_options import list_option
 from gong.harness.cli.numbers import POSITIVE
 from gong.harness.errors import InputError
-from gong.harness.run.options import COMMON, OPTIONS, RUNS, SECTIONS, TYPES, flag_of, flags_of
+from gong.harness.run.options import COMMON, OPTIONS, RUNS, SECTIONS, TYPES, flags_of
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
@@ -81,20 +81,6 @@ def given_by(arguments: Sequence[str]) -> dict[str, Any]:
         return given_in(parser().make_context("run", list(arguments)))
     except click.UsageError as error:
         raise InputError(error.format_message()) from error
-
-
-def as_arguments(given: Mapping[str, Any]) -> list[str]:
-    """Return the arguments that set these options of a run. This is the inverse of `given_by`."""
-    arguments = []
-    for name, value in given.items():
-        flag = flag_of(name)
-        if isinstance(value, bool):
-            arguments.append(flag if value else f"--no-{flag[2:]}")
-        elif isinstance(value, tuple):
-            arguments += [f"{flag}={each}" for each in value]
-        elif value is not None:
-            arguments.append(f"{flag}={value}")
-    return arguments
 
 
 def _option(name: str) -> Callable[[_Function], _Function]:

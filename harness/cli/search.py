@@ -1,10 +1,10 @@
 """The option `--search` of `gong run` and `gong maelstrom test`."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, TypeVar
 
 import click
 import msgspec
@@ -12,16 +12,19 @@ import trio
 
 from gong.harness.cli.common_options import is_verbose, jobs_option
 from gong.harness.cli.numbers import POSITIVE
-from gong.harness.cli.run_options import as_arguments, given_by
+from gong.harness.cli.run_options import given_by
 from gong.harness.cli.scheduler import connect, scheduler_options
-from gong.harness.errors import InputError
 from gong.harness.exit_codes import ExitCode
 from gong.harness.futures import processors, result_of
 from gong.harness.run.display import show_line, summary
-from gong.harness.run.options import OPTIONS
-from gong.harness.run.preparation import prepare
+from gong.harness.run.options import OPTIONS, as_arguments, flags_of
 from gong.harness.run.result import CODES
-from gong.harness.search.running import search
+from gong.harness.run.virtual_run import import_path_of
+from gong.harness.search.planning import try_check, try_out
+from gong.harness.search.retries import Retry
+from gong.harness.search.running import Search
+from gong.harness.search.scenario import scenario_of
+from gong.harness.search.stored import read_failures
 from gong.harness.search.tally import Tally
 from gong.harness.suite.child import reusing_workers
 from gong.harness.suite.execution import place_runs
@@ -29,18 +32,31 @@ from gong.harness.suite.on_workers import names_in, portable_arguments
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 
-_ONLY_FOR_A_SEARCH: Final = ("jobs", "scheduler")
-_NOT_FOR_A_SEARCH: Final = ("replay", "keep", "conformance", "test_count")
+_ONLY_FOR_A_SEARCH: Final = ("jobs", "scheduler", "failures", "keep_going")
+_NOT_FOR_A_SEARCH: Final = ("keep", "conformance", "test_count")
+_OF_THE_PLAN: Final = ("nemesis", "nemesis_interval_s", "overlap")
 
 
 def search_options(command: _Command) -> _Command:
     """Add `--search`, and the options that say where its runs are performed."""
+    command = click.option(
+        "--keep-going",
+        is_flag=True,
+        help="Go on searching after a failure, and keep one run for each distinct kind of failure.",
+    )(command)
+    command = click.option(
+        "--failures",
+        type=click.Path(file_okay=False, path_type=Path),
+        metavar="DIR",
+        help="Store each failure of a search in this directory, and try the stored ones first.",
+    )(command)
     return click.option(
         "--search",
         type=POSITIVE,
         metavar="SECONDS",
         help="Try one seed after another on all cores, until a run fails or this much real time "
-        "has passed. It implies --virtual-time and --vary. Only the failing run is kept.",
+        "has passed. It implies --virtual-time and --vary. Only the failing run is kept. With "
+        "--replay, check a fix: try the steps of that run under many schedules.",
     )(jobs_option(scheduler_options(command)))
 
 
@@ -59,18 +75,30 @@ def is_search(context: click.Context) -> bool:
 
 
 @reusing_workers()
-def perform_search(context: click.Context, given: Mapping[str, Any]) -> ExitCode:
-    """Search with these options of a run, and print the result."""
-    params, options = context.params, {"vary": True, **given}
+def perform_search(
+    context: click.Context, given: Mapping[str, Any], replay: Path | None = None
+) -> ExitCode:
+    """Search with these options of a run, or with the steps of `replay`, and print the result."""
+    params, checked = context.params, None
+    options = {name: value for name, value in given.items() if value is not None}
     out = options.pop("out", OPTIONS["out"].default)
-    arguments = as_arguments(options)
+    if replay is None:
+        options.setdefault("vary", True)
+    elif params["failures"]:
+        raise click.UsageError("--replay tries only its own steps, so it takes no --failures")
+    else:
+        checked, options = _to_check(replay, options, is_local=params["scheduler"] is None)
+    stored = read_failures(params["failures"]) if params["failures"] else {}
+    arguments, more = as_arguments(options), []
+    trying = partial(try_check, retry=checked) if checked else partial(try_out, stored=stored)
     with ExitStack() as stack:
         if params["scheduler"] is None:
-            workers, trial = None, _try_out(arguments)
+            more = [f"--import-path={each}" for each in import_path_of(replay)] if replay else []
+            workers, trial = None, trying(given_by(arguments))
         else:
             names = dict.fromkeys(name for each in arguments for name in names_in(each))
             workers = stack.enter_context(connect(params["scheduler"], names, params["send"]))
-            trial = result_of(workers.submit(_try_out, portable_arguments(arguments)))
+            trial = result_of(workers.submit(trying, given_by(portable_arguments(arguments))))
         if trial.why_real_time:
             click.echo(f"note: this search runs in real time: {trial.why_real_time}", err=True)
         perform, jobs = place_runs(
@@ -79,37 +107,41 @@ def perform_search(context: click.Context, given: Mapping[str, Any]) -> ExitCode
             shares_servers=trial.shares_servers,
             local_jobs=processors() if trial.is_virtual else None,
         )
-        options |= {"virtual_time": trial.is_virtual, "seed": None}
-        tally = Tally(first_seed=trial.seed, limit_s=params["search"])
-        show = partial(_show_progress, tally)
-        result = search(perform, as_arguments(options), tally, jobs=jobs, out=Path(out), show=show)
-    click.echo(
-        msgspec.json.encode(result.as_json())
-        if params["as_json"]
-        else summary(result, is_verbose=is_verbose())
-    )
+        tally = Tally(
+            first_seed=trial.seed, limit_s=params["search"], keeps_going=params["keep_going"]
+        )
+        result = Search(
+            perform=perform,
+            options=options,
+            more_arguments=more,
+            trial=trial,
+            tally=tally,
+            jobs=jobs,
+            out=Path(out),
+            failures=params["failures"],
+            checked=checked,
+        ).run(partial(_show_progress, tally))
+    text = summary(result, is_verbose=is_verbose())
+    click.echo(msgspec.json.encode(result.as_json()) if params["as_json"] else text)
     if params["as_json"] and result.replay:
         click.echo(f"  replay       {result.replay}", err=True)
     return CODES[result.outcome]
 
 
-class _Trial(NamedTuple):
-    seed: int
-    is_virtual: bool
-    shares_servers: bool
-    why_real_time: str | None
-
-
-def _try_out(arguments: Sequence[str]) -> _Trial:
-    """Refuse what `gong run` would refuse, and choose virtual time unless it cannot work."""
-    given = given_by(arguments)
-    run, why = prepare(given), None
-    if "virtual_time" not in {*given, *run.test.options}:
-        try:
-            run = prepare(given | {"virtual_time": True, "seed": run.options.seed})
-        except InputError as refusal:
-            why = str(refusal).removeprefix("--virtual-time: ")
-    return _Trial(run.options.seed, run.options.virtual_time, run.shares_servers, why)
+def _to_check(run: Path, given: dict[str, Any], *, is_local: bool) -> tuple[Retry, dict[str, Any]]:
+    """Return the failure of a run, and the options that name its test and the first new seed."""
+    for name in _OF_THE_PLAN:
+        if name in given:
+            flag = flags_of(name)[0]
+            raise click.UsageError(f"--replay with --search keeps the steps, so it takes no {flag}")
+    seed = given.pop("seed", None)
+    scenario = scenario_of(run, given)
+    named = {name: scenario.options.pop(name) for name in ("system", "test")}
+    if run.is_symlink():  # `latest` may soon name another run
+        run = run.parent / run.readlink()
+    is_exact = is_local and not given and scenario.options["virtual_time"]
+    first = (f"--replay={run}", "--own-environment") if is_exact else ()
+    return Retry(run, scenario, first), named | {"seed": seed}
 
 
 async def _show_progress(tally: Tally) -> None:

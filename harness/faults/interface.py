@@ -58,6 +58,8 @@ class FaultStats:
     calls: CallCoverage = field(default_factory=CallCoverage)
     not_injected: dict[str, str] = field(default_factory=dict)
     """The reason to report for each fault if the run never injects it."""
+    reached: set[str] = field(default_factory=set)
+    """The `place` of each moment of a strategy whose event has occurred."""
     restarts_s: list[float] = field(default_factory=list)
     """The time that each restart took until its nodes were healthy."""
     times: list[FaultTimes] = field(default_factory=list)

@@ -31,6 +31,7 @@ import msgspec
 from gong.harness.errors import as_input_error
 from gong.harness.faults.plan import Plan
 from gong.harness.run.options import RunOptions
+from gong.harness.run.relocation import Relocation, relocation_for
 from gong.harness.run.result import RunResult
 from gong.harness.stored_json import read_json
 
@@ -39,6 +40,7 @@ _Stored = TypeVar("_Stored")
 
 class _StoredRun(msgspec.Struct):
     options: RunOptions
+    directory: Path | None = None
 
 
 class _StoredPlan(msgspec.Struct):
@@ -129,9 +131,14 @@ class RunDirectory:
         first = self._read(str(self.virtual_inputs.relative_to(self.path)), _StoredInputs).plan
         return sorted(each.seed for each in plan) != sorted(each.seed for each in first)
 
+    def relocation(self) -> Relocation:
+        """Return the run's working directory, and where its test is now. Raises InputError."""
+        stored = self._read("run.json", _StoredRun)
+        return relocation_for(self.path, stored.options, stored.directory or Path.cwd())
+
     def read_options(self) -> RunOptions:
-        """Return the stored options. Raises InputError."""
-        options = self._read("run.json", _StoredRun).options
+        """Return the stored options, with the present paths of their files. Raises InputError."""
+        options = self.relocation().options(self._read("run.json", _StoredRun).options)
         # The disks of earlier versions lost everything that POSIX allows.
         has_model = "disk_model" in self._read("run.json", dict[str, Any])["options"]
         return options if has_model else replace(options, disk_model="posix")
@@ -167,6 +174,7 @@ class RunDirectory:
     def _description(options: RunOptions, model: str, started: datetime) -> dict[str, Any]:
         return {
             "options": asdict(options),
+            "directory": os.fsencode(Path.cwd()).decode(errors="replace"),
             "model": model,
             "started": started.isoformat(),
             "versions": {

@@ -109,6 +109,7 @@ def summary(result: RunResult, *, is_verbose: bool = False) -> str:
     """
     errors = ERRORS_LISTED_MAX if is_verbose else _BRIEF_MAX * bool(result.reason)
     paragraphs = [
+        [indent(visible_lines(result.answer), "  ")] if result.answer else [],
         _explanation(result, is_verbose=is_verbose),
         _remarks(result, is_verbose=is_verbose),
         _coverage(result.coverage if is_verbose else ()),
@@ -151,9 +152,22 @@ def _ending(result: RunResult, *, is_verbose: bool) -> Iterator[tuple[str, str]]
             return
         if search.runs > 1 and search.operations:
             yield "all runs", _in_all(search)
+        yield from _failures(search)
     yield "report", f"{result.run}/report.html"
     if result.replay and result.outcome != "passed":
         yield "replay", result.replay
+
+
+def _failures(search: Searched) -> Iterator[tuple[str, str]]:
+    """List the kinds of failure, unless only the run that the summary describes has failed."""
+    is_listed = sum(each.runs for each in search.failures) > 1
+    for number, each in enumerate(search.failures, start=1):
+        if is_listed:
+            kind = visible(": ".join(filter(None, (each.anomaly, each.subject))))
+            yield f"failure {number}", f"{kind}, in {count_of(each.runs, 'run')}"
+            yield "", each.run
+        if each.file:
+            yield "" if is_listed else "stored", each.file
 
 
 def _extent(search: Searched) -> str:

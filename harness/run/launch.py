@@ -3,7 +3,7 @@
 `launch` is `perform`, `judge` and `save` in a row.
 """
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import nullcontext
 from copy import copy
 from dataclasses import asdict, dataclass, replace
@@ -86,15 +86,9 @@ def run(
     Raises:
         InputError: the test cannot start, for example because its server is not installed.
     """
-    if is_loading_a_file():
-        raise InputError('call gong.run in a function, or under `if __name__ == "__main__":`')
-    if trio.lowlevel.in_trio_run():
-        raise InputError("gong.run blocks; call it with trio.to_thread.run_sync")
+    refuse_misplaced_call("gong.run")
     changed = replace(test, **changes)
-    names = {"nemesis" if name == "faults" else ALIASES.get(name, name) for name in changes}
-    given = {name: value for name, value in changed.options.items() if name in names}
-    is_stored = all(any(part is each for each in test.objects) for part in changed.objects)
-    given["test"] = ((is_stored and reference_to(test)) or UNNAMED) if changed.objects else None
+    given = given_for(test, changed, changes)
     if out is not None:
         given["out"] = Path(out)
     if replay is None:
@@ -106,6 +100,23 @@ def run(
     if observed.signal is not None:
         raise_signal(observed.signal)  # Ctrl-C must also stop the caller, such as pytest
     return finished
+
+
+def refuse_misplaced_call(name: str) -> None:
+    """Raise InputError if the function of this name, which performs runs, cannot be called here."""
+    if is_loading_a_file():
+        raise InputError(f'call {name} in a function, or under `if __name__ == "__main__":`')
+    if trio.lowlevel.in_trio_run():
+        raise InputError(f"{name} blocks; call it with trio.to_thread.run_sync")
+
+
+def given_for(test: Test, changed: Test, changes: Iterable[str]) -> dict[str, Any]:
+    """Return the options that name `test` and turn it into `changed`."""
+    names = {"nemesis" if name == "faults" else ALIASES.get(name, name) for name in changes}
+    given = {name: value for name, value in changed.options.items() if name in names}
+    is_stored = all(any(part is each for each in test.objects) for part in changed.objects)
+    given["test"] = ((is_stored and reference_to(test)) or UNNAMED) if changed.objects else None
+    return given
 
 
 def launch(
@@ -164,7 +175,7 @@ def perform(
         raise InputError(
             "--keep: the servers of a run in virtual time cannot be reached from outside"
         )
-    test = pickled_test(run) if is_virtual else None
+    test = pickled_test(run.test) if is_virtual and run.options.test == UNNAMED else None
     run.system.fill_caches()
 
     async def run_and_show() -> Observed:

@@ -53,8 +53,12 @@ class PreparedRun:
     kinds: Mapping[str, Kind] = field(default_factory=dict)
     """The kinds of fault that the run has chosen."""
     faults_skipped: Mapping[str, str] = field(default_factory=dict)
-    replayed: Path | None = None
+    original: Path | None = None
     """The stored run that this one replays."""
+    replayed: Path | None = None
+    """The same, but only in virtual time, where the two are compared."""
+    has_own_environment: bool = False
+    """Whether a repetition gets the variables of this process instead of those of its run."""
     is_repetition: bool = False
     """Whether it is in virtual time, and has exactly the options and the plan of the stored run."""
     changes: Changes | None = None
@@ -86,7 +90,7 @@ def prepare(
     the test is the one that `given` names, if any, and its system decides on the `factory`. Raises
     InputError.
     """
-    test = test or _named_test(given.get("test"))
+    test = test or named_test(given.get("test"))
     try:
         resolved, given = _resolve(test, {**test.options, **given})
         system = (factory or _factory_of(given["system"], resolved))(resolved)
@@ -133,6 +137,7 @@ def prepare_replay(
 
 def as_replay(prepared: PreparedRun, run: Path, given: Mapping[str, Any]) -> PreparedRun:
     """Mark a run as the replay of a stored one. In virtual time, it may be an exact repetition."""
+    prepared = replace(prepared, original=run.resolve())
     if not prepared.options.virtual_time:
         return prepared
     directory = RunDirectory(run.resolve())  # `latest` is about to name the new run
@@ -171,7 +176,8 @@ def _refuse_misplaced(given: Mapping[str, Any], system: SystemFactory) -> None:
         raise InputError("--transport: name the machines with --hosts")
 
 
-def _named_test(reference: str | None) -> Test:
+def named_test(reference: str | None) -> Test:
+    """Load the test that the option `test` names. Raises InputError."""
     if reference == PYTEST:
         raise InputError("pytest made this run; use the command under `replay` in its result.json")
     if reference == UNNAMED:

@@ -1,5 +1,6 @@
 """Read the options and the plan with which a stored run is repeated."""
 
+import shlex
 from collections.abc import Mapping
 from dataclasses import asdict
 from pathlib import Path
@@ -12,6 +13,7 @@ from gong.harness.report.text import visible
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import OPTIONS, OWN_OPTIONS
 from gong.harness.run.references import is_reference
+from gong.harness.run.result import RunResult
 
 _PLAN_OPTIONS: Final = ("seed", "replicas", "nemesis", "nemesis_interval_s", "overlap")
 """A replay that changes one of these options gets a new plan."""
@@ -66,6 +68,21 @@ def replayed_plan(run: Path, options: Mapping[str, Any], plan: Plan | None) -> P
         fault.fixed()
         for fault in plan
         if limit_s >= stored.time_limit_s or fault.start_s <= limit_s
+    )
+
+
+def why_no_fix(original: Path, result: RunResult) -> str | None:
+    """Warn against taking a replay that has passed for a fix, if its run has failed."""
+    if result.outcome != "passed" or not (original / "result.json").exists():
+        return None
+    if result.virtual_time and result.virtual_time.replay == "identical":
+        return None
+    if RunDirectory(original).read_result().outcome != "failed":
+        return None
+    name = shlex.quote(str(original))
+    return (
+        "This pass shows no fix, because the replay took another course than the run that failed. "
+        f"To try its steps under many schedules:\ngong run --replay {name} --search 120"
     )
 
 

@@ -121,6 +121,18 @@ class VirtualTime(Struct, frozen=True, kw_only=True):
         return self.replay and f"the replay {how}"
 
 
+class DistinctFailure(Struct, frozen=True, kw_only=True):
+    """The runs of a search that have failed with one anomaly and one subject."""
+
+    anomaly: str
+    subject: str
+    runs: int
+    run: str
+    """The directory of the first."""
+    file: str | None = None
+    """The stored failure, if the search had a directory for those."""
+
+
 class Searched(Struct, frozen=True, kw_only=True):
     """The extent of a search."""
 
@@ -139,6 +151,9 @@ class Searched(Struct, frozen=True, kw_only=True):
     """The totals of all runs."""
     cpu_s: dict[str, float] = {}
     """The sums of `VirtualTime.cpu_s`."""
+    failures: list[DistinctFailure] = []
+    reached: int | None = None
+    """In the check of a fix, how many runs passed and reached the step that was reached least."""
 
 
 class RunResult(Struct, frozen=True, kw_only=True):
@@ -168,6 +183,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     calls: Any = None
     tried: list[str] = []
     """The points at which the run aimed a fault, by names that are the same in other runs."""
+    reached: list[str] | None = None
+    """The events at which the steps of strategies were performed."""
     satisfied: list[str] = []
     unsatisfied: list[str] = []
     """The messages of the servers' known `sometimes` and `reachable` assertions that the run did
@@ -193,6 +210,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     errors: list[ErrorGroup] = []
     tracebacks: str | None = None
     reason: str | None = None
+    answer: str | None = None
+    """What a replay or a search shows about the fix of an earlier failure."""
     counterexample: Violation | None = None
     summary: list[str] = []
     """What the model or the invariants found in addition to the verdict."""

@@ -25,6 +25,7 @@ from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.references import UNNAMED
+from gong.harness.run.replay import why_no_fix
 from gong.harness.run.result import FailFast, Latency, RunResult, Violation
 from gong.harness.verdict_json import explanation_json, findings_json
 from gong.history import History, load
@@ -83,6 +84,8 @@ def judge(
         if options.test == UNNAMED
         else shlex.join(["gong", "run", "--replay", str(directory.path)]),
     )
+    if run.original is not None:
+        result = replace(result, answer=why_no_fix(run.original, result))
     return run.system.complete(ended, result)
 
 
@@ -151,6 +154,7 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         satisfied=satisfied,
         unsatisfied=unsatisfied,
         tried=[name for points in stats.points for name in points.tried_names()],
+        reached=sorted(stats.reached),
         kills=stats.kills,
         slowest_election_s=round(max(elections), 3) if elections else None,
         served_share=round(max(0.0, 1 - outages.total_s / load_s), 3)

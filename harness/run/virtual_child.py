@@ -57,6 +57,8 @@ class Dated(msgspec.Struct, frozen=True, kw_only=True):
 
     day: date = date(2027, 1, 1)
     """The day on which the wall clock starts. Earlier versions always used the default."""
+    import_path: tuple[str, ...] = ()
+    """The further entries of `sys.path` that the user's code may need."""
 
 
 class Inputs(Dated, frozen=True, kw_only=True):
@@ -66,8 +68,6 @@ class Inputs(Dated, frozen=True, kw_only=True):
     plan: Plan
     """The plan as it was at the start. The run may lengthen the faults in `plan.json`."""
     kinds: tuple[str, ...]
-    import_path: tuple[str, ...] = ()
-    """The further entries of `sys.path` that the user's code may need."""
 
 
 class Shown(msgspec.Struct, frozen=True, kw_only=True):
@@ -116,7 +116,7 @@ def read_ending(directory: Path) -> Ending | None:
     return ending
 
 
-def _read_test(path: Path) -> Test:
+def read_test(path: Path) -> Test:
     """Load the test that the parent has just pickled. Its main module is another one here."""
 
     class Unpickler(pickle.Unpickler):
@@ -139,7 +139,7 @@ def _prepare(folder: Path) -> PreparedRun:
     )
     sys.path += [entry for entry in inputs.import_path if entry not in sys.path]
     options = inputs.options
-    test = _read_test(folder / TEST) if options.test == UNNAMED else None
+    test = read_test(folder / TEST) if options.test == UNNAMED else None
     run = prepare(restated(asdict(options), {}), plan=inputs.plan, test=test)
     registry = registry_for(options, run.test.own_faults, run.system.topology) | {**run.kinds}
     return replace(run, options=options, kinds={name: registry[name] for name in inputs.kinds})

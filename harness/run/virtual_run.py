@@ -23,11 +23,11 @@ from gong.harness.errors import InputError
 from gong.harness.interrupts import until_signal
 from gong.harness.run import virtual_child as child
 from gong.harness.run.changes import CHANGES, read_changes
+from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import REFRESH_S
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.references import UNNAMED
 from gong.harness.run.result import VirtualTime
 from gong.harness.stored_json import read_json
 from gong.harness.virtual import supervisor
@@ -39,27 +39,29 @@ from gong.harness.virtual.fingerprint import (
     only_logs_differ,
     what_is_known,
     where_runs_differ,
+    with_paths,
 )
+from gong.harness.virtual.shell import Restored, Shell, restored, shell_of
 from gong.harness.virtual.snapshot import Program, preloaded
 from gong.harness.virtual.usage import cpu_seconds
 
 _TRACE, _REPORT, _OUTPUT, _FINGERPRINT = "trace", "report.json", "output.txt", "fingerprint.json"
+SHELL: Final = Path(child.FOLDER, "shell.json")
+_EXPECTED: Final = "a run directory as gong writes it"
 _STOP_TIMEOUT_S: Final = 60.0
 """The real time that an interrupted run has for stopping its servers."""
 
 
-def pickled_test(run: PreparedRun) -> bytes | None:
+def pickled_test(test: Test) -> bytes:
     """Return a test that has no name in a form that the child can load. Raises InputError."""
-    if run.options.test != UNNAMED:
-        return None
     main = getattr(sys.modules["__main__"], "__file__", "")
     try:
-        return f"{main}\n".encode() + pickle.dumps(run.test)
+        return f"{main}\n".encode() + pickle.dumps(test)
     except (pickle.PicklingError, AttributeError, TypeError) as error:
         raise InputError(
-            f"a run in virtual time needs its test in another process, but {error}; make the "
-            "test a global variable of a file, or define its classes and functions at the top of "
-            "a module"
+            f"a search or a run in virtual time needs its test in another process, but {error}; "
+            "make the test a global variable of a file, or define its classes and functions at "
+            "the top of a module"
         ) from error
 
 
@@ -72,7 +74,35 @@ def preloaded_runner(run: PreparedRun) -> AbstractContextManager[Program]:
     used = {kind.__module__ for part in parts for kind in type(part).__mro__}
     modules = [child.__name__, *sorted(name for name in used if name.startswith("gong."))]
     name = "runner, with the clients and the adapter"
-    return preloaded(modules, name=name, day=_day_of(run.replayed))
+    return preloaded(
+        modules, name=name, day=_day_of(run.replayed), variables=_environment(run).variables
+    )
+
+
+def _stored_shell(run: PreparedRun) -> Shell | None:
+    """Return the environment of the run that this one repeats, if it is to be restored."""
+    if run.replayed is None or not run.is_repetition or run.has_own_environment:
+        return None
+    if not (run.replayed / SHELL).exists():
+        return None
+    shell = read_json(run.replayed / SHELL, Shell, expected=_EXPECTED)
+    files = map(RunDirectory(run.replayed).relocation().path, shell.files)
+    return msgspec.structs.replace(shell, files=[*files])
+
+
+def _environment(run: PreparedRun) -> Restored:
+    shell, own = _stored_shell(run), supervisor.environment()
+    return Restored(own) if shell is None else restored(shell, own)
+
+
+def import_path_of(run: Path) -> list[str]:
+    """Return the directories of the project that a run had on `sys.path`, as pytest adds them."""
+    directory = RunDirectory(run)
+    if not directory.virtual_inputs.exists():
+        return []
+    moved = directory.relocation()
+    entries = read_json(directory.virtual_inputs, child.Dated, expected=_EXPECTED).import_path
+    return [moved.path(each) for each in entries if Path(each).is_relative_to(moved.old)]
 
 
 async def run_virtually(
@@ -105,6 +135,8 @@ async def run_virtually(
         _repair(directory, run)
     else:
         run.system.restore_state(ending.system_state)
+    if (environment := _environment(run)).remark:
+        observed.warnings.append(environment.remark)
     if runner.why_no_snapshot:
         observed.warnings.append(
             "each run starts slowly, because gong cannot take a snapshot of its Python process: "
@@ -117,14 +149,16 @@ async def run_virtually(
         _note_outside_connections(observed, report)
         if report.why_unrepeatable:
             observed.warnings.append(report.why_unrepeatable)
-        observed.virtual_time = _describe(run, directory, report, was_interrupted=bool(signals))
+        observed.virtual_time = _describe(
+            run, directory, report, environment, was_interrupted=bool(signals)
+        )
     return observed
 
 
 def _inputs(run: PreparedRun, day: date) -> bytes:
     if run.is_repetition:
         assert run.replayed is not None
-        return RunDirectory(run.replayed).virtual_inputs.read_bytes()
+        return _repeated_inputs(RunDirectory(run.replayed))
     has_own_code = run.options.test is not None
     inputs = child.Inputs(
         options=replace(run.options, out=supervisor.MOUNT_POINT),
@@ -136,11 +170,21 @@ def _inputs(run: PreparedRun, day: date) -> bytes:
     return msgspec.json.encode(inputs, enc_hook=str)
 
 
+def _repeated_inputs(directory: RunDirectory) -> bytes:
+    moved = directory.relocation()
+    if moved.old == moved.new == Path.cwd():
+        return directory.virtual_inputs.read_bytes()
+    inputs = read_json(directory.virtual_inputs, child.Inputs, expected=_EXPECTED)
+    options, path = moved.options(inputs.options), tuple(map(moved.path, inputs.import_path))
+    inputs = msgspec.structs.replace(inputs, options=options, import_path=path)
+    return msgspec.json.encode(inputs, enc_hook=str)
+
+
 def _day_of(run: Path | None) -> date:
     """Return the day on which a stored run in virtual time started, or else that of a new run."""
     if run is None or not (inputs := RunDirectory(run).virtual_inputs).exists():
         return supervisor.next_date()
-    return read_json(inputs, child.Dated, expected="a run directory as gong writes it").day
+    return read_json(inputs, child.Dated, expected=_EXPECTED).day
 
 
 async def _supervise(
@@ -156,6 +200,7 @@ async def _supervise(
             restore=runner.snapshot,
             seed=run.options.seed,
             day=runner.day,
+            variables=runner.variables,
             output=output.fileno(),
             branches=[(each.at, each.seed) for each in read_changes(folder.parent).branches],
             stop_at=run.stop_at,
@@ -252,14 +297,27 @@ def _outside_connections(report: supervisor.Report) -> Iterator[str]:
 
 
 def _describe(
-    run: PreparedRun, directory: RunDirectory, report: supervisor.Report, *, was_interrupted: bool
+    run: PreparedRun,
+    directory: RunDirectory,
+    report: supervisor.Report,
+    environment: Restored,
+    *,
+    was_interrupted: bool,
 ) -> VirtualTime:
     """Store the run's fingerprint, and compare it with that of the run that it replays."""
     options = run.options
     names = (options.test, options.system, options.workload_file, *options.fault_files)
     sources = [name.rpartition(":")[0] or name for name in names if name]
-    own = fingerprint_of(directory.path, report, sources, was_interrupted=was_interrupted)
+    variables = {n: v for n, v in environment.variables.items() if n not in environment.fillers}
+    own = fingerprint_of(
+        directory.path, report, sources, was_interrupted=was_interrupted, variables=variables
+    )
     (directory.path / child.FOLDER / _FINGERPRINT).write_bytes(msgspec.json.encode(own))
+    modules = (
+        f"{d}/{n}" for d, names in own.directories.items() for n in names if n.endswith(".py")
+    )
+    shell = _stored_shell(run) or shell_of(variables, [*own.files, *modules])
+    (directory.path / SHELL).write_bytes(msgspec.json.encode(shell))
     described = VirtualTime(
         digest=own.digest,
         seconds=round(report.elapsed_ns / 1e9, 3),
@@ -268,7 +326,8 @@ def _describe(
     )
     if run.replayed is None or not (stored := run.replayed / child.FOLDER / _FINGERPRINT).exists():
         return described
-    earlier = read_json(stored, Fingerprint, expected="a run directory as gong writes it")
+    earlier = read_json(stored, Fingerprint, expected=_EXPECTED)
+    earlier = with_paths(earlier, RunDirectory(run.replayed).relocation().path)
     if earlier.digest == own.digest:
         return msgspec.structs.replace(described, replay="identical")
     outputs = changed(earlier.outputs, own.outputs)

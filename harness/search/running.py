@@ -1,12 +1,13 @@
-"""Perform the runs of a search, several at a time, and keep only the one that decides it."""
+"""Perform the runs of a search, several at a time, and keep only those that decide it."""
 
 import shlex
 import shutil
 import tempfile
-from collections.abc import Awaitable, Callable, Sequence
-from functools import partial
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
+from typing import Any, Final
 
 import msgspec
 import trio
@@ -16,86 +17,167 @@ from gong.harness.errors import InputError, WorkLost, as_input_error
 from gong.harness.interrupts import until_signal
 from gong.harness.report import write_run_report
 from gong.harness.run.directory import RunDirectory
-from gong.harness.run.result import RunResult
-from gong.harness.search.tally import Tally
+from gong.harness.run.options import as_arguments
+from gong.harness.run.result import DistinctFailure, RunResult
+from gong.harness.search.planning import Trial
+from gong.harness.search.retries import Retry
+from gong.harness.search.scenario import scenario_of
+from gong.harness.search.stored import store_failure
+from gong.harness.search.tally import Failure, Tally
 from gong.harness.suite.execution import Performer
 from gong.node.runtime.nursery import bare_errors
 
+_STORED_SHARE: Final = 0.5
+_STORED_RUNS_MAX: Final = 30
+"""Stored failures get this share of the time, but at least one run each, and at most so many."""
 
-def search(
-    perform: Performer,
-    arguments: Sequence[str],
-    tally: Tally,
-    *,
-    jobs: int,
-    out: Path,
-    show: Callable[[], Awaitable[None]],
-) -> RunResult:
-    """Search with these arguments of `gong run`, and return the result. Call this outside Trio.
 
-    `show` displays the tally until it is cancelled.
-    """
-    with as_input_error(OSError, where="--out"):
-        out.mkdir(parents=True, exist_ok=True)
-        scratch = tempfile.TemporaryDirectory(prefix=".search-", dir=out)
-    with scratch:
-        folder = tally.folder = out / Path(scratch.name).name
+@dataclass(slots=True, kw_only=True)
+class Search:
+    """One search."""
+
+    perform: Performer
+    options: Mapping[str, Any]
+    """The options of its runs."""
+    more_arguments: Sequence[str] = ()
+    trial: Trial
+    tally: Tally
+    jobs: int
+    out: Path
+    failures: Path | None = None
+    """The directory in which failures are stored."""
+    checked: Retry | None = None
+    """The failure whose fix is checked. The search then performs no other runs."""
+    signal: int | None = None
+    """The signal that has interrupted the search."""
+
+    def run(self, show: Callable[[], Awaitable[None]] = trio.sleep_forever) -> RunResult:
+        """Return the result. Call this outside Trio. `show` displays the tally until cancelled."""
+        tally, out = self.tally, self.out
+        with as_input_error(OSError, where="--out"):
+            out.mkdir(parents=True, exist_ok=True)
+            scratch = tempfile.TemporaryDirectory(prefix=".search-", dir=out)
+        with scratch:
+            folder = tally.folder = out / Path(scratch.name).name
+            try:
+                trio.run(self._try_seeds, folder, show)
+            except WorkLost as why:
+                tally.problem = str(why)
+            for failure in reversed(tally.failures[1:]):
+                failure.result = _move(failure.result, folder, out)
+                write_run_report(Path(str(failure.result.run)))
+            deciding = tally.deciding_run()
+            if deciding is not None and deciding.run is not None:
+                deciding = _move(deciding, folder, out)  # it comes last, and so becomes `latest`
+                for failure in tally.failures[:1]:
+                    failure.result = deciding
+        result = self._concluded(tally.result(deciding))
+        if result.run is not None:
+            RunDirectory(Path(result.run)).write_result(result)
+            write_run_report(Path(result.run))
+        return result
+
+    async def _try_seeds(self, out: Path, show: Callable[[], Awaitable[None]]) -> None:
+        tally, trial = self.tally, self.trial
+        seeds, began = count(tally.first_seed), trio.current_time()
+        options = {**self.options, "virtual_time": trial.is_virtual, "seed": None}
+        common = [*as_arguments(options), *self.more_arguments]
+
+        async def work() -> None:
+            for seed in seeds:
+                arguments = [*common, f"--seed={seed}"]
+                if retry := self._next_retry(trio.current_time() - began):
+                    arguments = retry.next_arguments(arguments)
+                else:
+                    arguments += [f"--tried={name}" for name in tally.tried]
+                result = await self.perform([*arguments, "--report=never"], out)
+                for unneeded in tally.add(seed, result, retry):
+                    if unneeded.run is not None:
+                        shutil.rmtree(out / Path(unneeded.run).name, ignore_errors=True)
+                # Even a short search finishes one run of its own, and one for each stored failure.
+                if tally.runs > sum(each.outcomes.total() for each in trial.retries) and all(
+                    each.outcomes for each in trial.retries
+                ):
+                    working.cancel_scope.deadline = began + tally.limit_s
+                if tally.is_over:
+                    working.cancel_scope.cancel()
+                await trio.lowlevel.checkpoint()
+
+        def interrupt(number: int) -> None:
+            tally.problem, self.signal = "the search was interrupted", number
+
         try:
-            trio.run(
-                partial(_try_seeds, jobs=jobs, out=folder, show=show), perform, arguments, tally
-            )
-        except WorkLost as why:
-            tally.problem = str(why)
-        deciding = tally.deciding_run()
-        if deciding is None or deciding.run is None:
-            return tally.result(deciding)
-        directory, moved = _move(deciding, folder / Path(deciding.run).name, out)
-    directory.write_result(result := tally.result(moved))
-    write_run_report(directory.path)
-    return result
+            with bare_errors(WorkLost, InputError):
+                async with until_signal(interrupt), trio.open_nursery() as working:
+                    working.start_soon(show)
+                    for _ in range(self.jobs):
+                        working.start_soon(work)
+        finally:
+            tally.seconds = trio.current_time() - began
+
+    def _next_retry(self, elapsed_s: float) -> Retry | None:
+        """Return the earlier failure that the next run tries, or None for a new run."""
+        most = _STORED_RUNS_MAX if elapsed_s < _STORED_SHARE * self.tally.limit_s else 1
+        waiting = [r for r in self.trial.retries if r.started < most and not r.outcomes["failed"]]
+        return self.checked or min(waiting, key=lambda retry: retry.started, default=None)
+
+    def _concluded(self, result: RunResult) -> RunResult:
+        """Store the failures, and add what the search has shown about the earlier ones."""
+        assert result.search is not None
+        notes, warnings = [*result.notes], [*self.trial.warnings, *result.warnings]
+        searched = replace(
+            result.search,
+            failures=[self._stored(each, warnings) for each in self.tally.failures],
+            reached=self.checked.times_reached if self.checked else None,
+        )
+        result = replace(result, search=searched, notes=notes, warnings=warnings)
+        if result.outcome == "failed":
+            return result
+        for retry in self.trial.retries:
+            if retry.times_reached:
+                notes.append(f"{retry.source}: {retry.evidence()}")
+            elif retry.outcomes:
+                warnings.append(f"{retry.source} was not tested: {retry.why_untested()}")
+        if self.checked is None or self.tally.problem or not result.ok:
+            return result
+        if self.checked.times_reached:
+            is_passed = result.outcome == "passed"
+            return replace(result, answer=self.checked.evidence()) if is_passed else result
+        return replace(
+            result,
+            outcome="undecided",
+            verdict="undecided",
+            reason=self.checked.why_untested(),
+            warnings=[*filter(None, [result.reason]), *warnings],
+            answer="This shows no fix. Search for longer, or search again without --replay.",
+        )
+
+    def _stored(self, failure: Failure, warnings: list[str]) -> DistinctFailure:
+        result, retry, file = failure.result, failure.retry, None
+        if retry and retry is not self.checked:
+            file = retry.source
+        elif self.failures is not None:
+            try:
+                scenario = scenario_of(Path(str(result.run)), {})
+                file = store_failure(self.failures, scenario, self.trial.origin)
+            except OSError as error:
+                warnings.append(f"cannot store the failure in {self.failures}: {error.strerror}")
+        return DistinctFailure(
+            anomaly=str(result.anomaly),
+            subject=result.subject,
+            runs=failure.runs,
+            run=str(result.run),
+            file=None if file is None else str(file),
+        )
 
 
-async def _try_seeds(
-    perform: Performer,
-    arguments: Sequence[str],
-    tally: Tally,
-    *,
-    jobs: int,
-    out: Path,
-    show: Callable[[], Awaitable[None]],
-) -> None:
-    seeds, began = count(tally.first_seed), trio.current_time()
-
-    async def work() -> None:
-        for seed in seeds:
-            tried = [f"--tried={name}" for name in tally.tried]
-            result = await perform([*arguments, "--report=never", f"--seed={seed}", *tried], out)
-            for unneeded in tally.add(seed, result):
-                if unneeded.run is not None:
-                    shutil.rmtree(out / Path(unneeded.run).name, ignore_errors=True)
-            # The deadline counts only from here on, so that a short search has at least one run.
-            working.cancel_scope.deadline = began + tally.limit_s
-            if tally.is_over:
-                working.cancel_scope.cancel()
-            await trio.lowlevel.checkpoint()
-
-    def interrupt(_signal: int) -> None:
-        tally.problem = "the search was interrupted"
-
-    try:
-        with bare_errors(WorkLost, InputError):
-            async with until_signal(interrupt), trio.open_nursery() as working:
-                working.start_soon(show)
-                for _ in range(jobs):
-                    working.start_soon(work)
-    finally:
-        tally.seconds = trio.current_time() - began
-
-
-def _move(result: RunResult, source: Path, out: Path) -> tuple[RunDirectory, RunResult]:
-    """Move a run directory into `out`, and correct the paths in its result."""
-    directory = RunDirectory(source).move_into(out)
+def _move(result: RunResult, folder: Path, out: Path) -> RunResult:
+    """Move a run directory from `folder` into `out`, and correct the paths in its result."""
+    directory = RunDirectory(folder / Path(str(result.run)).name).move_into(out)
     old, new = (msgspec.json.encode(str(path))[1:-1] for path in (result.run, directory.path))
-    moved = msgspec.json.decode(msgspec.json.encode(result.as_json()).replace(old, new))
-    command = shlex.join(["gong", "run", "--replay", str(directory.path)])
-    return directory, replace(RunResult.of(moved), replay=command)
+    text = msgspec.json.encode(result.as_json()).replace(old, new)
+    moved = RunResult.of(msgspec.json.decode(text))
+    if not str(moved.replay).startswith("gong.run("):
+        moved = replace(moved, replay=shlex.join(["gong", "run", "--replay", str(directory.path)]))
+    directory.write_result(moved)
+    return moved

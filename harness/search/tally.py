@@ -12,8 +12,9 @@ from msgspec.structs import replace
 from gong.harness.plurals import count_of, times
 from gong.harness.run.checks.application import untried_calls
 from gong.harness.run.directory import RunDirectory
-from gong.harness.run.result import FindingKind, Found, RunResult, Searched
+from gong.harness.run.result import FindingKind, Found, RunResult, Searched, same_subject
 from gong.harness.run.virtual_child import read_progress
+from gong.harness.search.retries import Retry
 
 _REMEMBERED_MAX: Final = 2000
 """How many tries later runs learn about. They are passed on the command line."""
@@ -52,12 +53,24 @@ class _Remarks:
             yield f"{what} {count_of(number, 'run')}, {example} seed {seed}: {line}"
 
 
+@dataclass(slots=True)
+class Failure:
+    """The first run that has failed in one way."""
+
+    result: RunResult
+    retry: Retry | None
+    """The earlier failure whose steps it had, if any."""
+    runs: int = 1
+
+
 @dataclass(slots=True, kw_only=True)
 class Tally:
     """The state of a search."""
 
     first_seed: int
     limit_s: float
+    keeps_going: bool = False
+    failures: list[Failure] = field(default_factory=list)
     seconds: float = 0.0
     problem: str | None = None
     """Why the search could not use all of its time."""
@@ -70,10 +83,12 @@ class Tally:
     _cpu_s: dict[str, float] = field(default_factory=dict)
     _sums: Counter[str] = field(default_factory=Counter)
     _empty_runs: int = 0
+    _votes: Counter[str] = field(default_factory=Counter)
+    """The outcomes of the new runs. Stored steps that no longer fit say nothing about the test."""
     _load_s: float = 0.0
     _saw_leader: bool = False
     _latest: dict[str, RunResult] = field(default_factory=dict)
-    """A run of each outcome: the first one that failed, and the last one otherwise."""
+    """The last run that passed, and the last that was undecided."""
     _points: set[str] = field(default_factory=set)
     _fully_tested: set[str] = field(default_factory=set)
     """The kinds of fault that some run has injected without leaving anything untested."""
@@ -93,15 +108,20 @@ class Tally:
     @property
     def is_over(self) -> bool:
         """Whether a run has failed, or the test evidently cannot run at all."""
-        return "failed" in self._latest or self._is_hopeless
+        return (bool(self.failures) and not self.keeps_going) or self._is_hopeless
 
     @property
     def _is_hopeless(self) -> bool:
         return self._empty_runs == self.runs >= _EMPTY_RUNS_MAX
 
-    def add(self, seed: int, result: RunResult) -> list[RunResult]:
+    def add(self, seed: int, result: RunResult, retry: Retry | None = None) -> list[RunResult]:
         """Count a run. Return the runs whose directories are no longer needed."""
         self.outcomes[result.outcome] += 1
+        if retry is None:
+            self._votes[result.outcome] += 1
+        else:
+            retry.add(result)
+            result = _as_retried(result, retry)
         self.faults.update(result.faults)
         self.virtual_s += result.virtual_time.seconds if result.virtual_time else 0.0
         for part, seconds in result.virtual_time.cpu_s.items() if result.virtual_time else ():
@@ -120,8 +140,7 @@ class Tally:
         )
         earlier = self._latest.get(result.outcome)
         if result.outcome == "failed":
-            self._latest["failed"] = earlier or result
-            return [result] if earlier else []
+            return self._add_failure(result, retry)
         self._latest[result.outcome] = result
         if result.outcome == "passed":
             self._add_warnings(seed, result)
@@ -131,6 +150,17 @@ class Tally:
         )
         self._undecided.add(seed, [str(result.reason)])
         return [earlier] if earlier else []
+
+    def _add_failure(self, result: RunResult, retry: Retry | None) -> list[RunResult]:
+        if self.failures and not self.keeps_going:
+            return [result]
+        for known in self.failures:
+            first = known.result
+            if first.anomaly == result.anomaly and same_subject(first.subject, result.subject):
+                known.runs += 1
+                return [result]
+        self.failures.append(Failure(result, retry))
+        return []
 
     def _add_warnings(self, seed: int, result: RunResult) -> None:
         """Keep a warning about what a kind of fault did not test only until another run tests it."""
@@ -144,9 +174,10 @@ class Tally:
 
     def deciding_run(self) -> RunResult | None:
         """Return the run that failed, or an undecided run if most runs were undecided."""
-        if "failed" in self._latest:
-            return self._latest["failed"]
-        is_mostly_undecided = self.outcomes["undecided"] > self.outcomes["passed"]
+        if self.failures:
+            return self.failures[0].result
+        votes = self._votes or self.outcomes
+        is_mostly_undecided = votes["undecided"] > votes["passed"]
         return self._latest["undecided"] if is_mostly_undecided and not self.problem else None
 
     def result(self, deciding: RunResult | None) -> RunResult:
@@ -198,6 +229,7 @@ class Tally:
         changes = self._sums["leader_changes"]
         parts = [
             f"{self.outcomes['passed']:,} passed",
+            *([f"{self.outcomes['failed']:,} failed"] if self.failures else []),
             *[f"{self.outcomes['undecided']:,} undecided"] * bool(self.outcomes["undecided"]),
             *[f"{self.virtual_s:,.0f} virtual seconds"] * bool(self.virtual_s),
             count_of(self.faults.total(), "fault"),
@@ -206,6 +238,16 @@ class Tally:
         if not self.runs:
             parts = [_first_run(self.folder)]
         return f"searching, {elapsed_s:.0f} of {self.limit_s:g} s: {', '.join(parts)}"
+
+
+def _as_retried(result: RunResult, retry: Retry) -> RunResult:
+    """Leave out what a single replay says about itself, because `retry` sums that up."""
+    return replace(
+        result,
+        answer=retry.comparison(result) if result.outcome == "failed" else None,
+        warnings=[each for each in result.warnings if not each.startswith("the replay ")],
+        faults_skipped={},
+    )
 
 
 def _first_run(folder: Path | None) -> str:

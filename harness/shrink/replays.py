@@ -16,6 +16,7 @@ from gong.harness.errors import InputError
 from gong.harness.run.changes import CHANGES, Changes
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.result import RunResult
+from gong.harness.run.virtual_run import SHELL
 from gong.harness.suite.child import run_in_child
 from gong.harness.virtual.supervisor import START, read_report
 from gong.node.runtime.nursery import bare_errors
@@ -65,6 +66,8 @@ async def replay(run: Path, changes: Changes | None, out: Path) -> Replay:
             (Path(scratch) / CHANGES).write_bytes(msgspec.json.encode(changes))
             for name in _NEEDED:
                 shutil.copyfile(run / name, Path(scratch, name))
+            if (run / SHELL).exists():  # earlier versions did not store it
+                shutil.copyfile(run / SHELL, scratch / SHELL)
         result = await run_in_child(
             [f"--replay={run if changes is None else scratch}", "--report=never"], out
         )

@@ -15,7 +15,7 @@ import msgspec
 from xxhash import xxh3_64, xxh3_64_hexdigest
 
 from gong.harness.virtual.python_directories import Listings, changes, listings_of
-from gong.harness.virtual.supervisor import MOUNT_POINT, Report, environment
+from gong.harness.virtual.supervisor import MOUNT_POINT, Report
 
 _OUTPUTS: Final = ("history.jsonl", "messages.jsonl", "logs/*.log")
 _NAMES_MAX: Final = 5
@@ -45,7 +45,12 @@ class Fingerprint(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def fingerprint_of(
-    directory: Path, report: Report, sources: Iterable[str], *, was_interrupted: bool
+    directory: Path,
+    report: Report,
+    sources: Iterable[str],
+    *,
+    was_interrupted: bool,
+    variables: Mapping[str, str],
 ) -> Fingerprint:
     """Describe a finished run. `sources` are further files on which it depends."""
     found = (path for pattern in _OUTPUTS for path in sorted(directory.glob(pattern)))
@@ -67,7 +72,7 @@ def fingerprint_of(
         traps_cpuid=report.traps_cpuid,
         preempted=report.preempted,
         variables={
-            name: xxh3_64_hexdigest(os.fsencode(text))[:3] for name, text in environment().items()
+            name: xxh3_64_hexdigest(os.fsencode(text))[:3] for name, text in variables.items()
         },
         machine={
             "the version of gong": version("gong"),
@@ -76,6 +81,15 @@ def fingerprint_of(
             "the user": str(os.geteuid()),
             "the working directory": str(Path.cwd()),
         },
+    )
+
+
+def with_paths(fingerprint: Fingerprint, moved: Callable[[str], str]) -> Fingerprint:
+    """Return a fingerprint with the paths that its files have in another checkout."""
+    return msgspec.structs.replace(
+        fingerprint,
+        files={moved(name): each for name, each in fingerprint.files.items()},
+        directories={moved(name): each for name, each in fingerprint.directories.items()},
     )
 
 

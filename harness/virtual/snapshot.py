@@ -31,28 +31,36 @@ class Program(NamedTuple):
 
     command: list[str]
     day: date
+    variables: dict[str, str]
     snapshot: int | None
     why_no_snapshot: str = ""
     """For example, a `sitecustomize` module may start a thread."""
 
 
 @contextmanager
-def preloaded(modules: Sequence[str], *, name: str, day: date) -> Iterator[Program]:
+def preloaded(
+    modules: Sequence[str], *, name: str, day: date, variables: dict[str, str] | None = None
+) -> Iterator[Program]:
     """Prepare a program that imports the modules, and calls the function `main` of the first."""
     imports, call = _IMPORTS.format(", ".join(modules)), f"{modules[0]}.main()"
     command = supervisor.python_command(imports + _PAUSE + call, name=name)
-    key = xxh3_128_hexdigest(ascii((command, day, Path.cwd(), supervisor.environment())).encode())
-    with shared_file(key, partial(_save, command, day)) as (snapshot, problem):
+    variables = variables or supervisor.environment()
+    key = xxh3_128_hexdigest(ascii((command, day, Path.cwd(), variables)).encode())
+    with shared_file(key, partial(_save, command, day, variables)) as (snapshot, problem):
         if problem:
-            yield Program(supervisor.python_command(imports + call, name=name), day, None, problem)
+            yield Program(
+                supervisor.python_command(imports + call, name=name), day, variables, None, problem
+            )
         else:
-            yield Program(command, day, snapshot)
+            yield Program(command, day, variables, snapshot)
 
 
-def _save(command: Sequence[str], day: date, snapshot: int) -> str:
+def _save(command: Sequence[str], day: date, variables: dict[str, str], snapshot: int) -> str:
     """Write the snapshot, or return why that is impossible."""
     with unnamed_file() as output:
-        with supervisor.start(command, seed=0, day=day, output=output, save=snapshot) as process:
+        with supervisor.start(
+            command, seed=0, day=day, variables=variables, output=output, save=snapshot
+        ) as process:
             try:
                 status = process.wait()
             finally:

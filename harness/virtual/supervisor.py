@@ -5,7 +5,7 @@ import platform
 import re
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from functools import cache
 from pathlib import Path
@@ -154,6 +154,7 @@ def start(
     output: int,
     day: date | None = None,
     cwd: Path | None = None,
+    variables: Mapping[str, str] | None = None,
     branches: Sequence[tuple[int, int]] = (),
     stop_at: int | None = None,
     save: int | None = None,
@@ -168,6 +169,7 @@ def start(
         output: the descriptor of a file, for the standard output and error of the command.
         day: the wall clock starts at midnight UTC of this day, by default of the next one.
         cwd: the working directory of the command, if it is not that of this process.
+        variables: its environment, if it is not `environment()`.
         branches: times of the monotonic clock, each with the seed that decides from then on.
         stop_at: the time at which all processes are killed, except those of gong's disks.
         save: the descriptor of a file that receives a snapshot of the command.
@@ -190,7 +192,7 @@ def start(
         stderr=output,
         pass_fds=[each for each in (save, restore) if each is not None],
         cwd=cwd,
-        env=environment(),
+        env=variables or environment(),
         start_new_session=True,  # Ctrl-C in the terminal is for gong to handle
     )
 

@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from gong.harness.faults.when import When as When
     from gong.harness.run.definition import Test as Test
     from gong.harness.run.launch import FinishedRun as FinishedRun, run as run
+    from gong.harness.search.from_python import search as search
     from gong.harness.simulation.programs import Simulation as Simulation, simulate as simulate
     from gong.harness.stack.client import StackClient as StackClient
     from gong.harness.stack.dependencies import (
@@ -96,6 +97,7 @@ else:
             "harness.adapters.database": "Database",
             "harness.run.definition": "Test",
             "harness.run.launch": "run FinishedRun",
+            "harness.search.from_python": "search",
             "harness.workloads": "Workload Request",
             "harness.workloads.effects": "at_least_once at_most_once exactly_once",
             "harness.stack.client": "StackClient",

@@ -19,7 +19,8 @@ BRIEF = Step("--search", replace={"--search 120": "--search 1"}, add="--jobs 1",
 @follows(
     PAGE,
     Step("--faults none", seconds=2),
-    Step("--search", seconds=None, tries=2),
+    Step("latest --search", replace={"120": "1"}, seconds=None, prints="The steps were reached"),
+    Step("--search", seconds=None, tries=2, prints=r"stored +failures/"),
     Step("--replay", seconds=None, prints="the replay is identical"),
     "sed ",
 )

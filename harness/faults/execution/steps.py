@@ -102,6 +102,8 @@ class Executor:
                     events.append(watch.event)
                     if isinstance(proposal, Choice):
                         step = self._record(_decided(proposal, watch.event))
+                    if step and step.at:
+                        cluster.stats.reached.add(step.at.place)
                 if step and self._is_due(step):
                     await self._act(step, watch)
             if trio.current_time() >= cluster.deadline:

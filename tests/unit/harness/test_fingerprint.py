@@ -27,7 +27,7 @@ def fingerprint(directory, *programs, schedule="a"):
     report = Report(
         digest=schedule, status=0, steps=1, elapsed_ns=1, programs=[*map(str, programs)]
     )
-    found = fingerprint_of(directory, report, (), was_interrupted=False)
+    found = fingerprint_of(directory, report, (), was_interrupted=False, variables={})
     return msgspec.json.decode(msgspec.json.encode(found), type=Fingerprint), report
 
 
@@ -93,7 +93,9 @@ def test_addresses_do_not_hide_another_difference_in_the_logs(tmp_path, other, w
 def test_a_divergence_is_explained_only_by_what_was_observed(tmp_path, facts, expected):
     later, report = fingerprint(tmp_path)
     report = msgspec.structs.replace(report, **facts)
-    text = what_is_known(fingerprint_of(tmp_path, report, (), was_interrupted=False), later)
+    text = what_is_known(
+        fingerprint_of(tmp_path, report, (), was_interrupted=False, variables={}), later
+    )
     candidates = ("does not know", "rdrand", "process 7 (java)", "file")
     assert [each for each in candidates if each in text] == expected
     assert ("may not repeat" in str(report.why_unrepeatable)) == ("preempted" in facts)

@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 import trio
 
-from gong.harness.cli.run_options import as_arguments, given_by
+from gong.harness.cli.run_options import given_by
+from gong.harness.run.options import as_arguments
 from gong.harness.run.preparation import prepare
 from gong.harness.run.result import RunResult
 from gong.harness.search.tally import Tally
@@ -157,7 +158,8 @@ def test_real_time_is_never_chosen_in_silence(runs, gong, monkeypatch):
     ("arguments", "message"),
     [
         (["--search=1", "--keep"], "cannot be combined with --keep"),
-        (["--search=1", "--replay=."], "cannot be combined with --replay"),
+        (["--search=1", "--replay=."], "run.json"),
+        (["--failures=f"], "needs --search"),
         (["--jobs=2"], "needs --search"),
         (["--search=0"], "--search"),
         (["--search=1", "--faults=nonsense"], "nonsense"),

@@ -1,0 +1,100 @@
+"""`gong.search`: a search for scripts and for pytest."""
+
+import os
+import sys
+from dataclasses import replace
+from math import inf
+from os import PathLike
+from pathlib import Path
+from signal import raise_signal
+from tempfile import NamedTemporaryFile
+from typing import Any
+
+from gong.harness.errors import InputError
+from gong.harness.futures import processors
+from gong.harness.run.definition import Test
+from gong.harness.run.directory import RunDirectory
+from gong.harness.run.launch import FinishedRun, given_for, refuse_misplaced_call
+from gong.harness.run.options import OPTIONS
+from gong.harness.run.references import UNNAMED
+from gong.harness.run.result import CODES
+from gong.harness.run.virtual_run import pickled_test
+from gong.harness.search.planning import try_out
+from gong.harness.search.running import Search
+from gong.harness.search.stored import read_failures
+from gong.harness.search.tally import Tally
+from gong.harness.suite.child import reusing_workers
+from gong.harness.suite.execution import place_runs
+
+
+def search(
+    test: Test,
+    seconds: float,
+    *,
+    out: str | PathLike[str] | None = None,
+    failures: str | PathLike[str] | None = None,
+    keep_going: bool = False,
+    jobs: int | None = None,
+    **changes: Any,  # noqa: ANN401 - as in `Test`
+) -> FinishedRun:
+    """Search for a failure as `gong run --search` does, and return a result as `gong.run` does.
+
+    A failure raises no exception, so call `assert_passed()` in a test. If the search keeps no run, the
+    result's `path` is `out`.
+
+    Args:
+        test: the test.
+        seconds: the real time after which the search ends.
+        out: the directory in which a failed run is kept, by default `runs`.
+        failures: a directory in which each failure is stored. Those in it are tried first.
+        keep_going: whether to go on after a failure, and keep one run of each kind.
+        jobs: the number of concurrent runs. By default, the search uses all cores, or its share of
+            them under pytest-xdist.
+        changes: fields of the test to replace, such as `seed=7`.
+
+    Raises:
+        InputError: the test cannot start, for example because its server is not installed.
+    """
+    refuse_misplaced_call("gong.search")
+    _validate(test, seconds, jobs)
+    changed = replace(test, **changes)
+    given = given_for(test, changed, changes)
+    given = {"vary": changed.vary is not False, **(given if given["test"] else changed.options)}
+    folder = None if failures is None else Path(failures)
+    with reusing_workers(), NamedTemporaryFile(prefix="gong-test-") as file:
+        trial = try_out(given, read_failures(folder) if folder else {}, changed)
+        if trial.why_real_time:
+            trial.warnings.append(f"this search ran in real time: {trial.why_real_time}")
+        more = [f"--import-path={Path(entry).absolute()}" for entry in sys.path]
+        if given.get("test") == UNNAMED:
+            Path(file.name).write_bytes(pickled_test(changed))
+            more.append(f"--pickled={file.name}")
+        sharing = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
+        cores = max(1, processors() // sharing // (1 if trial.is_virtual else 2))
+        perform, jobs = place_runs(
+            None, jobs, shares_servers=trial.shares_servers, local_jobs=cores
+        )
+        searching = Search(
+            perform=perform,
+            options=given,
+            more_arguments=more,
+            trial=trial,
+            tally=Tally(first_seed=trial.seed, limit_s=seconds, keeps_going=keep_going),
+            jobs=jobs,
+            out=Path(out or OPTIONS["out"].default),
+            failures=folder,
+        )
+        result = searching.run()
+    if searching.signal is not None:
+        raise_signal(searching.signal)  # Ctrl-C must also stop the caller, such as pytest
+    directory = RunDirectory(Path(result.run or searching.out))
+    return FinishedRun(directory, result.as_json(), CODES[result.outcome])
+
+
+def _validate(test: object, seconds: object, jobs: object) -> None:
+    if not isinstance(test, Test):
+        raise InputError(f"gong.search: test is {test!r}; expected a gong.Test")
+    if not (isinstance(seconds, int | float) and 0 < seconds < inf):
+        raise InputError(f"gong.search: seconds is {seconds!r}; expected a finite number above 0")
+    if jobs is not None and not (isinstance(jobs, int) and jobs > 0):
+        raise InputError(f"gong.search: jobs is {jobs!r}; expected an integer above 0")

@@ -1,0 +1,149 @@
+"""Decide, before the first run, how a search runs and which stored failures apply to its test."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from gong.harness.adapters.catalogue import MAELSTROM
+from gong.harness.errors import InputError, as_input_error
+from gong.harness.faults.selection import requested
+from gong.harness.run.configuration import fault_names, settings_of
+from gong.harness.run.definition import Test
+from gong.harness.run.fault_selection import registry_for
+from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE
+from gong.harness.run.options import OPTIONS, RunOptions, as_arguments, flags_of
+from gong.harness.run.preparation import PreparedRun, named_test, prepare
+from gong.harness.run.references import UNNAMED, is_reference
+from gong.harness.search.retries import Retry
+from gong.harness.search.scenario import Attempt, Scenario
+from gong.harness.search.stored import Origin, StoredFailure, without_settings
+
+_OF_THE_STEPS: Final = ("seed", "time_limit_s", "nemesis")
+"""A stored failure keeps these options even if the search was given others."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Trial:
+    """What preparing one run has shown."""
+
+    seed: int
+    is_virtual: bool
+    shares_servers: bool
+    why_real_time: str | None
+    origin: Origin
+    retries: list[Retry] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+
+
+def try_out(
+    given: Mapping[str, Any], stored: Mapping[Path, StoredFailure], test: Test | None = None
+) -> Trial:
+    """Refuse what `gong run` would refuse, and choose virtual time unless it cannot work."""
+    test = test or named_test(given.get("test"))
+    run, why = prepare(given, test=test), None
+    chosen = {**test.options, **given}
+    if "virtual_time" not in chosen:
+        try:
+            run = prepare({**given, "virtual_time": True, "seed": run.options.seed}, test=test)
+        except InputError as refusal:
+            why = str(refusal).removeprefix("--virtual-time: ")
+    trial = Trial(
+        seed=run.options.seed,
+        is_virtual=run.options.virtual_time,
+        shares_servers=run.shares_servers,
+        why_real_time=why,
+        origin=(origin := _origin(run, chosen)),
+    )
+    # A test that has no failures under its name may have been renamed, so it tries all that suit it.
+    own = {path: failure for path, failure in stored.items() if failure.test == origin.test}
+    for path, failure in (own or stored).items():
+        try:
+            _require_suitable(failure, run, origin, has_workload="workload" in chosen)
+            scenario = _fitted(failure, chosen, origin)
+            Attempt(scenario, 0).prepare(
+                {**given, "seed": trial.seed, "virtual_time": trial.is_virtual}, test
+            )
+        except InputError as refusal:
+            trial.warnings.append(f"the stored failure {path} was not tried: {refusal}")
+        else:
+            trial.retries.append(Retry(path, scenario))
+    return trial
+
+
+def try_check(given: Mapping[str, Any], retry: Retry) -> Trial:
+    """Like `try_out`, for a search that only repeats the steps of one run."""
+    given = {"seed": OPTIONS["seed"].default(), **given}
+    with as_input_error(InputError, where=f"cannot replay {retry.source}"):
+        run = Attempt(retry.scenario, 0).prepare(given, None)
+    return Trial(
+        seed=given["seed"],
+        is_virtual=run.options.virtual_time,
+        shares_servers=run.shares_servers,
+        why_real_time=None,
+        origin=_origin(run, given),
+        warnings=[
+            f"the runs keep the stored {flags_of(name)[0]}, which differs from the test's; if that "
+            "is the fix, pass the option"
+            for name, value in run.test.options.items()
+            if name not in {"system", "workload", *_OF_THE_STEPS}
+            and not {*as_arguments({name: value})}
+            <= {*as_arguments({name: getattr(run.options, name)})}
+        ],
+    )
+
+
+def _origin(run: PreparedRun, chosen: Mapping[str, Any]) -> Origin:
+    options = run.options
+    if options.test not in {None, UNNAMED}:
+        name = Path(str(options.test)).name.removesuffix(":test")
+    elif options.system.startswith(MAELSTROM):  # the command may have paths and secrets
+        name = f"{MAELSTROM} {options.workload}"
+    else:
+        name = Path(options.system).name
+    faults = [
+        Path(n).name if is_reference(n) else n for n in fault_names(chosen.get("nemesis", ()))
+    ]
+    fixed = {**run.system.recommended, **chosen}
+    return Origin(
+        test=name,
+        faults=tuple(faults) if "nemesis" in chosen else None,
+        settings=settings_of(RunOptions(settings=fixed.get("settings", ()))),
+        has_isolation="isolation" in fixed,
+    )
+
+
+def _require_suitable(
+    failure: StoredFailure, run: PreparedRun, origin: Origin, *, has_workload: bool
+) -> None:
+    """Raise InputError if the steps could raise a false alarm, because the test rules them out."""
+    is_own, options, system = failure.test == origin.test, run.options, run.system
+    workload = failure.options.get("workload", options.workload)
+    if workload != options.workload and (has_workload or not is_own):
+        raise InputError(f"it is for the workload {workload} of {failure.test}")
+    if is_own and origin.faults in {None, failure.faults}:
+        return
+    registry = registry_for(options, run.test.own_faults, system.topology)
+    names = options.nemesis
+    if origin.faults is None and not options.mixes_faults:
+        names = fault_names(system.recommended.get("nemesis", system.varied_faults))
+    allowed = {*requested(names, registry), *run.kinds}
+    for step in failure.steps:
+        if step.kind not in allowed:
+            raise InputError(f"it needs {step.kind}, which this search does not inject")
+
+
+def _fitted(failure: StoredFailure, chosen: Mapping[str, Any], origin: Origin) -> Scenario:
+    """Let the options that the user has chosen replace the stored ones."""
+    options = {n: v for n, v in failure.options.items() if n not in chosen or n in _OF_THE_STEPS}
+    drawn = failure.options.get("settings", ()) if failure.test == origin.test else ()
+    options["settings"] = (
+        *without_settings(drawn, origin.settings),
+        *(f"{name}={text}" for name, text in origin.settings.items() if name != CLIENTS_PER_NODE),
+    )
+    if failure.test != origin.test:
+        options.pop("isolation", None)
+    files = tuple(filter(is_reference, fault_names(chosen.get("nemesis", ()))))
+    return replace(failure, options={"drawn_faults": (), "fault_files": files, **options})

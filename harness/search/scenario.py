@@ -1,0 +1,129 @@
+"""The part of a failed run that stays meaningful when the program changes: its options and steps."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import asdict, replace
+from math import inf
+from pathlib import Path
+from typing import Any, Final
+
+from msgspec import Struct
+
+from gong.harness.errors import InputError
+from gong.harness.faults.plan import Plan, Seconds
+from gong.harness.run.changes import Branch, Changes
+from gong.harness.run.definition import Test
+from gong.harness.run.directory import RunDirectory
+from gong.harness.run.preparation import PreparedRun, prepare
+from gong.harness.run.replay import restated
+from gong.harness.run.result import RunResult, same_subject
+from gong.history import Outcome, load
+from gong.history.analysis import NS_PER_S
+
+_SLACK: Final = 1.5
+_SLACK_S: Final = 3.0
+"""Under another schedule, the events for which the steps wait may come this much later."""
+
+
+class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """What a run did before it failed."""
+
+    anomaly: str
+    """How the run failed, or "" if it did not."""
+    subject: str = ""
+    options: dict[str, Any]
+    seen_s: Seconds | None = None
+    """When a client saw the failure, if that is known. Later steps have been left out."""
+    steps: Plan
+    unreached: tuple[str, ...] = ()
+    """What the steps name, but the run itself did not reach."""
+
+    @property
+    def goals(self) -> list[str]:
+        """The faults and events that another run must reach in order to test the same thing."""
+        return [each for each in dict.fromkeys(_goals(self.steps)) if each not in self.unreached]
+
+    def is_shown_by(self, result: RunResult) -> bool:
+        """Return whether a run has failed in the same way."""
+        return self.anomaly == result.anomaly and same_subject(self.subject, result.subject)
+
+
+class Attempt(Struct, frozen=True):
+    """One run of a scenario, as a search passes it to a worker."""
+
+    scenario: Scenario
+    number: int
+
+    def prepare(self, given: Mapping[str, Any], test: Test | None) -> PreparedRun:
+        """Prepare the run. `given` has the options of the search, and a new seed.
+
+        The first attempt keeps the old seed. After that, half of them keep it for the requests, on which
+        a bug in a store may depend. The others have new requests, and more time to reach the steps.
+        """
+        scenario, seed = self.scenario, given["seed"]
+        stored = {n: tuple(v) if isinstance(v, list) else v for n, v in scenario.options.items()}
+        options = {**given, **stored}
+        branches = []
+        if self.number % 2:
+            options["seed"] = seed
+            if limit_s := options.get("time_limit_s"):
+                options["time_limit_s"] = limit_s * _SLACK
+        elif self.number:
+            branches.append(Branch(at=0, seed=seed % 2**62, is_only_schedule=True))
+        run = prepare(options, plan=scenario.steps, test=test)
+        load_s = scenario.seen_s and scenario.seen_s * _SLACK + _SLACK_S
+        changes = Changes(branches=tuple(branches), load_s=load_s)
+        return replace(run, changes=changes, faults_skipped={})
+
+
+def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
+    """Read a run directory. `given` replaces some of its options. Raises InputError."""
+    directory = RunDirectory(run)
+    options = restated(asdict(directory.read_options()), given)
+    del options["out"], options["already_tried"]
+    result, steps = directory.read_result(), directory.read_plan() or ()
+    if result.faults and not steps and directory.read_plan() is None:
+        raise InputError(f"{run} has no plan.json; expected a run that has stored its steps")
+    seen_s = None
+    if result.fault_times and not directory.has_edited_plan():
+        seen_s = _seen_s(directory, result)
+        timed = {each.kind for each in result.fault_times}
+        begun = {(f.kind, f.planned_s) for f in result.fault_times if f.start_s <= (seen_s or inf)}
+        steps = tuple(
+            step
+            for step in steps
+            # A fault of `gong.When` has no times.
+            if (step.kind, step.start_s) in begun or step.kind in result.faults.keys() - timed
+        )
+    reached = reached_by(result)
+    if result.reached is None:  # earlier versions stored only the points that they had reached
+        reached |= {point.place for step in steps for point in step.points}
+    return Scenario(
+        anomaly=result.anomaly or "",
+        subject=result.subject,
+        options=options,
+        seen_s=seen_s,
+        steps=tuple(step.fixed() for step in steps),
+        unreached=tuple(sorted({*_goals(steps)} - reached)),
+    )
+
+
+def reached_by(result: RunResult) -> set[str]:
+    """Return the faults that a run has injected and their events, as `Scenario.goals` names them."""
+    return {*(f"the fault {kind}" for kind in result.faults), *(result.reached or ())}
+
+
+def _goals(steps: Plan) -> Iterator[str]:
+    for step in steps:
+        yield from (point.place for point in step.points)
+        yield from (s.at.place for s in step.steps or () if s.at)
+        yield f"the fault {step.kind}"
+
+
+def _seen_s(directory: RunDirectory, result: RunResult) -> float | None:
+    """Return when the counterexample was complete. An invariant need not name all of its evidence."""
+    if result.verdict != "not-linearizable" or not result.counterexample:
+        return None
+    operations, named = load(directory.history).operations, {*result.counterexample.operations}
+    ends = [o.return_time or o.call_time for o in operations if o.index in named]
+    served = [o.return_time or o.call_time for o in operations if o.outcome is Outcome.OK]
+    return round(max(0, max(ends) - min(served)) / NS_PER_S, 3) if ends and served else None

@@ -1,0 +1,141 @@
+"""The files of `--failures`: scenarios without anything that belongs to one machine or one user.
+
+A file names no program. The search that reads it supplies the system, its settings and the rules of
+the verdict, so that a file can neither reveal them nor undo a fix that has changed them.
+"""
+
+import os
+import re
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
+from hashlib import sha256
+from pathlib import Path
+from typing import Any, Final, Literal
+
+import msgspec
+from msgspec.structs import asdict, replace
+
+from gong.harness.errors import InputError, as_input_error
+from gong.harness.faults.plan import Moment
+from gong.harness.run.options import OPTIONS, RUNS, SERVERS, STORE, TYPES, VERDICT, validate
+from gong.harness.search.scenario import Scenario
+from gong.harness.stored_json import read_json
+
+_NOT_STORED: Final = {
+    *(name for name, each in OPTIONS.items() if each.section in {RUNS, SERVERS, STORE, VERDICT}),
+    *("system", "network", "workload_file", "fault_files", "already_tried"),
+} - {"settings"}
+_SECRET_NAME: Final = re.compile("KEY|TOKEN|SECRET|PASS|CREDENTIAL|AUTH|DSN|URL", re.IGNORECASE)
+_SECRET_MIN: Final = 6
+_PASSWORD_IN_URL: Final = r"(?<=://)[^/\s@]+(?=@)"  # noqa: S105 - it is a pattern
+
+
+class StoredFailure(Scenario, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The contents of a file."""
+
+    version: Literal[1]
+    test: str
+    """A name for the test, because several may share a directory."""
+    faults: tuple[str, ...] | None = None
+    """The faults that the search was given, if any."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Origin:
+    """What a file needs to know about the search that writes or reads it."""
+
+    test: str
+    faults: tuple[str, ...] | None
+    settings: Mapping[str, str]
+    """The settings that the user has chosen. Only those that a run has drawn are stored."""
+    has_isolation: bool
+
+
+def read_failures(folder: Path) -> dict[Path, StoredFailure]:
+    """Create the directory if it is missing, and read its files. Raises InputError."""
+    with as_input_error(OSError, where="--failures"):
+        folder.mkdir(parents=True, exist_ok=True)
+    found = {}
+    for path in sorted(folder.glob("[!.]*.json")):
+        failure = read_json(path, StoredFailure, expected="a failure as a search stores it")
+        with as_input_error(InputError, where=str(path)):
+            if others := sorted(failure.options.keys() & _NOT_STORED):
+                raise InputError(f"a failure cannot set {others[0]}; give that to the search")
+            validate(failure.options, without_range=TYPES)
+        found[path] = failure
+    return found
+
+
+def store_failure(folder: Path, scenario: Scenario, origin: Origin) -> Path:
+    """Write a file whose name follows from its contents, and return its path. Raises OSError."""
+    options = {n: v for n, v in scenario.options.items() if n not in _NOT_STORED}
+    options["settings"] = without_settings(options["settings"], origin.settings)
+    if origin.has_isolation:
+        del options["isolation"]
+    options = {name: value for name, value in options.items() if value not in (None, ())}
+    scenario = _without_private_text(replace(scenario, options=options), _private(origin))
+    failure = StoredFailure(version=1, test=origin.test, faults=origin.faults, **asdict(scenario))
+    first = dict.fromkeys(("version", "test"))
+    text = _formatted(first | msgspec.to_builtins(failure)).encode()
+    words = re.findall(r"[a-z0-9_]+", f"{origin.test.replace('.py', '')} {failure.anomaly}".lower())
+    path = folder / f"{'-'.join(words)[:100]}-{sha256(text).hexdigest()[:8]}.json"
+    unfinished = folder / f".{os.getpid()}-{path.name}"  # another search may be reading
+    unfinished.write_bytes(text + b"\n")
+    return unfinished.replace(path)
+
+
+def without_settings(settings: Collection[str], names: Collection[str]) -> tuple[str, ...]:
+    """Return the NAME=VALUE pairs that have none of these names."""
+    return tuple(each for each in settings if each.partition("=")[0] not in names)
+
+
+def _formatted(fields: Mapping[str, Any], indent: str = "") -> str:
+    """Return JSON with one line for each field of the file, and for each step."""
+
+    def value(name: str) -> str:
+        if name != "steps" or not fields[name]:
+            return msgspec.json.format(msgspec.json.encode(fields[name]), indent=0).decode()
+        outer = indent or "  "
+        lines = ",".join(f"\n{outer}  {_formatted(step, outer + '  ')}" for step in fields[name])
+        return f"[{lines}\n{outer}]"
+
+    parts = [f'"{n}": {value(n)}' for n, v in fields.items() if v is not None and v is not False]
+    return "{" + ", ".join(parts) + "}" if indent else "{\n  " + ",\n  ".join(parts) + "\n}"
+
+
+def _private(origin: Origin) -> re.Pattern[str]:
+    """Match paths and secrets, also in the name of an event, where "#" stands for any number."""
+
+    def patterns() -> Iterator[str]:
+        values = [*os.environ.items(), *origin.settings.items()]
+        secrets = [v for name, v in values if _SECRET_NAME.search(name) and len(v) >= _SECRET_MIN]
+        places = [each for each in (str(Path.cwd()), os.environ.get("HOME", "")) if len(each) > 1]
+        for text in (*secrets, *places):
+            yield re.escape(text)
+            if sum(map(str.isalpha, text)) >= _SECRET_MIN:
+                yield "#".join(map(re.escape, re.split(r"\d+", text)))
+
+    return re.compile("|".join([*patterns(), _PASSWORD_IN_URL]))
+
+
+def _without_private_text(scenario: Scenario, private: re.Pattern[str]) -> Scenario:
+    """Events are named after log lines and requests. Such a step waits for the rest of its name."""
+
+    def cleaned(at: Moment) -> Moment:
+        if not private.search(at.point):
+            return at
+        parts = private.sub("#", at.point).split("#")
+        return replace(at, point="", pattern=".*".join(map(re.escape, parts)))
+
+    entries = [
+        replace(entry, steps=tuple(replace(s, at=s.at and cleaned(s.at)) for s in entry.steps))
+        if entry.steps
+        else entry
+        for entry in scenario.steps
+    ]
+    return replace(
+        scenario,
+        steps=tuple(entries),
+        subject="" if private.search(scenario.subject) else scenario.subject,
+        unreached=tuple(each for each in scenario.unreached if not private.search(each)),
+    )

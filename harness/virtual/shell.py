@@ -1,0 +1,115 @@
+"""Give a replay the environment of its run, without storing a value that may be secret.
+
+A variable that no program reads can still change a run, because it moves objects in memory. For that,
+only the lengths of its name and its value matter. A run therefore stores those, and a replay fills the
+place of a missing variable with one that has the same lengths and a name that no program reads.
+"""
+
+import os
+import re
+import shutil
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Annotated, Final, NamedTuple
+
+from msgspec import Meta, Struct
+
+_PUBLIC: Final = re.compile(
+    "PATH|HOME|SHELL|USER|LOGNAME|HOSTNAME|MAIL|EDITOR|VISUAL|PAGER|TZ|LANG|LANGUAGE|CI"
+    "|LC_(ALL|COLLATE|CTYPE|MESSAGES|MONETARY|NUMERIC|TIME)"
+)
+"""The variables whose values are stored."""
+_OF_A_RUNTIME: Final = re.compile(
+    "LD_.*|.*SAN_OPTIONS|PYTHONPATH|NODE_(PATH|OPTIONS)|CLASSPATH"
+    "|JAVA_TOOL_OPTIONS|GODEBUG|RUST_LOG"
+)
+"""A program reads these although its source does not name them."""
+_SOURCE_BYTES_MAX: Final = 1 << 20
+_Name = Annotated[str, Meta(pattern=r"^[^=\x00]+$")]
+
+
+class Shell(Struct, frozen=True, kw_only=True):
+    """The contents of `shell.json`."""
+
+    lengths: dict[_Name, Annotated[int, Meta(ge=0, le=1 << 17)]]
+    values: dict[str, Annotated[str, Meta(pattern=r"^[^\x00]*$")]]
+    files: list[str]
+    """The programs and the source files that the run is known to have used."""
+
+
+class Restored(NamedTuple):
+    """The environment of a replay."""
+
+    variables: dict[str, str]
+    remark: str = ""
+    """How it differs from this shell's and from the run's, if it does."""
+    fillers: frozenset[str] = frozenset()
+    """The variables that only take the place of missing ones."""
+
+
+def shell_of(variables: Mapping[str, str], files: Iterable[str]) -> Shell:
+    """Describe the environment of a run."""
+    return Shell(
+        lengths={n: len(os.fsencode(text)) for n, text in variables.items() if n.isprintable()},
+        values={
+            n: text for n, text in variables.items() if _PUBLIC.fullmatch(n) and text.isascii()
+        },
+        files=sorted(set(files)),
+    )
+
+
+def restored(shell: Shell, own: Mapping[str, str]) -> Restored:
+    """Return the variables that come closest to those of a run, given this shell's `own`."""
+    variables, missing = dict[str, str](), []
+    for name, length in shell.lengths.items():
+        if _is_usable(shell, name, own):
+            variables[name] = shell.values[name]
+        elif name in own:
+            variables[name] = own[name]
+        else:
+            missing.append(name)
+            free = (name[:-1] + last for last in "_zyxwvutsrqponmlkjihgfedcba9876543210")
+            taken = {*variables, *shell.lengths, *own}
+            variables[next((n for n in free if n not in taken), f"{name}_")] = "x" * length
+    added = [name for name in own if name not in shell.lengths]
+    words = _words_in(shell.files) if added else set()
+    variables |= {n: own[n] for n in added if n in words or _OF_A_RUNTIME.fullmatch(n)}
+    parts = {
+        "leaves out {}, which the run did not have": [n for n in added if n not in variables],
+        "has the run's {}": [n for n in own if variables.get(n, own[n]) != own[n]],
+        "lacks the run's {}, which this shell does not set": missing,
+    }
+    remark = "; it ".join(text.format(", ".join(names)) for text, names in parts.items() if names)
+    advice = "To use this shell's variables as they are, pass --own-environment"
+    fillers = variables.keys() - {*own, *shell.lengths}
+    return Restored(variables, remark and f"the replay {remark}. {advice}", frozenset(fillers))
+
+
+def _is_usable(shell: Shell, name: str, own: Mapping[str, str]) -> bool:
+    """Return whether a stored value works here. PATH must not undo the choice of another version."""
+    if name not in shell.values or not _PUBLIC.fullmatch(name):
+        return False
+    value = shell.values[name]
+    if name == "PATH" and value != own.get(name):
+        return all(
+            _program(each, own.get(name)) in {None, _program(each, value)}
+            for each in {Path(file).name for file in shell.files}
+        )
+    return name not in {"HOME", "SHELL"} or os.access(value, os.X_OK)
+
+
+def _program(name: str, path: str | None) -> Path | None:
+    found = shutil.which(name, path=path)
+    return None if found is None else Path(found).parent.resolve()
+
+
+def _words_in(files: Iterable[str]) -> set[str]:
+    """Return the words of the source files, among which are the variables that they read."""
+    words = set()
+    for path in map(Path, files):
+        with suppress(OSError):  # the comparison of the two runs reports a missing file
+            is_small = path.is_file() and path.stat().st_size <= _SOURCE_BYTES_MAX
+            if is_small and b"\0" not in (text := path.read_bytes()):
+                words.update(re.findall(r"\w+", text.decode(errors="replace")))
+    return words

@@ -1,0 +1,165 @@
+"""Stored failures, the check of a fix and `--keep-going`, with runs that are only prepared."""
+
+import json
+import re
+from pathlib import Path
+
+import msgspec
+import pytest
+import trio
+from trio.testing import MockClock
+
+import gong as package
+from gong.harness.cli.run_options import given_by
+from gong.harness.faults.plan import Moment, PlannedFault, Step
+from gong.harness.run.directory import RunDirectory
+from gong.harness.run.preparation import prepare
+from gong.harness.run.result import RunResult
+from gong.harness.search.scenario import Attempt
+from tests.support import small_store
+from tests.support.command_line import caller
+from tests.support.pages import blocks, read
+
+SYSTEM = f"{small_store.__file__}:System"
+SEARCH = ("run", "--system", SYSTEM, "--no-virtual-time", "--no-vary", "--failures=failures")
+CHECK = ("run", "--replay=runs/latest")
+AT = Moment("log", point="flushed table #")
+PASSED = {"outcome": "passed"}
+
+
+def failed(subject="a"):
+    found = {"level": "failure", "kind": "broken assertion", "subject": subject}
+    return {"outcome": "failed", "reason": subject, "findings": [found]}
+
+
+class Runs:
+    """Returns the `results` in order, each after one second of the search's clock."""
+
+    def __init__(self):
+        self.results, self.prepared, self.at = [], [], AT
+
+    async def __call__(self, arguments, out):
+        await trio.sleep(1)
+        hidden = dict(a.split("=", 1) for a in arguments if a.startswith(("--attempt", "--report")))
+        given = given_by([a for a in arguments if not a.startswith(tuple(hidden))]) | {"out": out}
+        if attempt := hidden.get("--attempt"):
+            run = msgspec.json.decode(attempt, type=Attempt).prepare(given, None)
+        else:
+            steps = (Step(kind="kill", at=self.at),)
+            entry = PlannedFault(kind="kill-at-event", start_s=1, length_s=1, steps=steps)
+            run = prepare(given, plan=(entry,))
+        self.prepared.append(run if attempt else None)
+        (directory := RunDirectory.create(run.options)).write_plan(run.plan)
+        usual = {"run": str(directory.path), "ok": 9, "faults": {"kill-at-event": 1}}
+        return RunResult.of(usual | {"reached": [self.at.place]} | self.results.pop(0))
+
+
+@pytest.fixture
+def runs(monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("gong.harness.suite.execution.run_in_child", runs := Runs())
+    monkeypatch.setattr("gong.harness.search.running.write_run_report", lambda path: None)
+    run = trio.run
+    monkeypatch.setattr(trio, "run", lambda *a: run(*a, clock=MockClock(autojump_threshold=0)))
+    return runs
+
+
+@pytest.fixture
+def search(runs, capsys):
+    def perform(results, *arguments):
+        runs.results, runs.prepared = [*results], []
+        return caller(capsys)(*arguments, f"--search={len(results) + 0.5}", "--jobs=1")
+
+    return perform
+
+
+def stored():
+    return sorted(Path("failures").iterdir())
+
+
+def test_a_search_that_goes_on_keeps_one_run_of_each_kind(search):
+    done = search([failed("a"), PASSED, failed("b"), failed("a")], *SEARCH, "--keep-going")
+    kinds = json.loads(Path("runs/latest/result.json").read_text())["search"]["failures"]
+    assert [(each["subject"], each["runs"]) for each in kinds] == [("a", 2), ("b", 1)]
+    assert {*map(str, Path("runs").iterdir())} == {"runs/latest", *(each["run"] for each in kinds)}
+    assert (done.code, len(stored())) == (1, 2)
+    assert "failure 2    broken assertion: b, in 1 run" in done.out
+
+
+def test_stored_failures_go_first_and_leave_time_for_new_runs(search, runs):
+    search([failed()], *SEARCH, "--seed=7", "--clients=3", "--keys=2")
+    done = search([PASSED] * 5, *SEARCH, "--seed=100", "--keys=4")
+    tried = [
+        run and (run.options.seed, run.options.clients, run.options.keys) for run in runs.prepared
+    ]
+    assert tried == [(7, 3, 4), (101, 3, 4), (7, 3, 4), None, None]
+    assert runs.prepared[2].changes.branches
+    assert "reached 3 times" in done.out
+
+
+def test_a_failure_is_stored_once(search):
+    search([failed()], *SEARCH)
+    assert "It still fails" in search([PASSED, failed()], *SEARCH).out
+    assert len(stored()) == 1
+
+
+def test_a_stored_failure_does_not_inject_what_the_search_rules_out(search, runs):
+    search([failed()], *SEARCH)
+    done = search([PASSED], *SEARCH, "--faults=pause")
+    assert (done.code, runs.prepared) == (0, [None])
+    assert "was not tried: it needs kill-at-event" in done.out
+
+
+def test_steps_that_no_longer_apply_do_not_decide_a_search(search):
+    search([failed()], *SEARCH)
+    done = search([*[{"outcome": "undecided", "reached": []}] * 2, PASSED], *SEARCH)
+    assert done.code == 0
+    assert "was not tested: the code no longer reaches" in done.out
+
+
+@pytest.mark.parametrize(
+    ("results", "code", "text"),
+    [
+        ([PASSED, failed("a")], 1, "It still fails"),
+        ([failed("b")], 1, "in another way than before"),
+        ([PASSED, PASSED | {"reached": []}, PASSED], 0, "reached 2 times in 3 runs"),
+        ([PASSED | {"reached": []}], 2, "did not reach the event"),
+        ([PASSED | {"faults": {}}], 2, "did not reach the fault"),
+        ([PASSED | {"reached": []}, {"outcome": "undecided"}], 2, "with a verdict"),
+        ([PASSED, *[{"outcome": "undecided", "reason": "too quiet"}] * 2], 2, "too quiet"),
+    ],
+)
+def test_the_answer_to_whether_it_is_fixed(search, results, code, text):
+    search([failed()], *SEARCH)
+    done = search(results, *CHECK)
+    assert done.code == code
+    assert text in done.out
+
+
+def test_a_file_has_neither_the_paths_nor_the_secrets_of_a_log_line(search, runs, monkeypatch):
+    monkeypatch.setenv("API_TOKEN", "open42sesame")
+    runs.at = Moment("log", point=f"login open#sesame at db://me:hunter@host in {Path.cwd()}")
+    search([failed("open42sesame was refused")], *SEARCH)
+    text = stored()[0].read_text()
+    assert not re.search(f"sesame|hunter|{Path.cwd().name}|support", text)
+    pattern = json.loads(text)["steps"][0]["steps"][0]["at"]["pattern"]
+    assert re.search(pattern, "login other at db://you:too@host in /elsewhere")
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "code"),
+    [("", "", 1), ('"seed": 1,', '"system": "x.py",', 254), ("20.0", '"x"', 254), ("]", "", 254)],
+)
+def test_the_file_of_the_manual_works_and_a_damaged_one_is_refused(search, old, new, code):
+    Path("failures").mkdir()
+    (text,) = blocks(read("running/fixes.md"), "json")
+    Path("failures/a.json").write_text(text.replace(old, new))
+    done = search([failed()], *SEARCH, "--faults=kill")
+    assert done.code == code
+    assert ("steps of failures/a.json" if code == 1 else "failures/a.json: ") in done.out + done.err
+
+
+@pytest.mark.parametrize("seconds", [0, float("nan"), "5"])
+def test_a_search_from_python_needs_a_time(seconds):
+    with pytest.raises(package.InputError, match="seconds"):
+        package.search(package.Test(), seconds)
