@@ -28,19 +28,27 @@ class Retry:
     _reached: Counter[str] = field(default_factory=Counter)
     """How many of the runs that passed have reached each fault and event."""
     _seen: set[str] = field(default_factory=set)
+    _obstacles: set[str] = field(default_factory=set)
+    """Events that seem to be gone. Waiting for one uses up the time of the later steps, which may be
+    those that matter, so every second pair of runs skips them."""
 
     def next_arguments(self, usual: list[str]) -> list[str]:
         """Return the arguments of the next run, given those of a new run of the search."""
-        attempt = Attempt(self.scenario, self.started - bool(self.first))
+        number = self.started - bool(self.first)
         self.started += 1
-        if attempt.number < 0:
+        if number < 0:
             return [*self.first]
+        skipped = self._obstacles - self._seen if number // 2 % 2 else ()
+        attempt = Attempt(self.scenario.without(skipped), number)
         return [*usual, f"--attempt={msgspec.json.encode(attempt).decode()}"]
 
     def add(self, result: RunResult) -> None:
         """Count a run. One that is undecided shows nothing, whatever it has reached."""
         self.outcomes[result.outcome] += 1
         self._seen |= reached_by(result)
+        if (self.outcomes.total() - bool(self.first)) % 4 == 2:
+            known = self._seen | self._obstacles
+            self._obstacles.update([goal for goal in self.scenario.goals if goal not in known][:1])
         if result.outcome == "passed":
             self._reached.update(reached_by(result))
 
@@ -49,6 +57,12 @@ class Retry:
         """The number of runs that passed and reached a step, for the step with the fewest."""
         counts = (self._reached[goal] for goal in self.scenario.goals)
         return min(counts, default=self.outcomes["passed"])
+
+    @property
+    def had_its_chance(self) -> bool:
+        """Whether there is an answer, or else one of the runs had extra time to reach the steps."""
+        has_answer = self.times_reached or self.outcomes["failed"]
+        return bool(has_answer) or self.outcomes.total() >= 2 + bool(self.first)
 
     def why_untested(self) -> str:
         """Say why `times_reached` is 0."""

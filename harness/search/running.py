@@ -94,10 +94,7 @@ class Search:
                 for unneeded in tally.add(seed, result, retry):
                     if unneeded.run is not None:
                         shutil.rmtree(out / Path(unneeded.run).name, ignore_errors=True)
-                # Even a short search finishes one run of its own, and one for each stored failure.
-                if tally.runs > sum(each.outcomes.total() for each in trial.retries) and all(
-                    each.outcomes for each in trial.retries
-                ):
+                if self._may_end():
                     working.cancel_scope.deadline = began + tally.limit_s
                 if tally.is_over:
                     working.cancel_scope.cancel()
@@ -114,6 +111,13 @@ class Search:
                         working.start_soon(work)
         finally:
             tally.seconds = trio.current_time() - began
+
+    def _may_end(self) -> bool:
+        """Even a short search finishes one run for each stored failure, and one of its own."""
+        if self.checked:
+            return self.checked.had_its_chance
+        counts = [each.outcomes.total() for each in self.trial.retries]
+        return all(counts) and self.tally.runs > sum(counts)
 
     def _next_retry(self, elapsed_s: float) -> Retry | None:
         """Return the earlier failure that the next run tries, or None for a new run."""
@@ -140,6 +144,8 @@ class Search:
                 warnings.append(f"{retry.source} was not tested: {retry.why_untested()}")
         if self.checked is None or self.tally.problem or not result.ok:
             return result
+        if not self.checked.scenario.anomaly:
+            warnings.insert(0, f"{self.checked.source} did not fail either, so this shows no fix")
         if self.checked.times_reached:
             is_passed = result.outcome == "passed"
             return replace(result, answer=self.checked.evidence()) if is_passed else result

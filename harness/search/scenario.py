@@ -1,12 +1,12 @@
 """The part of a failed run that stays meaningful when the program changes: its options and steps."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import asdict, replace
 from math import inf
 from pathlib import Path
 from typing import Any, Final
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import Plan, Seconds
@@ -41,6 +41,16 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
     def goals(self) -> list[str]:
         """The faults and events that another run must reach in order to test the same thing."""
         return [each for each in dict.fromkeys(_goals(self.steps)) if each not in self.unreached]
+
+    def without(self, goals: Collection[str]) -> "Scenario":
+        """Return the scenario without the steps that wait for these events."""
+        entries = []
+        for entry in self.steps:
+            if not entry.steps:
+                entries.append(entry)
+            elif kept := tuple(s for s in entry.steps if not (s.at and s.at.place in goals)):
+                entries.append(structs.replace(entry, steps=kept))
+        return structs.replace(self, steps=tuple(entries))
 
     def is_shown_by(self, result: RunResult) -> bool:
         """Return whether a run has failed in the same way."""

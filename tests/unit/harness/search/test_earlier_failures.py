@@ -123,8 +123,8 @@ def test_steps_that_no_longer_apply_do_not_decide_a_search(search):
         ([PASSED, failed("a")], 1, "It still fails"),
         ([failed("b")], 1, "in another way than before"),
         ([PASSED, PASSED | {"reached": []}, PASSED], 0, "reached 2 times in 3 runs"),
-        ([PASSED | {"reached": []}], 2, "did not reach the event"),
-        ([PASSED | {"faults": {}}], 2, "did not reach the fault"),
+        ([PASSED | {"reached": []}] * 2, 2, "did not reach the event"),
+        ([PASSED | {"faults": {}}] * 2, 2, "did not reach the fault"),
         ([PASSED | {"reached": []}, {"outcome": "undecided"}], 2, "with a verdict"),
         ([PASSED, *[{"outcome": "undecided", "reason": "too quiet"}] * 2], 2, "too quiet"),
     ],
@@ -134,6 +134,12 @@ def test_the_answer_to_whether_it_is_fixed(search, results, code, text):
     done = search(results, *CHECK)
     assert done.code == code
     assert text in done.out
+
+
+def test_some_runs_do_not_wait_for_an_event_that_is_gone(search, runs):
+    search([failed()], *SEARCH)
+    assert search([PASSED | {"reached": []}] * 5, *CHECK).code == 2
+    assert [len(run.plan) for run in runs.prepared] == [1, 1, 0, 0, 1]
 
 
 def test_a_file_has_neither_the_paths_nor_the_secrets_of_a_log_line(search, runs, monkeypatch):
