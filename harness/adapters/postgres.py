@@ -236,7 +236,18 @@ def init_data(directory: Path, *options: str) -> None:
 def copy_data(source: Path, directory: Path) -> None:
     """Copy the cluster of a stopped node to the directory of another. Raises StartError."""
     _hand_over(directory)
-    _run(["cp", "-a", str(source / "postgres"), str(directory / "postgres")])
+    owner, top = _account(), source / "postgres"
+    try:
+        # `cp` goes by inode numbers, so a replay would differ once the source was created anew.
+        for path in (top, *sorted(top.rglob("*"))):
+            copy = directory / path.relative_to(source)
+            if path.is_dir() and not path.is_symlink():
+                copy.mkdir(0o700)
+            else:
+                shutil.copy(path, copy, follow_symlinks=False)
+            os.lchown(copy, *owner)
+    except OSError as error:
+        raise StartError(f"cannot copy {top}: {error}") from error
 
 
 def run_on_data(directory: Path, program: str, *arguments: str) -> None:
@@ -284,7 +295,7 @@ def _on_data(directory: Path, program: str, *arguments: str) -> Sequence[str]:
 
 def _run(command: Sequence[str]) -> None:
     """Run a program to completion. If it fails, raise StartError with its standard error."""
-    done = subprocess.run(  # noqa: S603 - programs of PostgreSQL, and cp
+    done = subprocess.run(  # noqa: S603 - programs of PostgreSQL
         command, capture_output=True, text=True, check=False, cwd="/"
     )
     if done.returncode:

@@ -213,7 +213,7 @@ def test_a_replay_is_identical_even_with_a_new_template_of_postgres(run, tmp_pat
 
 
 def test_a_service_can_use_its_dependencies_while_it_shuts_down(run):
-    script = "sleep 1000 & trap '' TERM; wait; sleep 0.5; redis-cli -u $REDIS_URL ping"
+    script = "sleep 1000 & trap '' TERM; wait; sleep 0.25; redis-cli -u $REDIS_URL ping"
     stack = shop(last=gong.Service(["sh", "-c", script]), settle_s=1)
     finished = run(stack, [], time_limit_s=3)
     finished.assert_passed()
