@@ -76,6 +76,7 @@ nav:
       - running/virtual-time.md
       - running/search.md
       - running/fixes.md
+      - running/requests.md
       - running/debugging.md
       - running/assertions.md
       - running/pytest.md

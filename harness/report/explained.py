@@ -1,4 +1,4 @@
-"""The parts of a run's report that `gong shrink` and `gong explain` add."""
+"""The parts of a run's report that tell how its failure came about."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -11,6 +11,7 @@ from msgspec import Meta, Struct
 from gong.harness.plurals import count_of
 from gong.harness.report.coverage import faults_of
 from gong.harness.report.failure import Failure, locate_failure
+from gong.harness.report.sequence import RequestStory, request_story
 from gong.harness.report.story import Story, origin_of, story_between, story_of
 from gong.harness.report.text import visible
 from gong.harness.stored_json import read_json
@@ -132,8 +133,9 @@ class Plot:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Explained:
-    """The variables of the template `explained.html`."""
+    """The variables of the templates `sequence.html` and `explained.html`."""
 
+    requests: RequestStory | None = None
     shrunk_from: str = ""
     story: Story | None = None
     branching: Branching | None = None
@@ -146,14 +148,16 @@ class _Shrunk(Struct):
 
 
 def read_explained(run: Path, history: History, judged: Mapping[str, Any]) -> Explained:
-    """Return what is known about a failed run in virtual time. Raises InputError."""
+    """Return what is known about a failed run. Raises InputError."""
     changes, branches = run / "virtual-time" / "changes.json", run / BRANCHES
     source = read_json(changes, _Shrunk, expected=_EXPECTED).shrunk_from if changes.exists() else ""
     found = read_json(branches, Branching, expected=_EXPECTED) if branches.exists() else None
+    requests = request_story(run, history, judged)
     if judged.get("outcome") != "failed" or not (source or found):
-        return Explained()
+        return Explained(requests=requests)
     failure, origin = locate_failure(run, history, judged), origin_of(history) or START
     return Explained(
+        requests=requests,
         shrunk_from=visible(source or ""),
         story=story_of(run, history, failure, origin=origin) if source else None,
         branching=found,

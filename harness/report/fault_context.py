@@ -1,5 +1,6 @@
 """Add to the explanation of a violation what the faults of its history say about it."""
 
+import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
@@ -17,6 +18,10 @@ V = TypeVar("V", bound=Verdict)
 
 LISTED_MAX: Final = 6
 """The number of faults that an explanation lists."""
+_UNKNOWN_TIME: Final = (
+    "The damage may be older than these operations, and gong cannot tell its time."
+)
+_BEGINNING: Final = re.compile(rf"\n(?:Faults at calls|Faults active|No fault was|{_UNKNOWN_TIME})")
 
 
 def with_faults(
@@ -36,6 +41,11 @@ def with_faults(
     lines = faults_in_words(found, history, is_of_state=is_of_state)
     explained = replace(found, explanation="\n".join((found.explanation, *lines)))
     return replace(verdict, counterexample=explained)
+
+
+def without_faults(explanation: str) -> str:
+    """Return an explanation without what `with_faults` has appended."""
+    return _BEGINNING.split(explanation, maxsplit=1)[0]
 
 
 def _recovery(history: History) -> Recovery:
@@ -68,7 +78,7 @@ def faults_in_words(
         listed = ", ".join(f"{name} ({count})" for name, count in kinds.most_common(LISTED_MAX))
         return [
             (
-                "The damage may be older than these operations, and gong cannot tell its time. "
+                f"{_UNKNOWN_TIME} "
                 f"These faults came before: {listed}{' and others' * (len(kinds) > LISTED_MAX)}. "
                 "`gong shrink` finds those that matter."
             )
@@ -76,7 +86,8 @@ def faults_in_words(
     if not active:
         return [f"No fault was active at that time. {_nearest(faults, begin, history)}"]
     if "roles" in history.header:
-        return _of_application(active, steps)
+        only_looks = is_of_state and all(each.value is None for each in involved)
+        return [*[_UNKNOWN_TIME] * only_looks, *_of_application(active, steps)]
     # If the list is cut short, it keeps the faults during a step, and then the latest.
     ranked = sorted(active, key=lambda fault: any(active_during(o, [fault]) for o in involved))
     times = Counter(f"{fault}{_when(fault, steps)}" for fault in ranked)

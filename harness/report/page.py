@@ -25,6 +25,7 @@ from gong.harness.report.text import name_text, visible
 from gong.history.analysis import NS_PER_S, Timings, Unavailability
 from gong.history.history import History
 
+_STYLES: Final = ("page.css", "anomalies.css", "sequence.css")
 SCRIPTS: Final = (
     *("data", "view", "ink", "summary", "faults", "rows", "timeline", "charts", "details"),
     *("tables", "main"),
@@ -128,7 +129,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
         suspects=_counterexample(judged, len(operations)),
         culprit=_culprit(judged),
     )
-    script, style = script_of(SCRIPTS), asset("page.css") + asset("anomalies.css")
+    script, style = script_of(SCRIPTS), "".join(map(asset, _STYLES))
     suspects = [operations[i] for i in shown.suspects[:SUSPECTS_MAX]]
     selection = select(
         operations,

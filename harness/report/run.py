@@ -26,7 +26,7 @@ _FEW: Final = msgspec.Meta(max_length=100_000)
 _OF_OWN_STORE: Final = frozenset({"protocol", "shards", "coordination", "tls"})
 """The options that every run stores, but that apply only to gong's own store."""
 _SHOWN_ELSEWHERE: Final = frozenset(
-    {"counterexample", "anomalies", "check", "coverage", "errors", "calls"}
+    {"counterexample", "anomalies", "check", "coverage", "errors", "calls", "story"}
     | {"failures", "faults_skipped", "warnings", "notes"}
 )
 
@@ -206,7 +206,7 @@ def _files(run_dir: Path) -> list[str]:
     """List the other files of the run that the report links to."""
     names = (
         *("history.jsonl", "history.cbor", "run.json", "result.json", "certificate.json"),
-        *(TRACEBACKS_FILE, "messages.html", "messages.jsonl"),
+        *(TRACEBACKS_FILE, "messages.html", "messages.jsonl", "calls.json"),
     )
     found = [name for name in names if (run_dir / name).is_file()]
     return found + sorted(f"logs/{log.name}" for log in run_dir.glob("logs/*.log"))

@@ -6,6 +6,7 @@
         history.jsonl    written during the run
         logs/            one file for each server process
         assertions.jsonl what the servers reported through the Antithesis SDKs, if anything
+        calls.json       the calls between the services of an application
         virtual-time/    for a run in virtual time, what a replay starts from and is compared with
         result.json      written after the check
         report.html      built from the files above; `gong report` rebuilds it

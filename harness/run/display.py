@@ -18,6 +18,7 @@ from gong.harness.client_errors import ErrorGroup
 from gong.harness.interrupts import discard_lost_output
 from gong.harness.plurals import count_of, times
 from gong.harness.report.coverage import COVERAGE_COLUMNS, Coverage, columns_for, coverage_row
+from gong.harness.report.fault_context import without_faults
 from gong.harness.report.remarks import remarks_of
 from gong.harness.report.text import visible, visible_lines
 from gong.harness.run.observations import Progress
@@ -123,6 +124,8 @@ def _explanation(result: RunResult, *, is_verbose: bool) -> list[str]:
     texts = [result.counterexample.explanation] if result.counterexample else []
     is_brief = bool(texts) and not is_verbose
     texts += (each for each in result.summary if not (is_brief and each.startswith(_COUNTS)))
+    if story := result.details.get("story"):  # it has the faults that concern the request
+        texts = [without_faults(texts[0]) if is_brief else texts[0], *texts[1:], "", *story]
     return [indent(each, "  ") for each in texts]
 
 

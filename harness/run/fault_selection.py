@@ -93,8 +93,8 @@ def select_faults(
     needs = _needs(names, registry)
     if not options.hosts:
         has_links = any(isinstance(need, Ability) for need in needs)
-        # Proxies also show which of the declared links are used.
-        has_links |= bool(names and system.topology.layout(options.replicas).calls)
+        # Proxies also record the calls, and show which of the declared links are used.
+        has_links |= bool(system.topology.layout(options.replicas).calls)
         network = "proxies" if Need.CALLS in needs else network
         chosen = network or (system.network(needs) if has_links else "direct")
         if options.virtual_time and chosen == "namespaces":

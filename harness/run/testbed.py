@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from gong.harness.cluster.assertions import collecting_assertions
 from gong.harness.cluster.clocks import Clock, open_clocks, why_clock_faults_are_unavailable
 from gong.harness.cluster.disk.mount import Disk, open_disks
+from gong.harness.cluster.network.call_journal import CLIENT, Journal
 from gong.harness.cluster.network.calls import Calls
 from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.roles import Layout
@@ -63,11 +64,17 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
             system.open(context) as tested,
         ):
             layout = system.topology.layout(options.replicas)
-            calls = _follow_calls(tested, layout) if Need.CALLS in context.needs else None
+            is_recorded = bool(layout.calls) and isinstance(tested.cluster.network, Proxies)
+            is_followed = is_recorded or Need.CALLS in context.needs
+            calls = _follow_calls(tested, layout) if is_followed else None
+            if calls and is_recorded:
+                calls.journal = Journal()
             try:
                 yield Testbed(tested, disks, clocks, calls)
             finally:
                 observed.final_log_sizes = log_sizes(run / "logs")
+                if calls and calls.journal:
+                    calls.journal.write(run, (CLIENT, *layout.names))
 
 
 def _follow_calls(tested: SystemUnderTest, layout: Layout) -> Calls:

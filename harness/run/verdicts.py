@@ -17,6 +17,7 @@ from gong.harness.cluster.client_assertions import reporting_assertions
 from gong.harness.report.coverage import coverage
 from gong.harness.report.faults import read_faults
 from gong.harness.report.outages import outages_of
+from gong.harness.report.sequence import request_story
 from gong.harness.run.checks import CHECKS
 from gong.harness.run.checks.assertions import satisfaction
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
@@ -86,6 +87,10 @@ def judge(
     )
     if run.original is not None:
         result = replace(result, answer=why_no_fix(run.original, result))
+    if result.counterexample and (
+        story := request_story(directory.path, history, result.as_json())
+    ):
+        result = replace(result, details=result.details | {"story": story.lines()})
     return run.system.complete(ended, result)
 
 

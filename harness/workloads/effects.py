@@ -13,7 +13,7 @@ no effects. Any other row must be explained by a request.
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from itertools import takewhile
+from itertools import pairwise, takewhile
 from math import inf
 from typing import Any, Final
 
@@ -263,6 +263,8 @@ class Effects:
                 "A client or a worker repeated the work, for example after a lost response, a "
                 "crash or an expired lease, and nothing recognized the repetition."
             )
+            if _overlap(counts.attempts[name]):
+                reason = "Requests with this ID overlapped, so they may have raced."
         elif anomaly == "lost effect":
             summary = f"{subject} was acknowledged, but had no effect"
             reason = (
@@ -320,6 +322,11 @@ def record_initial(
             return str(mistake)
         recorder.annotate("nemesis", _INITIAL, {"read": f, "listed": listed})
     return None
+
+
+def _overlap(attempts: Sequence[Operation]) -> bool:
+    served = [each for each in attempts if outcome_of(each) is Outcome.OK]
+    return any(second.call < (first.return_ or 0) for first, second in pairwise(served))
 
 
 def _some(names: Sequence[str]) -> str:

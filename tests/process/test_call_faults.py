@@ -64,12 +64,17 @@ CHARGE = '"CHARGE #"'
     ],
 )
 def test_each_fault_hits_a_stored_call_and_the_finding_names_it(plan, words, tmp_path):
-    result = run("careless", tmp_path, plan, time_limit_s=4).result
+    result = (finished := run("careless", tmp_path, plan, time_limit_s=4)).result
     assert result["outcome"] == "failed"
     assert words in result["counterexample"]["explanation"]
     assert words in result["coverage"][0]["moment"]
     explanation = result["counterexample"]["explanation"]
     assert re.search(f"calls that mentioned \\d+:\n.*sent {CHARGE} to store", explanation)
+    assert f"{plan[0].kind} on worker-" in next(each for each in result["story"] if "FAULT" in each)
+    assert sum("→ store  CHARGE" in each for each in result["story"]) == 2, result["story"]
+    assert result["story"][0] in str(finished)
+    assert "calls that mentioned" not in str(finished)
+    assert 'class="is-fault' in (finished.path / "report.html").read_text()
 
 
 def test_a_request_before_which_the_caller_is_killed_never_arrives(tmp_path):

@@ -8,14 +8,17 @@ pause. Its response is whatever comes back next. Held bytes keep their place in 
 either arrive late or the connection is reset.
 """
 
+import time
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from itertools import count
 from math import inf
 from typing import Final, Literal, NamedTuple, Protocol, TypeAlias
 
 import trio
 
+from gong.harness.cluster.network.call_journal import Entry, Journal
 from gong.harness.cluster.network.call_names import CUT, Name, Namer, Vocabulary
 from gong.harness.waiting import notify, until
 
@@ -83,6 +86,8 @@ class Calls:
         """The source and the target of each call's requests."""
         self.responses: Counter[str] = Counter()
         """The number of responses from each role."""
+        self.journal: Journal | None = None
+        self.connection_numbers = count()
         self._role_of = role_of
         self._vocabularies: dict[tuple[str, str], Vocabulary] = defaultdict(Vocabulary)
         self.holders: list[Callable[[Stop], bool]] = []
@@ -124,15 +129,6 @@ class Calls:
         self.links[call].add((source, target))
         return Request(call, source, target, name, bytearray())
 
-    async def let_pass(
-        self, request: Request, side: Side, connection: Connection, data: bytes
-    ) -> None:
-        """Return at once, unless a fault wants to hold the connection here."""
-        if self.holders:
-            stop = Stop(request, side, connection, data)
-            if any(holds(stop) for holds in self.holders):
-                await stop.released.wait()
-
 
 class Conversation:
     """Follows the requests and responses of one connection."""
@@ -142,6 +138,8 @@ class Conversation:
         self._namer = Namer()
         self._unanswered: Request | None = None
         self._sent_at = -inf
+        self._number = next(calls.connection_numbers)
+        self._entry: Entry | None = None
 
     async def from_caller(self, data: bytes) -> None:
         """Wait until these bytes may go to the callee. No bytes mean that the caller has closed."""
@@ -150,7 +148,10 @@ class Conversation:
         elif self._unanswered is None or trio.current_time() - self._sent_at > _PAUSE_S:
             request = self._calls.count(*self._link, self._namer.name(data))
             request.sent.extend(data[:_SENT_BYTES_MAX])
-            await self._calls.let_pass(request, "request", self._connection, data)
+            self._entry = Entry(self._link, self._number, request.full_name, request.sent)
+            if self._calls.journal is not None:
+                self._calls.journal.add(self._entry)
+            await self._let_pass(request, "request", data, self._entry)
             self._unanswered = request
         else:
             self._unanswered.sent.extend(data[: _SENT_BYTES_MAX - len(self._unanswered.sent)])
@@ -159,7 +160,32 @@ class Conversation:
     async def from_callee(self, data: bytes) -> None:
         """Wait until these bytes may go to the caller."""
         request, self._unanswered = self._unanswered, None
-        if data and request is not None:
-            await self._calls.let_pass(request, "response", self._connection, data)
+        if not data or (entry := self._entry) is None:
+            return
+        now = time.monotonic_ns()
+        if entry.end is not None and now - entry.end > _PAUSE_S * 1e9:
+            # The callee speaks unasked, as a broker does when it delivers a message.
+            entry = self._entry = Entry(
+                self._link, self._number, entry.name, bytearray(), start=now
+            )
+            if self._calls.journal is not None:
+                self._calls.journal.add(entry)
+        entry.end = entry.end or now
+        entry.received.extend(data[: _SENT_BYTES_MAX - len(entry.received)])
+        if request is not None:
+            entry.is_lost = True  # a reset cancels the wait
+            await self._let_pass(request, "response", data, entry)
+            entry.is_lost = False
             self._calls.responses[request.call.callee] += 1
             notify()
+
+    async def _let_pass(self, request: Request, side: Side, data: bytes, entry: Entry) -> None:
+        """Return at once, unless a fault wants to hold the connection here."""
+        if self._calls.holders:
+            stop = Stop(request, side, self._connection, data)
+            if any(holds(stop) for holds in self._calls.holders):
+                began = time.monotonic_ns()
+                try:
+                    await stop.released.wait()
+                finally:
+                    entry.held = began, time.monotonic_ns()

@@ -158,7 +158,7 @@ def _explain(
     operations, message = findings[0]
     reasons = [f"The invariant reported {len(findings):,} violations."] * (len(findings) > 1)
     if not operations:
-        reasons.append("It named no operation, so the report points at the end of the history.")
+        reasons.append("It named no operation, so gong does not know when it first broke.")
     reason = f"{' '.join(reasons)}\n{waited}".strip()
     if operations:
         lines = [(each, _describe(each)) for each in operations[-_CITED_MAX:]]

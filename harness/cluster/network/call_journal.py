@@ -1,0 +1,113 @@
+"""Record the calls between the services of an application, so that a failure can be explained.
+
+The calls stay in memory until the run ends, because system calls are costly in virtual time.
+"""
+
+import time
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from gong.harness.cluster.network.call_names import ENCRYPTED, Name
+from gong.harness.cluster.network.call_texts import Reader
+from gong.harness.stored_json import read_json
+
+CALLS_FILE: Final = "calls.json"
+CLIENT: Final = "client"
+"""The caller of the load's requests."""
+EXCHANGES_MAX: Final = 50_000
+_FILE_BYTES_MAX: Final = 16 << 20
+
+
+class Exchange(msgspec.Struct, kw_only=True, omit_defaults=True, eq=False):
+    """A request and its response. The times are those of the proxy, on the history's clock."""
+
+    caller: str
+    callee: str
+    connection: int
+    kind: int
+    """Requests that differ only in their data have the same kind."""
+    start: int
+    request: str
+    """It is empty if the callee has spoken unasked."""
+    end: int | None = None
+    """When the callee responded, if it did."""
+    status: str = ""
+    response: str = ""
+    held: tuple[int, int] | None = None
+    """The period in which a fault held back the request or the response."""
+    is_lost: bool = False
+    """Whether the connection ended while the response was held back."""
+
+
+class StoredCalls(msgspec.Struct):
+    """The contents of `calls.json`."""
+
+    calls: list[Exchange]
+    is_complete: bool = True
+
+
+@dataclass(slots=True)
+class Entry:
+    """An exchange whose bytes have not been decoded yet."""
+
+    link: tuple[int, int]
+    connection: int
+    name: Name
+    sent: bytearray
+    received: bytearray = field(default_factory=bytearray)
+    start: int = field(default_factory=time.monotonic_ns)
+    end: int | None = None
+    held: tuple[int, int] | None = None
+    is_lost: bool = False
+
+
+class Journal:
+    """The first `EXCHANGES_MAX` calls of a run."""
+
+    def __init__(self) -> None:
+        self._entries: list[Entry] = []
+
+    def add(self, entry: Entry) -> None:
+        """Keep an entry, which the caller goes on to complete."""
+        if len(self._entries) < EXCHANGES_MAX:
+            self._entries.append(entry)
+
+    def write(self, run: Path, names: Sequence[str]) -> None:
+        """Store the calls in a run directory. `names` are those of the network's ends."""
+        readers, calls, size = defaultdict[int, Reader](Reader), [], 0
+        kinds: dict[str, int] = {}
+        for each in self._entries:
+            request, status, response = (
+                (ENCRYPTED, "", "")
+                if each.name.words == ENCRYPTED
+                else readers[each.connection].read(bytes(each.sent), bytes(each.received))
+            )
+            exchange = Exchange(
+                caller=names[each.link[0]],
+                callee=names[each.link[1]],
+                connection=each.connection,
+                kind=kinds.setdefault(each.name.words, len(kinds)),
+                start=each.start,
+                request=request if each.sent else "",
+                end=each.end,
+                status=status,
+                response=response,
+                held=each.held,
+                is_lost=each.is_lost,
+            )
+            if (size := size + len(msgspec.json.encode(exchange))) > _FILE_BYTES_MAX:
+                break
+            calls.append(exchange)
+        is_complete = len(calls) == len(self._entries) < EXCHANGES_MAX
+        (run / CALLS_FILE).write_bytes(msgspec.json.encode(StoredCalls(calls, is_complete)))
+
+
+def read_calls(run: Path) -> StoredCalls | None:
+    """Return the calls of a run, or None if it has recorded none. Raises InputError."""
+    path = run / CALLS_FILE
+    return read_json(path, StoredCalls, expected="the calls of a run") if path.exists() else None

@@ -1,0 +1,279 @@
+"""Tell what happened to the request that went wrong: its calls, and the faults and log lines there."""
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from enum import IntEnum, auto
+from math import inf
+from pathlib import Path
+from typing import Any, Final, Literal
+
+from gong.harness.cluster.network.call_journal import CLIENT, Exchange, read_calls
+from gong.harness.plurals import count_of
+from gong.harness.report import attribution
+from gong.harness.report.coverage import Fault, faults_of
+from gong.harness.report.failure import end_of, locate_failure
+from gong.harness.report.logs import timed_lines
+from gong.harness.report.story import origin_of
+from gong.harness.report.text import log_text, name_text, visible
+from gong.history import History, Operation
+from gong.history.analysis import NS_PER_S
+
+_ROWS_MAX, _LINES_MAX = 40, 9
+"""The limits of the diagram, and of the terminal."""
+_TEXT_MAX, _REPLY_MAX, _WIDTH = 200, 28, 110
+_NEARBY_MAX: Final = 3
+_SOON: Final = NS_PER_S // 10
+_IN_HAND: Final = 5 * NS_PER_S
+"""A service may still be working on a request for this long after the last call about it."""
+_TROUBLE: Final = re.compile(r"(?i)\S.*(error|exception|fatal|panic|timed? ?out|retry)")
+_NUMBER: Final = re.compile(r"\d+")
+
+
+class _Rank(IntEnum):
+    """The order in which rows get the available room."""
+
+    AT_FAULT = auto()
+    REQUEST = auto()
+    FAULT = auto()
+    CALL = auto()
+    LOG = auto()
+    REPEATED = auto()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Row:
+    """One event. Its times are seconds since the first request."""
+
+    style: Literal["call", "reply", "lost", "fault", "log"]
+    at_s: float
+    source: str
+    target: str = ""
+    text: str
+    tag: str = ""
+    """The letter of its request, if there are several and gong can tell."""
+    reply: "Row | None" = None
+    rank: _Rank = _Rank.CALL
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RequestStory:
+    """The events of one request, or of a few that failed together."""
+
+    title: str
+    rows: Sequence[Row]
+    ids: Sequence[str]
+    faults: Sequence[Fault]
+    """The faults that may have hit the request, with the likeliest cause first."""
+    remarks: Sequence[str]
+
+    @property
+    def omitted(self) -> int:
+        """The number of events for which the diagram has no room."""
+        return max(len(self.rows) - _ROWS_MAX, 0)
+
+    def _best(self, count: int) -> list[Row]:
+        """Within a rank, prefer what is close to the likeliest cause, or else to the end."""
+        faults = [n for n, row in enumerate(self.rows) if row.style == "fault"]
+        centre = min(faults, key=lambda n: self.rows[n].rank, default=len(self.rows))
+        order = sorted(range(len(self.rows)), key=lambda n: (self.rows[n].rank, abs(n - centre)))
+        return [self.rows[n] for n in sorted(order[:count])]
+
+    def diagram(self) -> tuple[list[str], list[Row]]:
+        """Return the lifelines and the rows of the diagram, where a response has its own row."""
+        rows = [each for row in self._best(_ROWS_MAX) for each in (row, row.reply) if each]
+        ends = [end for row in rows if row.target for end in (row.source, row.target)]
+        nodes = dict.fromkeys([*ends, *(row.source for row in rows if row.source)])
+        rows = [replace(row, text=self._excerpt(row.text, _TEXT_MAX)) for row in rows]
+        return [*nodes], sorted(rows, key=lambda row: row.at_s)
+
+    def lines(self) -> list[str]:
+        """Return the story for a terminal."""
+        rows = [row for row in self._best(_LINES_MAX) if row.rank < _Rank.LOG]
+        places = [_place(row) for row in rows]
+        more = f" ({len(rows)} of {count_of(len(self.rows), 'event')})" * (
+            len(rows) < len(self.rows)
+        )
+        lines, tags = [f"{self.title}{more}:"], 2 * any(row.tag for row in rows)
+        for row, place in zip(rows, places, strict=True):
+            head = f"{row.at_s:8.3f} s  {row.tag:<{tags}}{place:<{max(map(len, places))}}  "
+            reply = f" ⇒ {self._excerpt(row.reply.text, _REPLY_MAX)}" if row.reply else ""
+            room = _TEXT_MAX if row.style == "fault" else max(_WIDTH - len(head + reply), 40)
+            lines.append(head + self._excerpt(row.text, room) + reply)
+        return [*lines, *self.remarks]
+
+    def _excerpt(self, text: str, length: int) -> str:
+        """Shorten a text to its beginning and the surroundings of the ID."""
+        if len(text) > length:
+            text = re.sub(r"^SELECT .{20,}? FROM ", "SELECT … FROM ", text)
+        found = attribution.pattern_for(self.ids).search(text)
+        if len(text) > length and found and found.end() >= length:
+            end = min(found.end() + 2, len(text))
+            text = f"{text[: length * 3 // 5]}…{text[end - length * 2 // 5 + 2 :]}"
+        return visible(text if len(text) <= length else f"{text[: length - 1]}…")
+
+
+def _place(row: Row) -> str:
+    if row.style == "fault":
+        return "FAULT"
+    return f"{row.source} → {row.target}" if row.target else f"{row.source} logs"
+
+
+def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> RequestStory | None:
+    """Return the story of an application's violation, if gong can tell which requests it is about.
+
+    `judged` is the contents of `result.json`. Raises InputError.
+    """
+    found = judged.get("counterexample")
+    if not isinstance(found, Mapping) or (stored := read_calls(run)) is None:
+        return None
+    load, cited = attribution.load_of(history), locate_failure(run, history, judged).operations
+    message = str(found.get("explanation")).partition("\n")[0]
+    subjects = attribution.subjects_of(load, cited, message) or attribution.last_few(history)
+    if not subjects:
+        return None
+    ids = attribution.ids_of(subjects, load)
+    causes = attribution.causes_of(stored.calls, history.operations)
+    if not (calls := attribution.concerning(stored.calls, causes, subjects, ids)):
+        return None
+    tags = {o.index: chr(ord("A") + n) * (len(subjects) > 1) for n, o in enumerate(subjects)}
+    tag_of = {
+        c: tags.get(causes[c][0].index, "") if len(causes.get(c, ())) == 1 else "" for c in calls
+    }
+    origin, everything = origin_of(history), faults_of(history)
+    faults = sorted(_faults_at(calls, everything, history), key=lambda each: each[1])
+    if not faults:  # a fault elsewhere may have kept a call from being made
+        end = max(each.end or each.start for each in calls) + _SOON
+        active = [each for each in everything if each.start <= end and calls[0].start <= each.end]
+        faults = [(each, _Rank.CALL) for each in active[:_NEARBY_MAX]]
+    rows = [*_call_rows(calls, tag_of, origin), *_log_rows(run, calls, ids, origin)]
+    rows += (_fault_row(fault, rank, tag_of, origin) for fault, rank in faults)
+    remarks = []
+    if everything and all(rank is _Rank.CALL for _, rank in faults):
+        remarks.append(
+            "gong saw no fault hit these calls. `gong shrink` finds the faults that matter."
+        )
+    if not stored.is_complete:
+        remarks.append(
+            f"gong recorded only the first {count_of(len(stored.calls), 'call')} of the run."
+        )
+    return RequestStory(
+        title=_title(subjects, tags),
+        rows=sorted(rows, key=lambda row: row.at_s),
+        ids=ids,
+        faults=[fault for fault, _ in faults],
+        remarks=remarks,
+    )
+
+
+def _title(subjects: Sequence[Operation], tags: Mapping[int, str]) -> str:
+    *others, last = (
+        " ".join(f"{name_text(part):.60}" for part in (o.f, o.key, o.value) if part is not None)
+        + f" ({tags[o.index]})" * (len(subjects) > 1)
+        for o in subjects
+    )
+    if not others:
+        return f"What happened to {last}"
+    overlap = max(o.call_time for o in subjects) < min(map(end_of, subjects))
+    return f"What happened to {', '.join(others)} and {last}{', which overlapped' * overlap}"
+
+
+def _call_rows(
+    calls: Sequence[Exchange], tag_of: Mapping[Exchange, str], origin: int
+) -> Iterator[Row]:
+    hit = {each.kind for each in calls if each.held or each.end is None}
+    seen, totals = Counter[int](), Counter(each.kind for each in calls)
+    for call in calls:
+        seen[call.kind] += 1
+        rank = _Rank.REQUEST if call.caller == CLIENT or call.kind in hit else _Rank.CALL
+        if attribution.SUBJECTS_MAX < seen[call.kind] < totals[call.kind] and not call.held:
+            rank = _Rank.REPEATED
+        was_late = call.held and call.end and call.end >= call.held[1]
+        start = call.held[1] if call.held and was_late else call.start
+        data = "" if call.response in {"null", call.status[4:]} else call.response
+        answer = f"{call.status} {data}".strip() or "a response"
+        reply = Row(
+            style="lost" if call.is_lost or call.end is None else "reply",
+            at_s=((call.end or start) - origin) / NS_PER_S,
+            source=visible(call.callee),
+            target=visible(call.caller),
+            text="no response" if call.end is None else "lost: " * call.is_lost + answer,
+            tag=tag_of[call],
+            rank=rank,
+        )
+        asked = replace(reply, style="call", source=reply.target, target=reply.source, reply=reply)
+        at_s = (start - origin) / NS_PER_S
+        yield replace(asked, at_s=at_s, text=call.request) if call.request else reply
+
+
+def _faults_at(
+    calls: Sequence[Exchange], faults: Sequence[Fault], history: History
+) -> Iterator[tuple[Fault, _Rank]]:
+    """Yield the faults that hit one of the calls, or a node that had the request in its hands."""
+    stores = history.header.get("dependencies", ())
+    for fault in faults:
+        near = [each for each in calls if _touches(fault, each)]
+        stops = fault.is_crash or fault.is_pause
+        if fault.event and any(_holds(fault, each) for each in calls):
+            yield fault, _Rank.AT_FAULT
+        elif stops or "ids" not in fault.value:  # otherwise it concerns only another call
+            is_during = any(
+                c.start <= fault.end and fault.start <= (c.end or c.start + _IN_HAND) for c in near
+            )
+            last = near[-1].end or near[-1].start if near else -inf
+            if near and calls[-1] is near[-1]:  # the trail ends at this node
+                last += (
+                    inf if fault.is_crash and any(n in stores for n in fault.nodes) else _IN_HAND
+                )
+            if is_during or (stops and near and near[0].start <= fault.start <= last + _SOON):
+                yield fault, _Rank.FAULT
+
+
+def _touches(fault: Fault, call: Exchange) -> bool:
+    return not fault.nodes or call.caller in fault.nodes or call.callee in fault.nodes
+
+
+def _holds(fault: Fault, call: Exchange) -> bool:
+    return call.held is not None and call.held[0] <= fault.start <= call.held[1]
+
+
+def _fault_row(fault: Fault, rank: _Rank, tag_of: Mapping[Exchange, str], origin: int) -> Row:
+    text = str(fault)
+    if rank is _Rank.AT_FAULT:  # the call has a row of its own
+        text = re.sub(r"(?:when|after) [^,]+? sent .* to [^\s,]+, ", "", text)
+        text = re.sub(r"(before|after) \S+ sent .* to [^\s,]+\)$", r"\1 this call)", text)
+    tag = next((tag for call, tag in tag_of.items() if _holds(fault, call)), "")
+    source = fault.nodes[0] if len(fault.nodes) == 1 else ""
+    return Row(
+        style="fault",
+        at_s=(fault.start - origin) / NS_PER_S,
+        source=source,
+        text=text,
+        tag=tag,
+        rank=rank,
+    )
+
+
+def _log_rows(
+    run: Path, calls: Sequence[Exchange], ids: Sequence[str], origin: int
+) -> Iterator[Row]:
+    """Yield the lines that mention an ID, and the errors that follow a call that went wrong."""
+    nodes = {end for each in calls for end in (each.caller, each.callee)}
+    lines = [each for each in timed_lines(run / "logs") if each.log in nodes]
+    texts = ((each, _NUMBER.sub("", each.text), each.time or 0, each.text) for each in lines)
+    found = attribution.mentioning(texts, attribution.pattern_for(ids), calls[0].start)
+    last = max(each.end or each.start for each in calls) + _IN_HAND
+    ranks = {each: _Rank.LOG for each in found if (each.time or 0) <= last}
+    for call in [each for each in calls if each.is_lost or each.end is None][:_LINES_MAX]:
+        end = call.held[1] if call.held else call.start
+        after = [e for e in lines if e.log == call.caller and end <= (e.time or 0) <= end + _SOON]
+        ranks |= dict.fromkeys([e for e in after if _TROUBLE.match(e.text)][-1:], _Rank.CALL)
+    for line, rank in ranks.items():
+        yield Row(
+            style="log",
+            at_s=((line.time or 0) - origin) / NS_PER_S,
+            source=visible(line.log),
+            text=log_text(line.text),
+            rank=_Rank.CALL if _TROUBLE.match(line.text) else rank,
+        )

@@ -1,0 +1,157 @@
+"""The story of a request, from recorded calls, and the texts of those calls."""
+
+import msgspec
+import pytest
+from hypothesis import given, strategies as st
+
+from gong.harness.cluster.network.call_journal import CALLS_FILE, Exchange, StoredCalls
+from gong.harness.cluster.network.call_texts import Reader
+from gong.harness.report.attribution import pattern_for, set_up_of
+from gong.harness.report.sequence import request_story
+from gong.history import load
+
+MS = 10**6
+STARTUP = b"\0\0\0\x10\0\x03\0\0user\0a\0\0"
+
+
+def history_of(run, operations):
+    """Each operation is a name, a value and two times. Healing is at 900 ms."""
+    events = [{"process": "nemesis", "type": "info", "f": "heal", "time": 900 * MS}]
+    for process, (f, value, *times) in enumerate(operations):
+        for kind, time in zip(("invoke", "ok"), times, strict=True):
+            events.append(
+                {"process": process, "type": kind, "f": f, "value": value, "time": time * MS}
+            )
+    events.sort(key=lambda event: event["time"])
+    (run / "history.jsonl").write_bytes(msgspec.json.Encoder().encode_lines(events))
+    return load(run / "history.jsonl")
+
+
+def call(link, start, end, request, response=""):
+    caller, callee = link.split()
+    kind = sum(request[:4].encode())
+    return Exchange(
+        caller=caller,
+        callee=callee,
+        connection=0,
+        kind=kind,
+        start=start * MS,
+        end=end * MS,
+        request=request,
+        response=response,
+    )
+
+
+def told(run, operations, calls, cited, message=""):
+    (run / CALLS_FILE).write_bytes(msgspec.json.encode(StoredCalls(calls)))
+    judged = {"counterexample": {"operations": cited, "explanation": message}}
+    return request_story(run, history_of(run, operations), judged)
+
+
+ORDERS = [
+    ("order", 50, 100, 110),
+    ("order", 51, 120, 130),
+    ("refund", 50, 300, 310),
+    ("order", 52, 400, 410),
+    ("list", None, 950, 960),
+]
+CALLS = [
+    call("worker db", 1, 2, "SELECT LIMIT 50"),
+    call("worker queue", 3, 105, "BRPOP jobs", "job 50"),
+    call("client api", 101, 109, "POST /orders/50"),
+    call("api db", 102, 103, "UPDATE stock"),
+    call("client api", 121, 129, "POST /orders/51"),
+    call("api db", 122, 123, "UPDATE stock"),
+    call("worker db", 200, 201, "SELECT LIMIT 50"),
+    call("worker queue", 202, 203, "RPUSH done 49", "50"),
+    call("worker db", 204, 205, "BEGIN"),
+    call("worker db", 206, 207, "INSERT \x1b 50"),
+    call("worker db", 208, 209, "COMMIT"),
+    call("client api", 301, 309, "POST /refunds/50"),
+    call("client api", 951, 959, "GET /all", "[50, 51]"),
+]
+
+
+@pytest.mark.parametrize(("cited", "message"), [([0, 4], ""), ([4], "order 50 is there twice")])
+def test_a_story_has_no_calls_that_only_happen_to_contain_the_number(tmp_path, cited, message):
+    story = told(tmp_path, ORDERS, CALLS, cited, message)
+    texts = [row.text for row in story.rows]
+    assert texts == ["POST /orders/50", "UPDATE stock", "BRPOP jobs", "INSERT \x1b 50", "COMMIT"]
+    assert story.lines()[0] == "What happened to order 50:"
+    assert all(line.isprintable() for line in story.lines())
+
+
+def test_no_request_is_guessed_from_an_amount(tmp_path):
+    assert told(tmp_path, ORDERS, CALLS, [4], "50 items are missing") is None
+
+
+def test_a_race_without_ids_shows_whose_calls_interleaved(tmp_path):
+    calls = [
+        call("client api", 1, 99, "POST /buy"),
+        call("api db", 2, 3, "GET stock", "1"),
+        call("api db", 4, 90, "SET stock 0"),
+        call("client api", 21, 29, "POST /buy"),
+        call("api db", 22, 23, "GET stock", "1"),
+        call("api db", 24, 25, "SET stock 0"),
+    ]
+    calls[2].held = (4 * MS, 89 * MS)
+    story = told(tmp_path, [("buy", None, 0, 100), ("buy", None, 20, 30)], calls, [0, 1])
+    assert story.title == "What happened to buy (A) and buy (B), which overlapped"
+    assert "".join(row.tag for row in story.rows) == "AABBBA"
+
+
+def test_endless_retries_stay_a_few_lines(tmp_path):
+    retries = [call("worker bank", n, n, "PUT /charges/50") for n in range(500, 800)]
+    story = told(tmp_path, ORDERS, [*CALLS[:-1], *retries], [0])
+    assert len(story.lines()) <= 10
+    assert story.omitted
+
+
+@pytest.mark.parametrize(
+    "text", ["12:17:01", "10.0.0.17", "2026-12-17", "$17", "a17", "170", "17/Dec/"]
+)
+def test_a_part_of_a_time_or_an_address_is_not_an_id(text):
+    assert not pattern_for(["17"]).search(text)
+
+
+@pytest.mark.parametrize(
+    ("names", "count"), [("sabab", 1), ("sstaaaaab", 3), ("abab", 0), ("aa", 0)]
+)
+def test_the_set_up_is_what_the_load_never_returns_to(tmp_path, names, count):
+    history = history_of(tmp_path, [(f, 1, 2 * n, 2 * n + 1) for n, f in enumerate(names)])
+    assert len(set_up_of(history)) == count
+
+
+def message(kind, body):
+    return kind + (len(body) + 4).to_bytes(4) + body
+
+
+def test_a_prepared_statement_is_shown_with_its_binary_parameters():
+    reader = Reader()
+    reader.read(STARTUP, b"")
+    assert reader.read(message(b"p", b"hunter2\0"), b"")[0] == "login"
+    reader.read(message(b"P", b"s1\0DELETE FROM t WHERE id = $1\0\0\0"), b"")
+    bind = message(b"B", b"\0s1\0\0\1\0\1\0\1\0\0\0\2\0M")
+    texts = reader.read(bind, message(b"C", b"DELETE 1\0"))
+    assert texts == ("DELETE FROM t WHERE id = 77", "DELETE 1", "")
+
+
+@pytest.mark.parametrize(
+    "sent",
+    [
+        b"GET /a?api_key=hunter2 HTTP/1.1\r\nCookie: hunter2\r\n\r\n",
+        b'POST /a HTTP/1.1\r\n\r\n{"password": "a hunter2", "db": "redis://:hunter2@x"}',
+        b"*2\r\n$4\r\nAUTH\r\n$7\r\nhunter2\r\n",
+        b"\x01\0\0\x05PLAIN\0\0\0\x0e\0guest\0hunter2",
+        b'CONNECT {"user":"a","pass":"hunter2"}\r\n',
+    ],
+)
+def test_credentials_are_not_stored(sent):
+    assert "hunter2" not in str(Reader().read(sent, b""))
+
+
+@given(st.sampled_from([b"B", b"P", b"D", b"E"]), st.binary(max_size=30), st.integers(0, 35))
+def test_damaged_messages_are_read_without_an_error(kind, body, length):
+    reader, data = Reader(), message(kind, body)[:length]
+    reader.read(STARTUP, b"")
+    assert reader.read(data, data)[0]
