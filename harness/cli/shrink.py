@@ -119,6 +119,7 @@ def summary(result: Mapping[str, Any]) -> str:
     return "\n".join(
         [
             f"REPRODUCED: {anomaly} with {size_of(result['smallest'])}",
+            *(f"  {line}" for line in result.get("story", ())),
             f"  original     {size_of(result['original'])}",
             *([f"  removed      {_removed(result)}"] if is_exact else []),
             f"  fails        {rate if result['measured'] else 'at a rate that was not measured'}",
@@ -152,8 +153,12 @@ def _whole_run(result: Mapping[str, Any]) -> list[str]:
 
 def _removed(result: Mapping[str, Any]) -> str:
     before, after = result["original"], result["smallest"]
+    steps = {(f["kind"], f["seed"]): len(f.get("steps", ())) for f in before["faults"]}
     counts = {
         "fault": len(before["faults"]) - len(after["faults"]),
+        "step": sum(
+            steps.get((f["kind"], f["seed"]), 0) - len(f.get("steps", ())) for f in after["faults"]
+        ),
         "operation": before["operations"] - after["operations"],
         "client": before["clients"] - after["clients"],
     }

@@ -104,7 +104,7 @@ def _of_application(active: Sequence[Fault], steps: dict[int, Operation]) -> lis
     carried: dict[str, list[Fault]] = {}
     others: list[Fault] = []
     for fault in active:
-        shared = mentioned_ids(fault, steps.values())
+        shared = _mentioned_ids(fault, steps.values())
         (carried.setdefault(min(shared), []) if shared else others).append(fault)
     lines = []
     for known, faults in carried.items():
@@ -120,7 +120,7 @@ def _of_application(active: Sequence[Fault], steps: dict[int, Operation]) -> lis
     return lines
 
 
-def mentioned_ids(fault: Fault, operations: Iterable[Operation]) -> set[str]:
+def _mentioned_ids(fault: Fault, operations: Iterable[Operation]) -> set[str]:
     """Return the keys and values of the operations that occurred in the call which a fault hit."""
     ids = {str(each) for operation in operations for each in (operation.key, operation.value)}
     mentioned = fault.value.get("ids")

@@ -3,7 +3,7 @@
 import shlex
 import shutil
 from collections import Counter
-from collections.abc import Callable, Collection, Hashable
+from collections.abc import Callable, Collection, Hashable, Sequence
 from dataclasses import dataclass, field
 from math import ceil, inf
 from pathlib import Path
@@ -17,9 +17,10 @@ from gong.harness.faults.plan import Plan
 from gong.harness.interrupts import until_signal
 from gong.harness.plurals import times
 from gong.harness.report import write_run_report
-from gong.harness.report.coverage import faults_of
+from gong.harness.report.attribution import set_up_of
+from gong.harness.report.coverage import Fault
 from gong.harness.report.failure import locate_failure
-from gong.harness.report.fault_context import mentioned_ids
+from gong.harness.report.sequence import request_story
 from gong.harness.run.changes import CHANGES, Changes, read_changes, read_requests
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.result import RunResult
@@ -146,6 +147,7 @@ class ExactShrinking:
             "difference": next(filter(None, differences), None),
             "injected": msgspec.to_builtins(best.coverage if best else []),
             "recorded_operations": best and best.operations,
+            "story": best.details.get("story", []) if best else [],
             "report": path and f"{path}/report.html",
         }
 
@@ -184,6 +186,7 @@ def read_parts(run: Path, result: RunResult, standing: Collection[str] = ()) -> 
         returns = {each.return_time for each in operations} - {None}
         return frozenset(each.name for each in requests if each.response_time in returns)
 
+    story = request_story(run, history, result.as_json())
     evidence = names_of(failure.operations)
     # Without its successful requests, a healthy system would seem to be unavailable.
     if result.anomaly in {"unavailable", "no progress"}:
@@ -192,31 +195,42 @@ def read_parts(run: Path, result: RunResult, standing: Collection[str] = ()) -> 
     return Parts(
         changes=changes,
         faults=faults,
+        ends_s={
+            fault: actual.end_s
+            for fault in faults
+            for actual in result.fault_times
+            if actual.kind == fault.kind and abs(actual.start_s - fault.start_s) <= _LATE_S
+        },
         requests=requests,
-        load_s=changes.load_s or RunDirectory(run).read_options().time_limit_s,
+        load_s=min(changes.load_s or inf, RunDirectory(run).read_options().time_limit_s),
         began=began,
         failed_at_s=None if failure.time is None else (failure.time - began) / NS_PER_S,
         cause_after_s=(calls[-2] - began) / NS_PER_S if len(calls) > 1 else inf,
-        suspects=_suspects(history, failure.operations, faults, began),
+        is_application="roles" in history.header,
+        suspects=_planned(story.faults if story else (), faults, began),
+        set_up=names_of(_set_up(history, keys)),
         evidence=evidence,
         related=names_of([o for o in history.operations if any(k in keys for k in _keys(o))]),
     )
 
 
-def _suspects(history: History, evidence: Collection[Operation], plan: Plan, began: int) -> Plan:
-    """Return the faults that may have hit a request to an application, with the likeliest first.
-
-    As in the explanation, those are the faults at calls that mentioned it, and then the earliest.
-    """
-    if "roles" not in history.header or not evidence:
-        return ()
-    sent = min(each.call_time for each in evidence)
-    later = [each for each in faults_of(history) if each.end >= sent]
-    suspects = []
-    for fault in sorted(later, key=lambda each: (not mentioned_ids(each, evidence), each.start)):
+def _planned(faults: Sequence[Fault], plan: Plan, began: int) -> Plan:
+    """Return the entries of the plan that have caused these faults of the history."""
+    found = []
+    for fault in faults:
         start_s = (fault.start - began) / NS_PER_S
-        suspects += [each for each in plan if each.start_s <= start_s + _LATE_S][-1:]
-    return tuple(dict.fromkeys(suspects))
+        earlier = [each for each in plan if each.start_s <= start_s + _LATE_S]
+        found += ([each for each in earlier if each.kind == fault.name] or earlier)[-1:]
+    return tuple(dict.fromkeys(found))
+
+
+def _set_up(history: History, keys: Sequence[Any]) -> list[Operation]:
+    """Return a first phase of the load and, for an application, the first success of each kind."""
+    first: dict[tuple[str, int], Operation] = {}
+    for each in history.operations if "roles" in history.header else ():
+        if each.outcome is Outcome.OK:
+            first.setdefault((each.f, keys.index(each.key) if each.key in keys else -1), each)
+    return [*set_up_of(history), *first.values()]
 
 
 def first_response(operations: Collection[Operation], changes: Changes) -> int:

@@ -8,7 +8,7 @@ removes much therefore gets a few schedules. Like `search`, this starts no proce
 from collections import Counter
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import islice, takewhile
 from typing import Final, Literal
 
 import trio
@@ -49,13 +49,16 @@ class ExactSearch:
     def _schedules(self, removal: Removal) -> int:
         """An earlier end disturbs nothing, and a single request is not worth several tries."""
         is_small = len(removal.parts) <= 1 and removal.parts <= {r.name for r in self.best.requests}
-        return 1 if is_small else self.schedules_max
+        return 1 if is_small or removal.is_guess else self.schedules_max
 
     def _next_tries(self) -> list[tuple[Removal, int]]:
         """Return a removal and the number of its schedule for each job."""
         # A run that lacks more than one that did not fail is unlikely to fail.
         hopeful = (r for r in self.best.removals() if not any(map(r.includes, self._rejected)))
         first = dict.fromkeys(islice(hopeful, self.jobs + _PATIENCE * self.schedules_max))
+        if self.best.is_load_free:
+            requests = {each.name for each in self.best.requests}
+            first = dict.fromkeys(takewhile(lambda r: not r.parts & requests, first)) or first
         tries = [
             (place + _PATIENCE * schedule, removal, schedule)
             for place, removal in enumerate(first)
@@ -71,7 +74,7 @@ class ExactSearch:
             if parts is not None and parts.remainder(removal) == Removal():
                 failed.append((attempt, parts))
                 continue
-            self._tries[removal] += 1
+            self._tries[removal] += self.schedules_max if removal.is_guess else 1
         if failed:
             self.failure, self.best = min(failed, key=lambda each: each[1].size)
             remainder = self.best.remainder

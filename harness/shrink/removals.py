@@ -1,7 +1,7 @@
 """The parts of a failing run in virtual time, and the order in which to try removing them."""
 
-from collections.abc import Collection, Hashable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from math import ceil, inf
 from typing import Final
 
@@ -27,6 +27,8 @@ class Removal:
     """The names of requests, of faults, and of the steps of strategies."""
     end_s: float = inf
     """The time at which the load ends."""
+    is_guess: bool = field(default=False, compare=False)
+    """Whether it is so unlikely to work that it gets only one schedule."""
 
     def includes(self, other: "Removal") -> bool:
         """Return whether this removes everything that `other` does."""
@@ -40,6 +42,8 @@ class Parts:
     changes: Changes
     faults: Plan
     """The faults that were injected, at their actual times."""
+    ends_s: Mapping[PlannedFault, float] = field(default_factory=dict)
+    """When they ended. That is later than planned if a fault had to wait for its call."""
     requests: Sequence[Sent]
     load_s: float
     began: int = 0
@@ -47,10 +51,13 @@ class Parts:
     failed_at_s: float | None = None
     cause_after_s: float = inf
     """When the last operation of the counterexample but one began."""
+    is_application: bool = False
     suspects: Plan = ()
     """The faults that may have caused the failure of an application, with the likeliest first."""
     evidence: frozenset[Hashable] = frozenset()
     """The names of the requests that are never removed, such as those of the counterexample."""
+    set_up: frozenset[Hashable] = frozenset()
+    """The names of the requests on which the others probably depend. They are tried last."""
     related: frozenset[Hashable] = frozenset()
     """The names of the requests that use a key of the counterexample."""
 
@@ -71,7 +78,8 @@ class Parts:
     def remainder(self, removal: Removal) -> Removal:
         """Return the part of a removal that this run still has."""
         names = {*(each.name for each in self.requests), *map(_name, self.faults), *self._steps}
-        return Removal(removal.parts & names, removal.end_s if self._is_early(removal) else inf)
+        end_s = removal.end_s if self._is_early(removal) else inf
+        return Removal(removal.parts & names, end_s, removal.is_guess)
 
     def _is_early(self, removal: Removal) -> bool:
         return removal.end_s < self.load_s - _STEP_S / 2
@@ -82,27 +90,53 @@ class Parts:
             if removal != Removal():
                 yield removal
 
-    def _proposals(self) -> Iterator[Removal]:
-        requests = [each for each in self.requests if each.name not in self.evidence]
-        names = [each.name for each in requests]
+    @property
+    def is_load_free(self) -> bool:
+        """Whether a candidate without some faults or steps lets the load send whatever it likes.
+
+        Removing requests binds the others to their clients and times. But without one election, the
+        later ones have other times and winners, so steps must be removed before any request is.
+        """
+        has_steps = any(len(each.steps or ()) > 1 for each in self.faults)
+        return has_steps and self.changes.kept is None and not self.is_application
+
+    def _guesses(self) -> Iterator[Removal]:
+        """A run of an application is costly, so try short ones with no fault or a single one."""
         faults = [_name(each) for each in self.faults]
-        if self.suspects and len(faults) > 1:
-            # A run of an application is costly, and each fault at a call waits for its requests.
-            yield from map(self._all_but, self.suspects[:_SUSPECTS_MAX])
-            yield from _halves(faults)
-        if self.failed_at_s is not None:
-            yield _ending(self.failed_at_s)
-        yield Removal(frozenset(names))
-        yield Removal(frozenset(names) - self.related)
+        yield Removal(frozenset(faults), self._end_after(0), is_guess=True)
+        if len(faults) == 1:
+            return
+        yield from map(self._all_but, self.suspects[:_SUSPECTS_MAX])
+        # An earlier end changes nothing before it, so a bisection finds the last fault that matters.
+        yield from (_ending(f.start_s - 2 * _STEP_S) for f in _middles(self.faults[1:]))
+        yield self._all_but(self.faults[-1])
+        yield from _halves(faults)
+
+    def _of_faults(self) -> Iterator[Removal]:
+        faults = [_name(each) for each in self.faults]
+        yield Removal(frozenset(faults))
         # A lost write may be noticed much later, but the first fault after it is the usual cause.
         cause = [_name(each) for each in self.faults if each.end_s >= self.cause_after_s][:1]
         yield Removal(frozenset(faults) - frozenset(cause or faults[-1:]))
-        yield Removal(frozenset(faults))
         yield Removal(frozenset(name for each in self.faults for name in _step_names(each)[1:]))
         yield from _halves(faults)
         yield from _halves(
             [n for each in self.faults if len(each.steps or ()) > 1 for n in _step_names(each)]
         )
+
+    def _proposals(self) -> Iterator[Removal]:
+        removable = [each for each in self.requests if each.name not in self.evidence]
+        requests = [each for each in removable if each.name not in self.set_up]
+        names = [each.name for each in requests]
+        if self.is_application and self.faults:
+            yield from self._guesses()
+        if self.failed_at_s is not None:
+            yield _ending(self.failed_at_s)
+        if self.is_load_free:
+            yield from self._of_faults()
+        yield Removal(frozenset(names))
+        yield Removal(frozenset(names) - self.related)
+        yield from self._of_faults()
         if self.failed_at_s is None or self.failed_at_s > self.load_s:
             last_s = max((each.end_s for each in self.requests), default=0)
             yield _ending(max([last_s, *(each.start_s for each in self.faults)]))
@@ -113,12 +147,18 @@ class Parts:
         for client in sorted({each.client for each in requests}, reverse=True):
             yield Removal(frozenset(name for name in names if name[0] == client))
         yield from _halves(names)
+        yield from _halves([each.name for each in removable if each.name in self.set_up])
+
+    def _end_after(self, time_s: float) -> float:
+        """Return an end for the load that is a little after this time and the evidence."""
+        last_s = max([time_s, *(r.end_s for r in self.requests if r.name in self.evidence)])
+        return _ending(last_s + _AROUND_S).end_s if last_s else inf
 
     def _all_but(self, fault: PlannedFault) -> Removal:
         """Remove the other faults, and the requests that are not close to this one."""
         early = {each.name for each in self.requests if each.end_s < fault.start_s - _AROUND_S}
-        parts = {*map(_name, self.faults), *early} - {_name(fault)} - self.evidence
-        return Removal(frozenset(parts), _ending(fault.end_s + _AROUND_S).end_s)
+        parts = {*map(_name, self.faults), *early} - {_name(fault)} - self.evidence - self.set_up
+        return Removal(frozenset(parts), self._end_after(self.ends_s.get(fault, fault.end_s)))
 
     def without(self, removal: Removal, seed: int | None = None) -> Changes:
         """Return the changes of a candidate.
@@ -132,9 +172,10 @@ class Parts:
             return changes
         removed = tuple(each for each in self.requests if each.name in names)
         kept = tuple(each for each in self.requests if each.name not in names)
-        # Without an election, the bursts of later steps come sooner, and go to other clients.
-        if not names <= {*self._steps}:
+        if removed or not self.is_load_free:
             changes = replace(changes, kept=kept, removed=changes.removed + removed)
+        elif changes.load_s:  # a step may now wait longer for its event
+            changes = replace(changes, load_s=round(changes.load_s + _AROUND_S, 3))
         times = [each.response_time or self.began for each in removed]
         if hit := [each for each in self.faults if {_name(each), *_step_names(each)} & names]:
             changes = replace(changes, faults=tuple(_remaining(self.faults, names)))
@@ -169,7 +210,15 @@ def _remaining(faults: Plan, names: Collection[Hashable]) -> Iterator[PlannedFau
 
 
 def _ending(after_s: float) -> Removal:
-    return Removal(end_s=round(ceil((after_s + 0.001) / _STEP_S) * _STEP_S, 3))
+    return Removal(end_s=round(ceil((max(after_s, 0) + 0.001) / _STEP_S) * _STEP_S, 3))
+
+
+def _middles(faults: Plan) -> Iterator[PlannedFault]:
+    """Yield the middle fault, then the middle one of those after it, and so on."""
+    while faults:
+        middle = (len(faults) - 1) // 2
+        yield faults[middle]
+        faults = faults[middle + 1 :]
 
 
 def _halves(names: Sequence[Hashable]) -> Iterator[Removal]:

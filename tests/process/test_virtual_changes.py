@@ -11,6 +11,9 @@ from pathlib import Path
 import pytest
 
 from gong.harness.cluster.disk.mount import why_not as why_no_disks
+from gong.harness.faults.plan import Moment, PlannedFault, Step
+from gong.harness.run.launch import launch
+from gong.harness.run.preparation import prepare
 from gong.harness.virtual import supervisor
 from gong.history import load
 from tests.support.command_line import caller
@@ -85,6 +88,34 @@ def crashed(tmp_path, gong):
     )
     assert done.code == 1, done.err
     return Path(json.loads(done.out)["run"])
+
+
+def test_single_elections_are_removed(gong, tmp_path):
+    election = Moment("election", nodes="others", within_s=5, is_optional=True)
+    serving = {"kind": "serve", "at": election, "options": {"then_isolate": True}, "stays": True}
+    steps = (
+        Step(kind="isolate", options={"serves": True}, stays=True, seed=1),
+        Step(kind="isolate", at=election, options={"serves": True}, stays=True, seed=2),
+        Step(**serving, seed=3),
+    )
+    fault = PlannedFault(kind="partition-new-leaders", start_s=0.1, length_s=0.1, steps=steps)
+    system = f"{Path(__file__).parents[2]}/benchmarks/scoreboard/adapter.py:deposed-leader-reads"
+    options = {"system": system, "nemesis": (fault.kind,), "virtual_time": True, "out": tmp_path}
+    size = {"replicas": 3, "clients": 9, "keys": 1, "rate": 2, "time_limit_s": 5, "seed": 1}
+    failed = launch(prepare(options | size, plan=(fault,)))
+    assert failed.outcome == "failed"
+    done = gong(
+        "shrink",
+        failed.path,
+        "--out",
+        tmp_path,
+        "--attempts=1",
+        "--measure=1",
+        "--jobs=1",
+        "--json",
+    )
+    (left,) = json.loads(done.out)["smallest"]["faults"]
+    assert len(left["steps"]) < len(steps), done.err
 
 
 def test_a_crash_shrinks_to_the_two_requests_that_it_needs(crashed, gong, tmp_path):

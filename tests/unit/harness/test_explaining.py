@@ -9,7 +9,7 @@ import pytest
 import trio
 
 from gong.harness.cli.shrink import summary
-from gong.harness.faults.plan import PlannedFault
+from gong.harness.faults.plan import PlannedFault, Step
 from gong.harness.report.explained import Branching
 from gong.harness.report.failure import locate_failure
 from gong.harness.report.story import ROWS_MAX, story_of
@@ -41,11 +41,11 @@ GIVEN = Parts(
 NEEDED = {(1, 1), (2, 5)}
 
 
-async def shrunk(fails, *, schedules=3, jobs=2):
+async def shrunk(fails, *, schedules=3, jobs=2, given=GIVEN):
     async def perform(changes):
         await trio.sleep(1)
         end_s = changes.load_s or GIVEN.load_s
-        faults = GIVEN.faults if changes.faults is None else changes.faults
+        faults = given.faults if changes.faults is None else changes.faults
         requests = GIVEN.requests if changes.kept is None else changes.kept
         parts = Parts(
             changes=changes,
@@ -57,7 +57,7 @@ async def shrunk(fails, *, schedules=3, jobs=2):
 
     search = ExactSearch(
         perform=perform,
-        best=GIVEN,
+        best=given,
         failure=Attempt(outcome="failed"),
         schedules_max=schedules,
         jobs=jobs,
@@ -67,12 +67,33 @@ async def shrunk(fails, *, schedules=3, jobs=2):
     return search.best
 
 
-def test_the_first_candidate_of_an_application_has_one_suspect_and_the_requests_around_it():
-    parts = dataclasses.replace(GIVEN, suspects=GIVEN.faults[4:], evidence=frozenset({(0, 0)}))
-    changes = parts.without(next(parts.removals()))
+def test_an_application_is_tried_without_faults_and_then_with_one_suspect_and_its_set_up():
+    parts = dataclasses.replace(
+        GIVEN, is_application=True, suspects=GIVEN.faults[4:], set_up=frozenset({(0, 0)})
+    )
+    first, changes, *others, last = map(parts.without, parts.removals())
+    assert first.faults == ()
+    assert not any(GIVEN.requests[0] in each.removed for each in (first, *others))
+    assert last.removed == (GIVEN.requests[0],)
     assert changes.faults == (GIVEN.faults[4],)
     assert [each.end_s for each in changes.kept[:2]] == [0, 2]
     assert 8.5 <= changes.load_s < 9
+
+
+async def test_elections_are_removed_before_requests_are_bound_to_their_clients(autojump_clock):
+    steps = tuple(Step(kind="isolate", seed=n) for n in range(1, 7))
+    strategy = msgspec.structs.replace(GIVEN.faults[0], steps=steps)
+    free = [steps]
+
+    def fails(parts):
+        left = parts.faults[0].steps if parts.faults else ()
+        if parts.changes.kept is None:
+            free.append(left)
+        return left in free and {2, 5} <= {each.seed for each in left or ()}
+
+    best = await shrunk(fails, given=dataclasses.replace(GIVEN, faults=(strategy, GIVEN.faults[1])))
+    assert [step.seed for fault in best.faults for step in fault.steps] == [2, 5]
+    assert not best.requests
 
 
 def has_the_cause(parts):
