@@ -12,6 +12,7 @@ import trio
 from trio.testing import MockClock, memory_stream_one_way_pair
 
 from gong.clients import Client, open_client
+from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.errors import StartError
 from gong.harness.faults import Fault
 from gong.harness.faults.actions.process import CROWD_TRIES
@@ -52,6 +53,7 @@ class MemoryCluster:
         self.replicas = tuple(member.id for member in config.replicas)
         self.shards = (tuple(member.client_address for member in config.replicas),)
         self.unexpected_ends: list[str] = []
+        self.reported = LastWords()
         self._nursery = nursery
         self._weather = weather
         self._lives: dict[ReplicaId, trio.CancelScope] = {}
