@@ -18,6 +18,8 @@ from typing import Final
 from gong.checker.user_code import module_from_file
 from gong.harness.adapters import System
 
+_DEFAULTS: Final = {"etcd": "Varied"}
+"""The class that a bare name stands for, where that is not `System`."""
 SYSTEMS: Final = {
     "etcd": "etcd",
     "mariadb": "mariadb",
@@ -62,7 +64,8 @@ def find_system(name: str) -> System:
     if name == OWN:
         return _instantiate(import_module("gong.harness.store.adapter"), "OwnStore", name)
     if place in SYSTEMS:
-        return _instantiate(import_module(f"{_PACKAGE}.{SYSTEMS[place]}"), rest, name)
+        module = import_module(f"{_PACKAGE}.{SYSTEMS[place]}")
+        return _instantiate(module, rest or _DEFAULTS.get(place, ""), name)
     if not rest:
         close = get_close_matches(name, [*SYSTEMS, OWN], n=1)
         meant = f"; did you mean {close[0]}?" if close else ""
@@ -87,7 +90,8 @@ def built_in_adapters() -> dict[str, type[System]]:
         for name, adapter in _adapters_in(module).items():
             if adapter.__module__ == module.__name__ and not name.startswith("_"):
                 variant = re.sub(r"(?<=[a-z\d])(?=[A-Z])", "-", name).lower()
-                found[system if name == "System" else f"{system}:{variant}"] = adapter
+                is_default = name in ("System", _DEFAULTS.get(system))
+                found[system if is_default else f"{system}:{variant}"] = adapter
     return found
 
 

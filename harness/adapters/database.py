@@ -16,11 +16,19 @@ from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
 from importlib.util import find_spec
 from types import NoneType
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Final
 
 from gong.checker.predicates import Condition, predicate_of
 from gong.harness.adapters import DEFECTS, Node, StartError
 from gong.harness.adapters.settings import Configurable
+
+TXN_WORKLOADS: Final = (
+    *["txn-list-append"] * 3,
+    "txn-rw-register",
+    "txn-rmw-register",
+    "txn-predicate",
+)
+"""The workloads for a search. Lists reveal the most anomalies, so they get half of the runs."""
 
 
 class Aborted(Exception):

@@ -36,6 +36,7 @@ from gong.harness.adapters.connection import (
     has_ended,
 )
 from gong.harness.adapters.programs import find_program
+from gong.harness.adapters.settings import Configurable
 
 _DEFINITE: Final = frozenset({3, 5, 6, 7, 9, 11, 12, 16})
 """The gRPC status codes with which etcd rejects a request before it changes anything.
@@ -358,6 +359,43 @@ class System(adapters.System):
             "etcd is missing: pip install 'gong[etcd]' (version 3.5.1), or apt install "
             "etcd-server (version 3.4)"
         )
+
+
+class Varied(Configurable, System):
+    """An etcd cluster with linearizable reads, whose settings are flags of `etcd`."""
+
+    settings: Mapping[str, str] | None = {}
+    cluster_sizes: ClassVar[Sequence[int]] = (1, 3, 3, 5)
+    varied_workloads: ClassVar[Sequence[str]] = (
+        "kv",
+        "kv",
+        "mvcc-kv",
+        "watch",
+        "watch",
+        "range-kv",
+        "revisioned-kv",
+        "swap-register",
+    )
+    varied_settings: ClassVar[Mapping[str, Sequence[object]]] = {
+        "snapshot-count": (10, 100),
+        "backend-batch-limit": (1, 10),
+    }
+    varied_maintenance: ClassVar[Sequence[str]] = ("compact", "defragment")
+
+    def command(self, node: Node) -> Sequence[str]:
+        """Start one member with the settings."""
+        flags = (f"--{name}={value}" for name, value in (self.settings or {}).items())
+        return [*super().command(node), *flags]
+
+    def compact(self, node: Node) -> None:
+        """Discard all earlier revisions."""
+        with closing(Client(node.address())) as client:
+            client.compact(client.versioned_range({"limit": 1})[0])
+
+    def defragment(self, node: Node) -> None:
+        """Have the member rewrite its database."""
+        with closing(Client(node.address())) as client:
+            client.ask("/v3/maintenance/defragment", {})
 
 
 class Serializable(System):

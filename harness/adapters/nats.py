@@ -220,6 +220,7 @@ class Leader(System):
     """A NATS cluster in which the leader of the stream serves reads."""
 
     is_direct = False
+    varied_workloads: ClassVar[Sequence[str]] = ("register", "kv")
 
 
 def _problem(asker: Asker, config: Mapping[str, object]) -> str:

@@ -19,7 +19,7 @@ from typing import Any, ClassVar, Final
 
 from gong.harness.adapters import Node, StartError
 from gong.harness.adapters.connection import TIMEOUT_S, Declined, Unreachable
-from gong.harness.adapters.database import Database, missing_driver
+from gong.harness.adapters.database import TXN_WORKLOADS, Database, missing_driver
 from gong.harness.adapters.postgres_client import Result, Session
 from gong.harness.adapters.programs import find_program
 from gong.harness.adapters.settings import Configurable
@@ -29,6 +29,14 @@ _USER: Final = "gong"
 _DEBIAN: Final = "/usr/lib/postgresql/*/bin"
 _ACCOUNTS: Final = ("postgres", "nobody")
 """The accounts to run the server under if gong runs as root, which PostgreSQL refuses to do."""
+
+_VARIED_SETTINGS: Final = {
+    "enable_indexscan": ("off",),
+    "max_pred_locks_per_page": (0,),
+    "wal_buffers": ("32kB",),
+    "wal_compression": ("on",),
+}
+_MAINTENANCE: Final = ("checkpoint", "vacuum")
 
 _TABLE: Final = "CREATE TABLE kv (key text PRIMARY KEY, value text NOT NULL)"
 _IS_THERE: Final = "SELECT 1 FROM pg_tables WHERE tablename = 'kv'"
@@ -125,6 +133,16 @@ class _Servers(Configurable):
             return bool(_ask(node, "SELECT 1"))
         return bool(_ask(node, "SELECT 1 FROM pg_stat_wal_receiver WHERE status = 'streaming'"))
 
+    def checkpoint(self, node: Node) -> None:
+        """Request a checkpoint, which on a standby is a restartpoint."""
+        _ask(node, "CHECKPOINT")
+
+    def vacuum(self, node: Node) -> None:
+        """Remove the dead rows of the workload's tables, and freeze the others."""
+        primary = node.all[0]
+        for (table,) in _ask(primary, "SELECT relid::regclass FROM pg_stat_user_tables"):
+            _ask(primary, f"VACUUM FREEZE {table}")
+
     def missing(self) -> str:
         """Say how to install the server if it is neither on PATH nor in Debian's directory."""
         if find("postgres"):
@@ -136,6 +154,8 @@ class System(_Servers):
     """A key-value store on the primary, with one statement for each operation."""
 
     definite = (Unreachable, Declined)
+    varied_settings: ClassVar[Mapping[str, Sequence[object]]] = _VARIED_SETTINGS
+    varied_maintenance: ClassVar[Sequence[str]] = _MAINTENANCE
 
     def begin(self, nodes: Sequence[Node]) -> None:
         """Create the table, and wait until every node has it."""
@@ -161,6 +181,9 @@ class Transactions(_Servers, Database):
     """The guarantees that section 13.2 of PostgreSQL's manual gives for each level."""
     # Random transactions often deadlock, and by default each deadlock would last a second.
     settings: Mapping[str, str] | None = {"deadlock_timeout": "20ms"}
+    varied_workloads: ClassVar[Sequence[str]] = TXN_WORKLOADS
+    varied_settings: ClassVar[Mapping[str, Sequence[object]]] = _VARIED_SETTINGS
+    varied_maintenance: ClassVar[Sequence[str]] = _MAINTENANCE
 
     def connect(self, node: Node) -> Any:  # noqa: ANN401 - the driver is optional
         """Connect to the primary, whichever node is given."""

@@ -5,12 +5,13 @@ one statement at a time, so their transactions interleave as they would within a
 """
 
 from collections.abc import Mapping, Sequence
+from contextlib import closing
 from copy import copy
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
 from gong.harness.adapters import Node
-from gong.harness.adapters.database import Database
+from gong.harness.adapters.database import TXN_WORKLOADS, Database
 from gong.harness.adapters.embedded import Embedded
 
 
@@ -29,6 +30,12 @@ class System(Database, Embedded):
         "serializable": "serializable",
     }
     settings: Mapping[str, str] | None = {"busy_timeout": "1000", "journal_mode": "wal"}
+    varied_workloads: ClassVar[Sequence[str]] = TXN_WORKLOADS
+    varied_settings: ClassVar[Mapping[str, Sequence[object]]] = {
+        "wal_autocheckpoint": (2, 20),
+        "cache_size": (2,),
+    }
+    varied_maintenance: ClassVar[Sequence[str]] = ("checkpoint", "truncate_log")
 
     locking_scan = Database.scan  # SQLite has no FOR UPDATE, and only one writer at a time
     set_isolation = ""  # the server sets it, because it must be known when the file is opened
@@ -47,6 +54,15 @@ class System(Database, Embedded):
     def connect(self, node: Node) -> "_Remote":
         """Open a connection."""
         return _Remote(Embedded.client(self, node))
+
+    def checkpoint(self, node: Node, mode: str = "PASSIVE") -> None:
+        """Copy the write-ahead log into the database, on a connection of its own."""
+        with closing(self.connect(node)) as connection:
+            connection.execute(f"PRAGMA wal_checkpoint({mode})")
+
+    def truncate_log(self, node: Node) -> None:
+        """Request a checkpoint that also empties the write-ahead log."""
+        self.checkpoint(node, "TRUNCATE")
 
     def is_refusal(self, error: Exception) -> bool:
         """Return whether a lock was unavailable. The client then rolls the transaction back."""

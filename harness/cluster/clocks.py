@@ -28,8 +28,8 @@ UNHANDLED_CALLS: Final = (
 """The note that accompanies a violation under clock faults."""
 
 _FILE_NAME: Final = "gong-clock"
-_OFFSET_NS, _WAS_READ = range(2)
-"""The file consists of these two 64-bit integers."""
+_FIELDS = _OFFSET_NS, _WAS_READ, _STALL_ONE_IN, _STALL_MAX_NS, _STALLS = range(5)
+"""The file consists of these 64-bit integers. Only the supervisor reads those about stalls."""
 _GO_MARK: Final = b"\xff Go buildinf:"
 _STEP_S: Final = 0.01
 """A clock that strobes or drifts is set this often."""
@@ -99,6 +99,19 @@ class Clock:
             if offset_s != before:
                 self.set(offset_s)
 
+    def starve(self, one_in: int, longest_s: float = 0.0) -> None:
+        """In virtual time, stall the node's threads at one in so many system calls.
+
+        Without `longest_s`, only one thread stalls, until `end_starvation` is called.
+        """
+        self._shared[_STALLS], self._shared[_STALL_MAX_NS] = 0, round(longest_s * 1e9)
+        self._shared[_STALL_ONE_IN] = one_in
+
+    def end_starvation(self) -> int:
+        """Let all threads run again, and return the number of stalls."""
+        self._shared[_STALL_ONE_IN] = 0
+        return self._shared[_STALLS]
+
     def was_read(self) -> bool:
         """Return whether a process of the node has read the clock since the last call."""
         was_read = bool(self._shared[_WAS_READ])
@@ -114,7 +127,7 @@ def open_clocks(directory: Path, nodes: Iterable[int]) -> Iterator[dict[int, Clo
         for node in nodes:
             path = directory.absolute() / f"n{node}" / _FILE_NAME
             path.parent.mkdir(parents=True)
-            path.write_bytes(bytes(16))
+            path.write_bytes(bytes(8 * len(_FIELDS)))
             if os.geteuid() == 0:
                 path.chmod(0o666)  # root may start the server as another user
             with path.open("r+b") as file:

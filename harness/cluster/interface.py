@@ -140,6 +140,13 @@ class System(ABC):
     """The default number of nodes. `--nodes` overrides it."""
     cluster_sizes: ClassVar[Sequence[int]] = ()
     """The numbers of nodes from which each run of a search draws one. By default, it has `nodes`."""
+    varied_workloads: ClassVar[Sequence[str]] = ()
+    """The workloads from which each run of a search draws one, unless the test names its own."""
+    varied_settings: ClassVar[Mapping[str, Sequence[object]]] = {}
+    """Settings that keep the system's guarantees, each with values for a search to try."""
+    varied_maintenance: ClassVar[Sequence[str]] = ()
+    """The names of methods that take a node, and request work such as a checkpoint. Some runs of a
+    search call them during the load."""
     start_timeout_s: ClassVar[float] = 30.0
     """The time within which a node must become healthy after it is started. It also limits each
     call of a hook. If it exceeds 30 s, the cluster gets as long to recover after the last fault."""

@@ -62,6 +62,9 @@ class FaultStats:
     """The `place` of each moment of a strategy whose event has occurred."""
     restarts_s: list[float] = field(default_factory=list)
     """The time that each restart took until its nodes were healthy."""
+    backoff_s: float = 0.0
+    """How long the nodes may wait before they retry, after a long outage. Each limit on the recovery
+    is extended by this time."""
     times: list[FaultTimes] = field(default_factory=list)
     """The planned faults that were injected, in the order of their ends."""
     traits: dict[str, Traits | type[Traits]] = field(default_factory=dict)

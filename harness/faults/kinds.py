@@ -6,7 +6,7 @@ from typing import Final
 from msgspec import ValidationError, convert
 
 from gong.harness.errors import InputError
-from gong.harness.faults.actions import clock, disk, links, maintenance, process
+from gong.harness.faults.actions import clock, disk, links, maintenance, process, threads
 from gong.harness.faults.fault import Action, Fault, Kind, Strategy
 from gong.harness.faults.plan import Step
 from gong.harness.faults.strategies import (
@@ -69,6 +69,9 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     maintenance.Membership,
     maintenance.Upgrade,
     maintenance.Terminate,
+    process.KillForMinutes,
+    threads.StarveThread,
+    threads.StallThreads,
 )
 KINDS: Final = {fault.name: fault for fault in _FAULTS}
 """The kinds of fault, by the names that `gong run --faults` accepts."""

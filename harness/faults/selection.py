@@ -111,6 +111,12 @@ def requested(names: Sequence[str], registry: Mapping[str, Kind]) -> list[str]:
     return list(dict.fromkeys([*named, *rest]))
 
 
+def needs_virtual_time(names: Iterable[str]) -> bool:
+    """Return whether one of the names is that of a built-in fault which needs virtual time."""
+    kinds = (KINDS.get(name.partition("@")[0].partition(":")[0]) for name in names)
+    return any(kind and Need.VIRTUAL_TIME in kind.needs for kind in kinds)
+
+
 def unavailable(
     names: Sequence[str], registry: Mapping[str, Kind], lacks: Lacks, nodes: int
 ) -> dict[str, str]:

@@ -35,6 +35,8 @@ class Need(Enum):
     """gong relays the messages between the nodes, as it does for Maelstrom nodes."""
     CALLS = auto()
     """The connections pass through gong's proxies, which can tell their requests apart."""
+    VIRTUAL_TIME = auto()
+    """The run is in virtual time, so gong schedules the threads of the nodes."""
 
 
 Needs: TypeAlias = tuple[Need | Ability, ...]
@@ -83,6 +85,10 @@ class Placement(Enum):
     """It is a background fault that builds up slowly, so it starts long before another fault."""
     END_OF_PARTITION = auto()
     """It starts just before a long partition heals. With `Role.NODE`, it hits the other side."""
+    CONTINUOUS = auto()
+    """Without other kinds, it is in place for the whole run. Varied runs use it under contention."""
+    LAST = auto()
+    """It lasts beyond the time limit, so a search gives it runs of its own."""
 
 
 class Traits:

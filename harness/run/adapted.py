@@ -28,6 +28,7 @@ from gong.harness.run.application import parts_for
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import long_value_hints
 from gong.harness.run.checks.leftovers import leftover_hint
+from gong.harness.run.choices import Declared, declared_by
 from gong.harness.run.configuration import checked_as, complete_options
 from gong.harness.run.definition import Test, adapter_of
 from gong.harness.run.fault_selection import NO_CALLS, NO_MESSAGES, best_network, lacks_of_network
@@ -100,6 +101,10 @@ class Adapted(SystemFactory):
         promise = {"progress_within_s": self.adapter.progress_within_s}
         validate(promise)
         return {**promise, **self.adapter.recommended}
+
+    def declared(self) -> Declared | None:
+        """Return what the adapter lets a search vary. Maelstrom nodes get Maelstrom's faults."""
+        return None if isinstance(self.adapter, Program) else declared_by(self.adapter)
 
     def lacks(self, options: RunOptions, wanted: Kind | None, needs: Collection[object]) -> Lacks:
         """Return what the adapter does not implement, and what its network or hosts cannot do."""

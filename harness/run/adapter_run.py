@@ -21,6 +21,7 @@ from gong.harness.run.options import RunOptions
 from gong.harness.run.quiet import patience_for, results_of, wait_quiet
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.run.topology import Topology
+from gong.harness.run.upkeep import maintaining
 from gong.harness.run.value_probe import longest_value
 from gong.harness.streams import stream
 from gong.harness.user_code import with_place
@@ -34,6 +35,7 @@ from gong.harness.workloads import (
 )
 from gong.harness.workloads.custom import fitted
 from gong.harness.workloads.effects import record_initial
+from gong.harness.workloads.key_turnover import with_turnover
 from gong.harness.workloads.per_client import READS, STANDBYS_PER_NODE, seeded, with_standbys
 from gong.harness.workloads.write_once import VALUE_BYTES
 from gong.history import Event, Ok, Recorder, Response
@@ -213,19 +215,22 @@ class AdapterRun(Loading):
         count = options.clients + (STANDBYS_PER_NODE * options.replicas if has_standbys else 0)
         clients = [self._client(number) for number in range(count)]
         self._regulars, load = clients[: options.clients], workload.load
+        if options.writes_per_key:
+            has_new_keys = (options.write_once_keys or 0) > 1 and self._value_bytes_max is not None
+            load = with_turnover(load, options.writes_per_key, has_new_keys=has_new_keys)
         if workload.any_client:
             load = seeded(load, seed=options.seed, clients=count)
         load = self._with_write_once_keys(workload, load)
         if has_standbys:
             nodes = [client.node.number for client in clients]
             load = with_standbys(load, nodes=nodes, timeout_s=self._system.operation_timeout_s)
-        async with closing_all(clients):
+        async with closing_all(clients), maintaining(self.cluster, self._context, self._log):
             await self._play_load(workload, load, [self._worker(client) for client in clients])
 
     async def wait_serving(self) -> str | None:
         """Wait until every node is healthy."""
         await self.cluster.settle()
-        limit_s, _ = self._heal_limits_s()
+        limit_s = self._heal_limits_s()[0] + self._backoff_s
         healthy: list[int] = []
         with trio.move_on_after(limit_s), polling(self.cluster.logs, _HEALTH_PAUSE_S) as pauses:
             while len(healthy := await self.cluster.healthy()) < len(self.cluster.nodes):
@@ -234,6 +239,10 @@ class AdapterRun(Loading):
                 await pauses.pause()
             return None
         return self._not_back(healthy, limit_s)
+
+    @property
+    def _backoff_s(self) -> float:
+        return self._context.observed.fault_stats.backoff_s
 
     def _heal_limits_s(self) -> tuple[float, float]:
         """Return the time that the nodes have to become healthy, and then to serve the final reads."""
@@ -282,7 +291,7 @@ class AdapterRun(Loading):
 
         reading = trio.CancelScope()
         places = self._final_places()
-        limit_s = self._heal_limits_s()[1] + len(self._keys) * _READ_S
+        limit_s = self._heal_limits_s()[1] + self._backoff_s + len(self._keys) * _READ_S
         first = concurrency_of(self._context.options) - len(places)
         clients = [self._client(first + number, place) for number, place in enumerate(places)]
         has_secondaries = len(self._served) < len(places) and self._clients_are_bound
@@ -296,7 +305,7 @@ class AdapterRun(Loading):
         else:
             await self._check_recovery()
             if self.workload.settles:
-                await trio.sleep(self._system.settle_s)
+                await trio.sleep(self._system.settle_s + self._backoff_s)
         once = [key for key in self._write_once_keys(self.workload) if key in self.played.keys]
         busy = [key for key in self._keys if key not in once]
         if has_faults:
@@ -353,7 +362,10 @@ class AdapterRun(Loading):
 
         context.progress.phase = DRAINING
         patience = patience_for(
-            self._system, self._topology, is_virtual=context.options.virtual_time
+            self._system,
+            self._topology,
+            is_virtual=context.options.virtual_time,
+            backoff_s=self._backoff_s,
         )
         try:
             return await wait_quiet(

@@ -19,6 +19,7 @@ from gong.harness.faults.strategies.old_plans import upgraded
 from gong.harness.faults.strategies.planning import Settings
 from gong.harness.faults.traits import why_not as why_not_kind
 from gong.harness.faults.when import standing_plan, with_moments, with_parsed
+from gong.harness.run.choices import FAULT, tries_of
 from gong.harness.run.options import RunOptions
 from gong.harness.run.system_under_test import SystemFactory
 from gong.harness.run.topology import Topology
@@ -121,7 +122,8 @@ def registry_for(
 ) -> dict[str, fault.Kind]:
     """Return every kind of fault that the options can name. Raises InputError."""
     registry = selection.registry_with(with_parsed(custom, options.nemesis), options.nemesis)
-    return topology.kinds(registry, options)
+    names = (*options.nemesis, *options.drawn_faults)
+    return topology.kinds(registry, replace(options, nemesis=names))
 
 
 def plan_for(
@@ -147,6 +149,7 @@ def plan_for(
         overlaps=options.mixes_faults if options.overlap is None else options.overlap,
         is_paced=options.vary and options.nemesis_interval_s is None,
         may_end_early=topology.has_majority and not options.progress_within_s,
+        tried=frozenset(tries_of(FAULT, options.already_tried)) if options.vary else None,
     )
     return (*standing, *with_moments(topology.plan(kinds, settings, registry), registry))
 
@@ -172,6 +175,8 @@ def _lacks(
     lacks = dict(system.lacks(options, wanted, needs))
     if wanted is None and Need.CALLS in needs and Need.CALLS not in lacks:
         lacks = dict(system.lacks(options, "proxies", needs))
+    if not options.virtual_time:
+        lacks.setdefault(Need.VIRTUAL_TIME, "it needs virtual time; pass --virtual-time")
     if options.replicas < 3:
         lacks.setdefault(Need.MEMBERSHIP, "at least 3 nodes are needed; raise --nodes")
     probes = {Need.DISK: lambda: why_no_disks(options.out), Need.CLOCK: why_no_clocks}

@@ -97,7 +97,8 @@ class Loading:
     def _write_once_keys(self, workload: Workload) -> list[str]:
         """Return the keys. The last is a spare one, with which gong tries out an adapter."""
         options = self._context.options
-        first = _FAR_KEY if "append" in workload.operations else options.keys
+        replaces_keys = "append" in workload.operations or options.writes_per_key
+        first = _FAR_KEY if replaces_keys else options.keys
         return [f"k{first + number}" for number in range(options.write_once_keys or 0)]
 
     def _with_write_once_keys(self, workload: Workload, load: Load) -> Load:

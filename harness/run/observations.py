@@ -98,6 +98,8 @@ class Observed:
     """The signal that interrupted the run."""
     problem: str | None = None
     """Why the run ended early. Such a run cannot pass."""
+    needs_real_time: bool = False
+    """Whether the problem is that a program cannot run in virtual time."""
     stuck: str | None = None
     """What did not recover after the cluster was healed."""
     quiet: Quiet | None = None

@@ -266,6 +266,12 @@ class RunOptions(Options):
     """The FILE.py:NAME of each fault that `--faults` gave in that form."""
     drawn_faults: tuple[str, ...] = ()
     """The kinds that a varied run injects in addition to the named ones, instead of a whole mix."""
+    writes_per_key: int | None = None
+    """After about so many writes, a varied run replaces a key. By default, the workload decides."""
+    maintenance: tuple[str, ...] = ()
+    """The methods from the adapter's `varied_maintenance` that a varied run calls."""
+    choices: tuple[tuple[str, bool], ...] = ()
+    """What a varied run could draw, each with whether it did. See `RunResult.choices`."""
     already_tried: tuple[str, ...] = ()
     """What earlier runs of a search have listed in `RunResult.tried`. This run prefers the rest."""
 

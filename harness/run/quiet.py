@@ -60,15 +60,17 @@ _AFTER_ADVANCE_S: Final = 120.0
 """Celery looks for expired tasks every 100 s."""
 
 
-def patience_for(system: System, topology: Topology, *, is_virtual: bool) -> Patience:
-    """Return the defaults, with what the system states instead."""
+def patience_for(
+    system: System, topology: Topology, *, is_virtual: bool, backoff_s: float = 0.0
+) -> Patience:
+    """Return the defaults, with what the system states instead, and with time for a backoff."""
     default = _VIRTUAL if is_virtual else _REAL
     settle_s = stated_settle_s(system)
     limit_s = topology.drain_limit_s
     return Patience(
         holds_s=default.holds_s if settle_s is None else settle_s,
-        broken_s=default.broken_s if settle_s is None else settle_s,
-        drain_limit_s=limit_s or max(default.drain_limit_s, 3 * (settle_s or 0)),
+        broken_s=(default.broken_s if settle_s is None else settle_s) + backoff_s,
+        drain_limit_s=(limit_s or max(default.drain_limit_s, 3 * (settle_s or 0))) + backoff_s,
         advances_s=_ADVANCES_S
         if is_virtual and settle_s is None and topology.advances_clocks
         else (),

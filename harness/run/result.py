@@ -36,6 +36,7 @@ class FindingKind(StrEnum):
     NO_PROGRESS = "no progress"
     NO_RECOVERY = "no recovery"
     CUT_SHORT = "cut short"
+    NEEDS_REAL_TIME = "needs real time"
     NOT_CHECKED = "not checked"
     MISTAKE = "mistake in the test"
     NO_SUCCESS = "no success"
@@ -185,6 +186,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """The points at which the run aimed a fault, by names that are the same in other runs."""
     reached: list[str] | None = None
     """The events at which the steps of strategies were performed."""
+    choices: dict[str, bool] = {}
+    """What a varied run could try, such as `workload: watch`, each with whether it did."""
     satisfied: list[str] = []
     unsatisfied: list[str] = []
     """The messages of the servers' known `sometimes` and `reachable` assertions that the run did

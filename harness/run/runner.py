@@ -46,6 +46,8 @@ Keep: TypeAlias = Callable[[Observed, Sequence[NodePlace]], Awaitable[None]]
 
 _PROBLEMS: Final = (DiskError, HostError, LoadError, UserCodeError)
 """The errors that end a run as undecided."""
+_FIRST_SUCCESS_S: Final = 15.0
+"""A varied run may draw a time limit that is shorter than the first election."""
 _KEPT: Final = "kept"
 
 
@@ -76,7 +78,8 @@ async def run_cluster(
 
     def is_idle() -> bool:
         """A pause that outlasts a lease can make healing as long as the wait that follows it."""
-        return progress.phase == DRAINING or (waits and progress.phase == "healing")
+        is_slow = waits or observed.fault_stats.backoff_s > 0
+        return progress.phase == DRAINING or (is_slow and progress.phase == "healing")
 
     def note_signal(number: int) -> None:
         if progress.phase != _KEPT:
@@ -263,7 +266,7 @@ class _Run:
         no request succeeds within the time limit, the load ends at once.
         """
         limit_s = self._options.time_limit_s
-        with trio.move_on_after(limit_s):
+        with trio.move_on_after(max(limit_s, _FIRST_SUCCESS_S * self._options.vary)):
             await until(lambda: self._progress.ok)
             return trio.current_time() + limit_s
         return trio.current_time()

@@ -64,7 +64,9 @@ class StackRun(ApplicationRun):
             return True
         patience = patience_for(system, self._topology, is_virtual=context.options.virtual_time)
         wait_s = patience.settle_s or min(patience.broken_s, _PATIENCE_MAX_S)
-        probes = recovery.probes(trio.current_time(), system.start_timeout_s + wait_s)
+        probes = recovery.probes(
+            trio.current_time(), system.start_timeout_s + wait_s + self._backoff_s
+        )
         async with closing_all(self._regulars):
             workers = [self._counted(self._worker(client)) for client in self._regulars]
             await play(probes, workers, random=context.random, log=self._log, played=self.played)

@@ -45,9 +45,9 @@ class Stacked(Adapted):
         self.checks = (check_recovery, check_refusals, check_roles, check_calls, _remark_on_disks)
 
     def varied(self, given: Mapping[str, Any], random: Random) -> dict[str, Any]:
-        """Draw the load, and keep all faults, because a stack takes long to start."""
+        """Draw the load."""
         drawn = {"rate": random.choice(_RATES), "clients": random.choice(_CLIENTS)}
-        return {**drawn, **given, "drawn_faults": ()}
+        return {**drawn, **given}
 
     def configure(self, given: Mapping[str, Any]) -> RunOptions:
         """Refuse the options of replicated systems."""

@@ -17,6 +17,7 @@ from gong.harness.faults.interface import ClientBarrier, Cluster
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import SWARM
 from gong.harness.run.checks.findings import Check, EndedRun
+from gong.harness.run.choices import Declared
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed, Progress
@@ -125,6 +126,10 @@ class SystemFactory(ABC):
     def recommended(self) -> Mapping[str, Any]:
         """The options that the system's adapter recommends."""
         return {}
+
+    def declared(self) -> Declared | None:
+        """Return what the adapter lets a search vary, or None if the system has its own load."""
+        return None
 
     def varied(self, given: Mapping[str, Any], random: Random) -> dict[str, Any]:
         """Return `given` with the options of a varied run that depend on the kind of system."""

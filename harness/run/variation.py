@@ -7,14 +7,15 @@ proxies or for gong's file system only if its own faults need them.
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from random import Random
 from typing import Any, Final
 
 from gong.harness.cluster.network.opening import Kind as NetworkKind
 from gong.harness.faults.fault import Kind, Need, Placement, Role
-from gong.harness.faults.selection import SWARM, requested
-from gong.harness.faults.strategies.planning import log_uniform
+from gong.harness.faults.selection import ALL, SWARM, requested
+from gong.harness.faults.strategies.planning import is_basic, log_uniform
+from gong.harness.run.choices import FAULT, FOCUS, Choices, Declared, tries_of
 from gong.harness.run.fault_selection import available_kinds, registry_for
 from gong.harness.run.options import OPTIONS, RunOptions, validate
 from gong.harness.run.system_under_test import SystemFactory
@@ -26,6 +27,7 @@ from gong.harness.workloads.write_once import count_for
 class _Focus:
     """A group of faults, and the load that suits them."""
 
+    name: str
     weight: float
     has: Callable[[Kind], bool]
     """Whether a kind of fault belongs to the group."""
@@ -35,9 +37,13 @@ class _Focus:
     clients_per_node: tuple[int, ...] = (2, 4)
     """A burst of requests needs a free client for each."""
     keys: tuple[int, ...] = (2, 4, 10)
+    writes_per_key: tuple[int | None, ...] = (None,)
+    after_runs: int = 0
+    """A search draws the focus only after so many runs, because cheaper runs find more at first."""
 
 
 _ELECTIONS: Final = _Focus(
+    name="elections",
     weight=2,
     has=lambda kind: Placement.AT_ROLE_CHANGES in kind.placement,
     kinds_max=1,
@@ -47,6 +53,7 @@ _ELECTIONS: Final = _Focus(
     keys=(1, 2, 3),
 )
 _STORAGE: Final = _Focus(
+    name="storage",
     weight=1,
     has=lambda kind: Need.DISK in kind.needs,
     kinds_max=2,
@@ -54,6 +61,7 @@ _STORAGE: Final = _Focus(
     length_s=(10, 25),
 )
 _OTHERS: Final = _Focus(
+    name="others",
     weight=1,
     has=lambda kind: not (_ELECTIONS.has(kind) or _STORAGE.has(kind)),
     kinds_max=4,
@@ -61,6 +69,7 @@ _OTHERS: Final = _Focus(
     length_s=(15, 30),
 )
 _PROGRESS: Final = _Focus(
+    name="progress",
     weight=1,
     has=lambda kind: kind.role is Role.NODE and kind.is_confined and _OTHERS.has(kind),
     kinds_max=2,
@@ -68,6 +77,42 @@ _PROGRESS: Final = _Focus(
     length_s=(25, 30),
 )
 """It lets a node fall far behind, and leaves the time to confirm a stall."""
+_BASICS: Final = replace(_OTHERS, name="basics", has=is_basic, length_s=(10, 15))
+_CONTENTION: Final = _Focus(
+    name="contention",
+    weight=0.08,
+    has=lambda kind: Placement.CONTINUOUS in kind.placement,
+    kinds_max=1,
+    rate=(300, 600),
+    length_s=(2, 2),
+    clients_per_node=(4, 8),
+    keys=(2, 3, 3, 5),
+    writes_per_key=(2, 2, 2, 4, 1000),
+)
+_STARVATION: Final = _Focus(
+    name="starvation",
+    weight=0.05,
+    has=lambda kind: {Need.VIRTUAL_TIME, Need.CLOCK} <= {*kind.needs} and kind.role is Role.NODE,
+    kinds_max=1,
+    rate=(20, 60),
+    length_s=(10, 20),
+    after_runs=4,
+)
+_LONG_OUTAGE: Final = _Focus(
+    name="long outage",
+    weight=0.04,
+    has=lambda kind: Placement.LAST in kind.placement,
+    kinds_max=1,
+    rate=(20, 60),
+    length_s=(8, 8),
+    after_runs=8,
+)
+_TRANSACTIONS: Final = replace(_CONTENTION, weight=0.7, length_s=(4, 4))
+"""Most anomalies of isolation need no fault, but many transactions that overlap."""
+_STACK_OUTAGE: Final = replace(_LONG_OUTAGE, weight=0.25, after_runs=3)
+_BASICS_AFTER_RUNS: Final = 3
+_STALLS_SHARE: Final = 0.75
+"""The share of the runs under contention that stall threads. The others have no fault."""
 _RECOMMENDED_SHARE: Final = 0.25
 """The share of runs that inject the faults which the adapter recommends, if it does."""
 
@@ -81,14 +126,108 @@ def varied(given: Mapping[str, Any], system: SystemFactory) -> dict[str, Any]:
         return dict(given)
     validate({"seed": given.get("seed")})
     seed = OPTIONS["seed"].default() if given.get("seed") is None else given["seed"]
-    random, advice = stream(seed, "variation"), system.recommended
-    given = system.varied({**given, "seed": seed}, random)
-    if "drawn_faults" in given:  # the system has drawn everything itself
-        return given
+    random = stream(seed, "variation")
+    choices = Choices(stream(seed, "choices"), given.get("already_tried", ()))
+    draw = _for_replicas if system.topology.has_majority else _for_stack
+    chosen = draw({**given, "seed": seed}, system, random, choices)
+    return chosen | {"choices": tuple(choices.made.items())}
+
+
+def _for_stack(
+    given: dict[str, Any], system: SystemFactory, random: Random, choices: Choices
+) -> dict[str, Any]:
+    """Keep all faults in most runs, because a stack takes long to start."""
+    chosen = {**system.varied(given, random), "drawn_faults": ()}
+    options = system.configure(chosen)
+    pool = _pool(options, system, given.get("network"), choices)
+    layout = system.topology.layout(options.replicas)
+    killed = [
+        layout.role_of(k.among[0]) for k in pool if is_basic(k) and Need.KILL in k.needs and k.among
+    ]
+    # A service may promise to be back before its work expires, but it must outlast what it calls.
+    roles = [role for role in killed if role in layout.dependencies]
+    names = [f"{kind.name}:{role}" for kind in filter(_STACK_OUTAGE.has, pool) for role in roles]
+    names = [name for name in names if f"-{name}" not in options.nemesis]
+    foci = [_STACK_OUTAGE] if names and _is_free(options, given) else []
+    if _rare_focus(foci, pool, choices) is None:
+        choices.note(FOCUS, ["all faults"], "all faults")
+        return chosen
+    choices.note(FOCUS, [_STACK_OUTAGE.name], _STACK_OUTAGE.name)
+    length_s = _between(_STACK_OUTAGE.length_s, random)
+    return chosen | {"drawn_faults": (choices.pick(FAULT, names),), "time_limit_s": length_s}
+
+
+def _for_replicas(
+    given: dict[str, Any], system: SystemFactory, random: Random, choices: Choices
+) -> dict[str, Any]:
+    advice, declared, has_size = system.recommended, system.declared(), "replicas" in given
+    given = system.varied(given, random)
     if "nemesis" not in given and not ("nemesis" in advice and _follows(given, system, random)):
         given["nemesis"] = system.varied_faults
+    if declared:
+        given |= _draw_declared(declared, given, advice, choices)
     options = system.configure(given)
-    focus, kinds = _draw_faults(options, system, given.get("network"), random)
+    if "replicas" in given and not has_size:
+        # A named fault or a limit on outages may presume that other nodes take over.
+        needs_peers = options.named_faults or options.max_unavailable_s or "network" in given
+        sizes = [n for n in system.cluster_sizes if n > 1 or not needs_peers] or [1]
+        given["replicas"] = options.replicas if options.replicas in sizes else min(sizes)
+        choices.note("nodes", sizes, given["replicas"])
+        options = replace(options, replicas=given["replicas"])
+    pool = _pool(options, system, given.get("network"), choices)
+    is_free = declared and _is_free(options, given if "nemesis" in given else {**advice, **given})
+    rare = _draw_rare(options, pool, choices) if is_free else None
+    focus, kinds = rare or _draw_faults(options, system, given.get("network"), random)
+    choices.note(FOCUS, [focus.name], focus.name)
+    chosen = _with_load(given, focus, options, advice, random) | {"drawn_faults": tuple(kinds)}
+    if rare and not kinds:
+        chosen["nemesis"] = ()
+    has_keys = "keys" in {*given, *advice} and not _has_transactions(options)
+    if declared and not (system.test.own_workload or has_keys):
+        chosen["writes_per_key"] = choices.random.choice(focus.writes_per_key)
+    # Maintenance that began on a failing disk may rightly crash the server after that fault.
+    registry = registry_for(options, system.test.own_faults, system.topology)
+    may_crash = any(registry[name].excuses_crashes for name in (*kinds, *options.named_faults))
+    if declared and not (may_crash or options.max_unavailable_s):
+        groups = [[name] for name in declared.maintenance]
+        chosen["maintenance"] = tuple(choices.some("maintenance", groups))
+    return chosen
+
+
+def _draw_declared(
+    declared: Declared, given: Mapping[str, Any], advice: Mapping[str, Any], choices: Choices
+) -> dict[str, Any]:
+    drawn: dict[str, Any] = {}
+    # A guarantee or a number of keys was chosen with one workload in mind.
+    if declared.workloads and not given.keys() & {"workload", "consistency", "keys"}:
+        drawn["workload"] = choices.pick("workload", declared.workloads)
+    fixed = given.get("settings", advice.get("settings", ()))
+    names = {each.partition("=")[0] for each in fixed}
+    groups = [
+        [f"{name}={value}" for value in values]
+        for name, values in declared.settings.items()
+        if name not in names
+    ]
+    if settings := choices.some("setting", groups):
+        drawn["settings"] = (*settings, *fixed)
+    return drawn
+
+
+def _with_load(
+    given: Mapping[str, Any],
+    focus: _Focus,
+    options: RunOptions,
+    advice: Mapping[str, Any],
+    random: Random,
+) -> dict[str, Any]:
+    if _has_transactions(options) and focus.name in {
+        _OTHERS.name,
+        _BASICS.name,
+        _STARVATION.name,
+        _LONG_OUTAGE.name,
+    }:
+        # At a lower rate, too few transactions overlap for a verdict.
+        focus = replace(focus, rate=(80, 120), length_s=(8, 12), keys=(2, 4))
     drawn: dict[str, Any] = {
         "rate": _between(focus.rate, random),
         "time_limit_s": float(round(_between(focus.length_s, random))),
@@ -98,11 +237,73 @@ def varied(given: Mapping[str, Any], system: SystemFactory) -> dict[str, Any]:
     # A recommendation may be a limit of the system. Its length suits only the faults next to it.
     for name in advice.keys() - ({"time_limit_s"} if "nemesis" in given else set()):
         drawn.pop(name, None)
-    chosen = {**drawn, **given, "drawn_faults": tuple(kinds)}
+    chosen = {**drawn, **given}
     if "keys" in drawn and "keys" not in given:  # the write-once keys come on top of these
         length_s, rate = (chosen.get(n, getattr(options, n)) for n in ("time_limit_s", "rate"))
         chosen.setdefault("write_once_keys", count_for(length_s, rate))
     return chosen
+
+
+def _has_transactions(options: RunOptions) -> bool:
+    return options.workload.startswith("txn-")
+
+
+def _is_free(options: RunOptions, given: Mapping[str, Any]) -> bool:
+    """Return whether the test leaves room for a run with other faults and another length."""
+    is_bound = options.named_faults or options.nemesis_interval_s or options.max_unavailable_s
+    return not (is_bound or "time_limit_s" in given)
+
+
+def _pool(
+    options: RunOptions, system: SystemFactory, network: NetworkKind | None, choices: Choices
+) -> list[Kind]:
+    """Return the kinds that a mix may draw, including those that only a rare focus has."""
+    if not options.mixes_faults:
+        return []
+    registry = registry_for(options, system.test.own_faults, system.topology)
+    exclusions = [name for name in options.nemesis if name.startswith("-")]
+    usual = requested([SWARM if system.topology.has_majority else ALL, *exclusions], registry)
+    kinds = [
+        kind
+        for name, kind in registry.items()
+        if name in usual
+        or (
+            Need.VIRTUAL_TIME in kind.needs
+            and not {f"-{name}", f"-{kind.variant_of}"} & {*exclusions}
+        )
+    ]
+    kinds = available_kinds(kinds, options, system, network)
+    choices.note(FAULT, [kind.name for kind in kinds if kind.name in usual])
+    return kinds
+
+
+def _draw_rare(
+    options: RunOptions, pool: Sequence[Kind], choices: Choices
+) -> tuple[_Focus, list[str]] | None:
+    """Return a focus and its kinds if the run has none of the usual ones."""
+    runs, faults = (tries_of(each, choices.already_tried) for each in (FOCUS, FAULT))
+    if runs.total() >= _BASICS_AFTER_RUNS and not runs[_BASICS.name]:
+        met = {need for kind in pool if faults[kind.name] for need in kind.needs}
+        owed = {k.needs[0]: k.name for k in reversed(pool) if is_basic(k) and k.needs[0] not in met}
+        if owed:
+            return _BASICS, [*owed.values()]
+    contention = _TRANSACTIONS if _has_transactions(options) else _CONTENTION
+    foci = [contention] * (options.rate is None) + [_STARVATION]
+    foci += [_LONG_OUTAGE] * (options.replicas > 1)  # otherwise no node would notice it
+    if (focus := _rare_focus(foci, pool, choices)) is None:
+        return None
+    if focus is contention and choices.random.random() >= _STALLS_SHARE:
+        return focus, []
+    return focus, [kind.name for kind in pool if focus.has(kind)][: focus.kinds_max]
+
+
+def _rare_focus(foci: Sequence[_Focus], pool: Sequence[Kind], choices: Choices) -> _Focus | None:
+    """Draw one of the foci, whose weights are their shares of all runs, or none."""
+    foci = [each for each in foci if each.name == _CONTENTION.name or any(map(each.has, pool))]
+    choices.note(FOCUS, [each.name for each in foci])
+    runs = tries_of(FOCUS, choices.already_tried).total()
+    shares = [each.weight * (runs >= each.after_runs) for each in foci]
+    return choices.random.choices([*foci, None], [*shares, 1 - sum(shares)])[0]
 
 
 def _follows(given: Mapping[str, Any], system: SystemFactory, random: Random) -> bool:

@@ -22,6 +22,7 @@ from gong.harness.run.checks import CHECKS
 from gong.harness.run.checks.assertions import satisfaction
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.checks.history import check_run
+from gong.harness.run.choices import with_injected
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
@@ -160,6 +161,7 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         unsatisfied=unsatisfied,
         tried=[name for points in stats.points for name in points.tried_names()],
         reached=sorted(stats.reached),
+        choices=with_injected(dict(run.options.choices), stats.faults),
         kills=stats.kills,
         slowest_election_s=round(max(elections), 3) if elections else None,
         served_share=round(max(0.0, 1 - outages.total_s / load_s), 3)

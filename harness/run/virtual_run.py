@@ -129,6 +129,7 @@ async def run_virtually(
     report, ending = supervisor.read_report(folder / _REPORT), child.read_ending(directory.path)
     if ending is None:
         observed = Observed(problem=_why_unfinished(report, folder))
+        observed.needs_real_time = report is not None and report.problem is not None
     else:
         observed = ending.observed
     if ending is None or not directory.history.exists():

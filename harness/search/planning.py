@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from gong.harness.adapters.catalogue import MAELSTROM
 from gong.harness.errors import InputError, as_input_error
-from gong.harness.faults.selection import requested
+from gong.harness.faults.selection import needs_virtual_time, requested
 from gong.harness.run.configuration import fault_names, settings_of
 from gong.harness.run.definition import Test
 from gong.harness.run.fault_selection import registry_for
@@ -33,6 +33,8 @@ class Trial:
     is_virtual: bool
     shares_servers: bool
     why_real_time: str | None
+    may_use_real_time: bool = False
+    """Whether gong has chosen virtual time, and the test can do without it."""
     origin: Origin
     retries: list[Retry] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
@@ -43,8 +45,10 @@ def try_out(
 ) -> Trial:
     """Refuse what `gong run` would refuse, and choose virtual time unless it cannot work."""
     test = test or named_test(given.get("test"))
-    run, why = prepare(given, test=test), None
     chosen = {**test.options, **given}
+    if needs_virtual_time(fault_names(chosen.get("nemesis", ()))) and "virtual_time" not in chosen:
+        given, chosen = {**given, "virtual_time": True}, chosen | {"virtual_time": True}
+    run, why = prepare(given, test=test), None
     if "virtual_time" not in chosen:
         try:
             run = prepare({**given, "virtual_time": True, "seed": run.options.seed}, test=test)
@@ -55,6 +59,7 @@ def try_out(
         is_virtual=run.options.virtual_time,
         shares_servers=run.shares_servers,
         why_real_time=why,
+        may_use_real_time="virtual_time" not in chosen,
         origin=(origin := _origin(run, chosen)),
     )
     # A test that has no failures under its name may have been renamed, so it tries all that suit it.

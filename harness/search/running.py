@@ -18,7 +18,7 @@ from gong.harness.interrupts import until_signal
 from gong.harness.report import write_run_report
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import as_arguments
-from gong.harness.run.result import DistinctFailure, RunResult
+from gong.harness.run.result import DistinctFailure, FindingKind, RunResult
 from gong.harness.search.planning import Trial
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import scenario_of
@@ -50,6 +50,8 @@ class Search:
     """The failure whose fix is checked. The search then performs no other runs."""
     signal: int | None = None
     """The signal that has interrupted the search."""
+    _why_real_time: str | None = None
+    """Why the search has given up virtual time."""
 
     def run(self, show: Callable[[], Awaitable[None]] = trio.sleep_forever) -> RunResult:
         """Return the result. Call this outside Trio. `show` displays the tally until cancelled."""
@@ -80,17 +82,21 @@ class Search:
     async def _try_seeds(self, out: Path, show: Callable[[], Awaitable[None]]) -> None:
         tally, trial = self.tally, self.trial
         seeds, began = count(tally.first_seed), trio.current_time()
-        options = {**self.options, "virtual_time": trial.is_virtual, "seed": None}
-        common = [*as_arguments(options), *self.more_arguments]
 
-        async def work() -> None:
-            for seed in seeds:
-                arguments = [*common, f"--seed={seed}"]
+        async def work(job: int) -> None:
+            # A run in real time needs two cores.
+            while not (self._why_real_time and job % 2):
+                is_virtual, seed = trial.is_virtual and not self._why_real_time, next(seeds)
+                options = {**self.options, "virtual_time": is_virtual, "seed": None}
+                arguments = [*as_arguments(options), *self.more_arguments, f"--seed={seed}"]
                 if retry := self._next_retry(trio.current_time() - began):
                     arguments = retry.next_arguments(arguments)
                 else:
                     arguments += [f"--tried={name}" for name in tally.tried]
                 result = await self.perform([*arguments, "--report=never"], out)
+                if not retry and self._needs_real_time(result):
+                    self._why_real_time = result.reason
+                    continue
                 for unneeded in tally.add(seed, result, retry):
                     if unneeded.run is not None:
                         shutil.rmtree(out / Path(unneeded.run).name, ignore_errors=True)
@@ -107,8 +113,8 @@ class Search:
             with bare_errors(WorkLost, InputError):
                 async with until_signal(interrupt), trio.open_nursery() as working:
                     working.start_soon(show)
-                    for _ in range(self.jobs):
-                        working.start_soon(work)
+                    for job in range(self.jobs):
+                        working.start_soon(work, job)
         finally:
             tally.seconds = trio.current_time() - began
 
@@ -118,6 +124,12 @@ class Search:
             return self.checked.had_its_chance
         counts = [each.outcomes.total() for each in self.trial.retries]
         return all(counts) and self.tally.runs > sum(counts)
+
+    def _needs_real_time(self, result: RunResult) -> bool:
+        """Return whether the supervisor has refused a program before any run has passed."""
+        is_refused = any(each.kind == FindingKind.NEEDS_REAL_TIME for each in result.findings)
+        may_change = self.trial.may_use_real_time and not self.tally.outcomes["passed"]
+        return is_refused and may_change and result.outcome == "undecided"
 
     def _next_retry(self, elapsed_s: float) -> Retry | None:
         """Return the earlier failure that the next run tries, or None for a new run."""
@@ -129,6 +141,8 @@ class Search:
         """Store the failures, and add what the search has shown about the earlier ones."""
         assert result.search is not None
         notes, warnings = [*result.notes], [*self.trial.warnings, *result.warnings]
+        if self._why_real_time:
+            warnings.append(f"the search changed to real time, because {self._why_real_time}")
         searched = replace(
             result.search,
             failures=[self._stored(each, warnings) for each in self.tally.failures],

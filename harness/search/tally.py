@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from gong.harness.plurals import count_of, times
 from gong.harness.run.checks.application import untried_calls
+from gong.harness.run.choices import untried_note
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.result import FindingKind, Found, RunResult, Searched, same_subject
 from gong.harness.run.virtual_child import read_progress
@@ -90,6 +91,7 @@ class Tally:
     _latest: dict[str, RunResult] = field(default_factory=dict)
     """The last run that passed, and the last that was undecided."""
     _points: set[str] = field(default_factory=set)
+    _choices: dict[str, bool] = field(default_factory=dict)
     _fully_tested: set[str] = field(default_factory=set)
     """The kinds of fault that some run has injected without leaving anything untested."""
     _calls: list[Any] = field(default_factory=list)
@@ -126,7 +128,9 @@ class Tally:
         self.virtual_s += result.virtual_time.seconds if result.virtual_time else 0.0
         for part, seconds in result.virtual_time.cpu_s.items() if result.virtual_time else ():
             self._cpu_s[part] = round(self._cpu_s.get(part, 0) + seconds, 3)
-        self.tried += result.tried
+        made = [name for name, was_made in result.choices.items() if was_made]
+        self._choices = result.choices | self._choices | dict.fromkeys(made, True)
+        self.tried += (*result.tried, *made)
         self._points.update(result.tried)
         self._load_s += result.seconds
         self._saw_leader |= any(each.leader_changed is not None for each in result.coverage)
@@ -221,6 +225,8 @@ class Tally:
                 *self._warnings.most_common("in"),
                 *filter(None, [untried_calls(self._calls)]),
             ],
+            choices=self._choices,
+            notes=[*filter(None, [untried_note(self._choices)])],
             search=searched,
         )
 

@@ -57,21 +57,19 @@ class TransactionsLoad(Load):
     writes_per_key: int = WRITES_PER_KEY
     number: int = 0
     """Loads that differ in this number write different values."""
+    skew_share: float = 0.0
+    """The share of transactions that read a few keys and then write one, as in write skew."""
 
     def next(self, context: Context) -> Step:
         """Return a transaction for any free client."""
         if not context.free:
             return NotYet()
-        random, writes = context.random, self.writes
+        writes = self.writes
         steps: list[list[Any]] = []
-        place = self.keys.draw(context)
-        for _ in range(random.randint(1, self.steps_max)):
-            if random.random() >= SAME_KEY_SHARE:
-                place = self.keys.draw(context)
+        for place, is_read in self._accesses(context):
             written = writes[place] or 0
             retired, version = divmod(written, self.writes_per_key)
             key = place + retired * self.keys.count
-            is_read = random.random() < 0.5
             if is_read or (self.reads_before_writing and ["r", key, None] not in steps):
                 steps.append(["r", key, None])
             if not is_read:
@@ -80,6 +78,19 @@ class TransactionsLoad(Load):
         request = filled_in(Request(TXN, None, steps), context)
         assert request is not None
         return request, replace(self, writes=writes)
+
+    def _accesses(self, context: Context) -> Iterator[tuple[int, bool]]:
+        """Yield the key index of each step, and whether the step is a read."""
+        random, place = context.random, self.keys.draw(context)
+        if self.skew_share and random.random() < self.skew_share:
+            reads = min(self.keys.count, random.randint(1, self.steps_max - 1))
+            yield from ((each, True) for each in random.sample(range(self.keys.count), reads))
+            yield place, False
+            return
+        for _ in range(random.randint(1, self.steps_max)):
+            if random.random() >= SAME_KEY_SHARE:
+                place = self.keys.draw(context)
+            yield place, random.random() < 0.5
 
 
 def read_all(keys: Iterable[Any]) -> Load:

@@ -17,6 +17,8 @@ from gong.harness.faults.interface import Kill
 CROWD_TRIES: Final = 20
 DOWN_MIN_S: Final = 0.5
 """The downtime of a killed node if no plan says otherwise. The others make progress without it."""
+_OUTAGES_S: Final = (40.0, 40.0, 75.0, 75.0, 150.0, 330.0, 660.0)
+"""They outlast the usual limits on retries. An idle system costs CPU time too, so most are short."""
 
 
 class NodeFault(Fault):
@@ -50,6 +52,28 @@ class KillMain(KillOne):
 
     needs, placement = (Need.KILL, Need.CHILDREN), ()
     stops_gradually = True
+
+
+class KillForMinutes(KillOne):
+    """Kills a node for up to 11 minutes, and beyond the time limit, so that retries run out."""
+
+    needs, placement = (Need.KILL, Need.VIRTUAL_TIME), (Placement.LAST, Placement.ALONE)
+    variant_of = "kill"
+    # No requests are sent during most of the outage, so it says nothing about progress.
+    in_all = is_confined = tests_failover = False
+
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Keep the targets down. No fault follows, because the others may be slow to reconnect."""
+        left_s = cluster.deadline - trio.current_time() if cluster.planned else 0.0
+        outage_s = max(random.choice(_OUTAGES_S), left_s)
+        await cluster.kill(*cluster.targets)
+        # A delay that doubles can reach the length of the outage, and jitter may double it again.
+        cluster.stats.backoff_s = 2 * outage_s
+        await trio.sleep(outage_s)
+
+    async def heal(self, cluster: ClusterControl) -> None:
+        """Restart the targets."""
+        await cluster.start(*cluster.affected, grace_s=cluster.stats.backoff_s)
 
 
 class KillLeader(NodeFault):

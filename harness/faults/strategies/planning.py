@@ -40,6 +40,10 @@ _BUILD_UP: Final = (1.6, 1.8)
 another starts. A follower resends a request only after its own timeout, so a shorter lag would cause
 few resends."""
 _MOMENT_S: Final = 0.1
+_BLINK_S: Final = 0.005
+"""The length of a few kills and pauses in a search. The node is back before the others notice."""
+_TURN_S: Final = 0.5
+"""The time after which a continuous fault is injected again, with new choices."""
 _CLUSTER_WAIT_S: Final = 7.0
 """How long a fault may wait for its moment in a cluster, which needs most of the run for failovers."""
 _TIMEOUT_MAX_S: Final = 10.0
@@ -71,6 +75,8 @@ class Settings:
     """Whether a fault starts as soon as the system has recovered from the last, as in a search."""
     may_end_early: bool = False
     """Whether most faults of a paced plan also end soon after their failovers."""
+    tried: frozenset[str] | None = None
+    """In a search, the kinds that earlier runs have injected."""
 
 
 def make_plan(kinds: Sequence[str], settings: Settings, registry: Mapping[str, Kind]) -> Plan:
@@ -89,6 +95,10 @@ def plan_of(
     """Return as much of a strategy's endless episodes as a run has time for."""
     if not kinds:
         return ()
+    if settings.interval_s is None and all(
+        Placement.CONTINUOUS in registry[name].placement for name in kinds
+    ):
+        return _continuous(kinds, settings)
     limit_s, scale = settings.time_limit_s, 1.0
     if settings.interval_s is None:
         # Squeeze the plan if the time limit leaves no room for the faults that must be injected.
@@ -107,6 +117,23 @@ def plan_of(
     return tuple(plan)
 
 
+def _continuous(kinds: Sequence[str], settings: Settings) -> Plan:
+    random = stream(settings.seed, "plan")
+    starts = takewhile(lambda at: at < settings.time_limit_s, count(_MOMENT_S, _TURN_S))
+    return tuple(
+        PlannedFault(
+            kind=name, start_s=round(at, 3), length_s=_TURN_S, seed=random.randrange(1_000_000)
+        )
+        for at, name in zip(starts, cycle(kinds))
+    )
+
+
+def is_basic(kind: Kind) -> bool:
+    """Return whether the fault just kills a node or cuts links. A search tries those first."""
+    is_plain = tuple(kind.needs) in {(Need.KILL,), (Ability.CUT,)} and not kind.is_momentary
+    return is_plain and kind.role in {Role.NODE, Role.SPLIT}
+
+
 def _pace(
     episode: list[PlannedFault],
     previous: PlannedFault | None,
@@ -121,6 +148,9 @@ def _pace(
     is_usual = FAILOVER_S < last.length_s <= _LONG[1] * FAILOVER_S and kind.is_confined
     if settings.may_end_early and is_usual and last.seed % 3:
         episode[-1] = replace(last, ends_early=True)
+    is_outage = kind.role is Role.NODE and tuple(kind.needs) in {(Need.KILL,), (Need.PAUSE,)}
+    if is_outage and len(episode) == 1 and last.length_s < FAILOVER_S and last.seed % 6 == 0:
+        episode[-1] = replace(last, length_s=_BLINK_S)
 
 
 def shuffled(items: Sequence[_Item], random: Random) -> Iterator[_Item]:

@@ -15,7 +15,13 @@ from msgspec.structs import replace
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.faults.plan import WAIT_S, Plan, PlannedFault
-from gong.harness.faults.strategies.planning import Settings, log_uniform, plan_of, shuffled
+from gong.harness.faults.strategies.planning import (
+    Settings,
+    is_basic,
+    log_uniform,
+    plan_of,
+    shuffled,
+)
 from gong.harness.streams import stream
 
 LEASE_S: Final = 30.0
@@ -56,7 +62,7 @@ def _episodes(
     slow = slow if settings.overlaps and len(slow) < len(kinds) else []
     if settings.shuffles:
         named = [registry[name] for name in settings.named]
-        turns = chain(named, _mixed([kind for kind in kinds if kind not in slow], random))
+        turns = chain(named, _mixed([k for k in kinds if k not in slow], random, settings.tried))
     else:
         turns = chain(cycle(kinds))
     slowed = shuffled(slow, random)
@@ -100,12 +106,16 @@ def _episodes(
         at = end_s + _between(gap_s, random) if interval_s is None else at + interval_s
 
 
-def _mixed(kinds: Sequence[Kind], random: Random) -> Iterator[Kind]:
+def _mixed(kinds: Sequence[Kind], random: Random, tried: frozenset[str] | None) -> Iterator[Kind]:
     """Yield the kinds in a new order each round. Those of `EVERY_ROUND` get most of the turns."""
     frequent = [kind for kind in kinds if Placement.EVERY_ROUND in kind.placement]
     others = [kind for kind in kinds if kind not in frequent]
-    groups = [each for each in (*[frequent] * _FREQUENT_TURNS, others) if each]
-    return chain.from_iterable(zip(*(shuffled(each, random) for each in groups), strict=True))
+    turns = [shuffled(frequent, random) for _ in range(_FREQUENT_TURNS) if frequent]
+    new = [kind for kind in others if tried is not None and kind.name not in tried]
+    random.shuffle(new)
+    if others:
+        turns.append(chain(sorted(new, key=is_basic, reverse=True), shuffled(others, random)))
+    return chain.from_iterable(zip(*turns, strict=True))
 
 
 def _stalls(kind: Kind) -> bool:

@@ -55,7 +55,7 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     level = Level.INCONCLUSIVE if run.requires_stress else Level.WARNING
     if run.observed.problem is None:  # a run that was cut short had no chance
         yield from findings(level, [too_light], UNLESS_FAILED, kind=FindingKind.TOO_QUIET)
-    if run.requires_stress and not (options.nemesis or run.coverage):
+    if run.requires_stress and not (options.nemesis or run.coverage or options.vary):
         yield Finding(
             Level.WARNING,
             "no fault was injected, so this run does not show that the system tolerates faults; "

@@ -8,7 +8,8 @@ from gong.harness.run.result import FindingKind
 
 def check_completion(run: EndedRun) -> Iterator[Finding]:
     """The run must have reached its end, with a working adapter."""
-    yield from findings(Level.INCOMPLETE, [run.observed.problem], kind=FindingKind.CUT_SHORT)
+    kind = FindingKind.NEEDS_REAL_TIME if run.observed.needs_real_time else FindingKind.CUT_SHORT
+    yield from findings(Level.INCOMPLETE, [run.observed.problem], kind=kind)
     if defects := run.observed.defects:
         part = "client" if "roles" in run.history.header else "adapter"
         yield Finding(

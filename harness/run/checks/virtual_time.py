@@ -2,13 +2,16 @@
 
 from collections.abc import Iterator
 
-from gong.harness.run.checks.findings import EndedRun, Finding, Level
+from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
 
 
 def remark_on_virtual_time(run: EndedRun) -> Iterator[Finding]:
     """Say that the times are virtual, and whether a replay has failed to repeat its run."""
     if not run.options.virtual_time:
+        if run.options.vary:
+            note = "This run was in real time, so a replay may not repeat its failure."
+            yield Finding(Level.NOTE, note, IF_FAILED)
         return
     if (virtual := run.observed.virtual_time) and virtual.difference is not None:
         yield Finding(

@@ -17,10 +17,28 @@ constexpr Time kPollInterval = 100 * kMicrosecond;
 constexpr int kSpinsAtFullSpeed = 50;
 constexpr Time kSpinCostMax = kMillisecond;
 
+constexpr Time kEndlessStall = 86400 * kSecond;
+
+// Only the processes of nodes have a clock, so the runner, its clients and the disks never stall.
+bool is_starved(const Process& process) { return process.clock != nullptr && process.clock->stall_one_in > 0; }
+
+// Decides whether a thread of a starved node loses its processor before the call at which it has arrived.
+void draw_stall(const World& world, Thread& thread) {
+  if (thread.place != Thread::Place::kAtCall || thread.is_blocked || !is_starved(*thread.process)) return;
+  NodeClock& node = *thread.process->clock;
+  const bool is_endless = node.stall_max <= 0;
+  if ((is_endless && node.stalls > 0) || !thread.timing.one_in(node.stall_one_in)) return;
+  if (thread.stat_field(4) == std::to_string(world.root)) return;  // the runner's child is gong's keeper of the server
+  thread.stall = is_endless ? kEndlessStall : thread.timing.between(0, node.stall_max);
+  ++node.stalls;
+}
+
 // Returns the time at which a thread runs next, unless something wakes it before.
 Time due(const World& world, const Thread& thread) {
   if (thread.process->is_stopped || thread.vfork_child != 0) return kNever;
   if (thread.place == Thread::Place::kInKernel) return kNever;
+  if (thread.stall > 0 && !thread.unhandled_status && is_starved(*thread.process))
+    return thread.ready_at + thread.stall;
   if (!thread.is_blocked || !thread.call.deadline) return thread.ready_at;
   return std::min(thread.ready_at, world.when(*thread.call.deadline, *thread.process) + thread.latency);
 }
@@ -129,7 +147,9 @@ void run_until_root_exits(World& world) {
       stop_run(world);
       was_stopped = true;
     } else if (world.time = std::max(world.now(), time); next != nullptr) {
+      next->stall = 0;
       run_thread(world, *next);
+      draw_stall(world, *next);
     } else {
       fire_timers(world);
       move_traffic(world);

@@ -20,10 +20,13 @@ struct Deadline {
   bool is_wall = false;
 };
 
-// The file through which gong sets the wall clock of a node; see gong.harness.cluster.clocks.
+// The file through which gong sets the wall clock of a node and starves its threads; see gong.harness.cluster.clocks.
 struct NodeClock {
   Time offset;
   int64_t was_read;
+  int64_t stall_one_in;  // a thread stalls at one in so many calls; 0 also ends the stalls that have begun
+  Time stall_max;        // if this is 0, only one thread stalls, and without a limit
+  int64_t stalls;        // how many have begun
 };
 
 struct Process {
@@ -139,6 +142,7 @@ struct Thread {
 
   // The thread runs again at `ready_at`. A blocked thread also runs after its deadline, or if a descriptor is ready.
   Time ready_at = 0;
+  Time stall = 0;  // is added to `ready_at` for as long as a fault starves the node
   bool is_blocked = false;
   Time latency = 0;  // how long after its deadline it runs
   std::vector<Watched> watched;

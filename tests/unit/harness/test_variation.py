@@ -6,11 +6,16 @@ from dataclasses import asdict
 import pytest
 
 import gong
+from gong.harness.adapters.settings import Configurable
 from gong.harness.cli import maelstrom
+from gong.harness.errors import InputError
 from gong.harness.faults.fault import Need
-from gong.harness.run import fault_selection
+from gong.harness.run import fault_selection, preparation
+from gong.harness.run.choices import with_injected
 from gong.harness.run.preparation import prepare
 from gong.harness.run.replay import restated
+from gong.harness.run.result import RunResult
+from gong.harness.search.tally import Tally
 
 SEEDS = range(20)
 
@@ -30,6 +35,7 @@ class Server(gong.System):
 def capable_machine(monkeypatch):
     for name in ("why_no_disks", "why_no_clocks", "why_not"):
         monkeypatch.setattr(fault_selection, name, lambda *_: None)
+    monkeypatch.setattr(preparation, "why_no_virtual_time", lambda: None)
 
 
 def runs(system=Server, **given):
@@ -112,7 +118,7 @@ def test_the_recommended_faults_get_some_runs_and_the_recommended_keys_all():
         recommended = {"nemesis": ("slow",), "keys": 3}  # noqa: RUF012
 
     prepared = runs(Advised)
-    assert values(prepared, "nemesis") == {("slow",), ("swarm",)}
+    assert values(prepared, "nemesis") - {()} == {("slow",), ("swarm",)}
     assert values(prepared, "keys") == {3}
 
 
@@ -138,3 +144,91 @@ def test_maelstrom_options_that_equal_their_defaults_count_as_given(monkeypatch)
         settings = run.system.settings
         assert (settings.latency_ms, settings.rate, settings.time_limit_s) == (0, 5, 60)
         assert settings.clients == 2 * len(settings.nodes)
+
+
+class Declaring(Configurable, Server):
+    settings = {"fixed": "1"}  # noqa: RUF012
+    cluster_sizes = (1, 3)
+    varied_workloads = ("kv", "set", "counter")
+    varied_settings = {"limit": (1, 2), "fixed": (2,)}  # noqa: RUF012
+    varied_maintenance = ("leads",)
+
+
+def searched(system, count, **given):
+    """Return the runs of a search, each of which gets through the first 16 faults of its plan."""
+    tally, prepared = Tally(first_seed=0, limit_s=1), []
+    for seed in range(count):
+        options = {"vary": True, "virtual_time": True, "already_tried": tuple(tally.tried)}
+        prepared.append(run := prepare(options | given | {"seed": seed}, test=gong.Test(system)))
+        made = with_injected(dict(run.options.choices), [each.kind for each in run.plan[:16]])
+        tally.add(seed, RunResult(outcome="passed", choices=made))
+    return prepared, tally.result(None)
+
+
+def kinds_of(prepared):
+    return {fault.kind for run in prepared for fault in run.plan[:16]}
+
+
+def test_a_search_tries_what_an_adapter_declares_and_names_the_rest():
+    assert "\n    workload: " in searched(Declaring, 2)[1].notes[0]
+    assert "\n    workload: " not in searched(Declaring, 3)[1].notes[0]
+    prepared = runs(Declaring)
+    assert values(prepared, "settings") == {(), ("limit=1",), ("limit=2",)}
+    assert values(prepared, "maintenance") == {(), ("leads",)}
+    assert values(prepared, "replicas") == {1, 3}
+
+
+def test_declarations_give_way_to_the_test():
+    prepared = runs(Declaring, workload="kv", settings=("limit=9",), nemesis="partition")
+    assert {(o.workload, o.settings, o.replicas) for o in (r.options for r in prepared)} == {
+        ("kv", ("limit=9",), 3)
+    }
+
+
+def test_a_subclass_with_another_client_inherits_no_declarations():
+    class Other(Declaring):
+        client = Server.client
+
+    assert values(runs(Other), "workload") == {"kv"}
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [("varied_workloads", "kv"), ("varied_maintenance", ["x"]), ("varied_settings", {"a": "1"})],
+)
+def test_a_wrong_declaration_is_refused(name, value):
+    with pytest.raises(InputError, match=name):
+        runs(type("Wrong", (Declaring,), {name: value}))
+
+
+@pytest.mark.slow
+def test_rare_faults_get_a_modest_share_and_only_if_the_test_allows_them():
+    rare = {"stall-threads", "starve-thread", "kill-for-minutes"}
+    prepared, _ = searched(Server, 80)
+    assert rare <= kinds_of(prepared)
+    assert sum(bool(rare & {*run.kinds}) for run in prepared) < 20
+    for given in (
+        {"nemesis": "all,-kill,-pause"},
+        {"max_unavailable_s": 9.0},
+        {"virtual_time": False},
+    ):
+        assert not rare & kinds_of(searched(Server, 80, **given)[0])
+
+
+def test_a_search_that_has_neither_killed_nor_cut_does_so_next():
+    prepared = runs(already_tried=("focus: storage",) * 3)
+    assert {frozenset(run.kinds) for run in prepared} == {frozenset({"kill", "partition-one"})}
+
+
+def test_the_first_runs_of_a_stack_kill_each_role_and_cut_each_link():
+    services = {
+        "api": gong.Service("api {port} {cache.url}"),
+        "cache": gong.Service("cache {port}"),
+    }
+    stack = gong.Stack(client=type("Client", (gong.StackClient,), {}), **services)
+    assert kinds_of(searched(stack, 2, workload="kv")[0]) >= {
+        "kill:api",
+        "kill:cache",
+        "partition:api-cache",
+        "partition:clients-api",
+    }

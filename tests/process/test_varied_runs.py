@@ -1,0 +1,117 @@
+"""Starved threads, long outages and maintenance, and a search that cannot use virtual time."""
+
+import sys
+import time
+
+import pytest
+
+import gong
+from gong.harness.virtual.supervisor import why_not
+from tests.support.needed import is_missing
+
+pytestmark = pytest.mark.process
+
+TICKING = """
+import os, time
+name = "parent" if os.fork() else "child"
+while True:
+    before = time.monotonic()
+    time.sleep(0.01)
+    if time.monotonic() - before > 0.5:
+        print(name, flush=True)
+"""
+"""Each of two processes says when it has overslept."""
+
+
+class Memory(dict):
+    def put(self, key, value):
+        self[key] = value
+
+
+STORE = Memory()
+
+
+class Ticking(gong.System):
+    nodes = 1
+    program = TICKING
+
+    def command(self, node):
+        return [sys.executable, "-IS", "-c", self.program]
+
+    def is_healthy(self, node):
+        return True
+
+    def client(self, node):
+        return STORE
+
+
+class BackingOff(Ticking):
+    """After a restart, it is unhealthy for longer than a start may take."""
+
+    program = "import signal; signal.pause()"
+    start_timeout_s = 5.0
+    healthy_at = None
+
+    def command(self, node):
+        self.healthy_at = 0 if self.healthy_at is None else time.monotonic() + 35
+        return super().command(node)
+
+    def is_healthy(self, node):
+        return time.monotonic() > self.healthy_at
+
+
+class Maintained(Ticking):
+    varied_maintenance = ("forget",)
+
+    def forget(self, node):
+        STORE.clear()
+
+
+class Refused(Ticking):
+    """It takes a priority-inheriting futex, which virtual time does not support."""
+
+    program = (
+        "from ctypes import *; c = CDLL(None); c.syscall(202, byref(c_int()), 6, 0, 0); c.pause()"
+    )
+
+
+@pytest.fixture(autouse=True)
+def _needs_the_supervisor():
+    if problem := why_not():
+        is_missing(problem)
+
+
+def small(system, *faults, **more):
+    return gong.Test(
+        system,
+        "register",
+        faults,
+        **{"clients": 2, "keys": 1, "rate": 20, "time_limit_s": 2, "seed": 1} | more,
+    )
+
+
+def test_one_thread_starves_until_the_fault_ends(tmp_path):
+    test = small(Ticking, "starve-thread", virtual_time=True, fault_interval_s=4, time_limit_s=5)
+    result = gong.run(test, out=tmp_path)
+    assert result.outcome == "passed"
+    assert (result.path / "logs/n1.log").read_text() in {"parent\n", "child\n"}
+
+
+@pytest.mark.parametrize(("fault", "outcome"), [("kill-for-minutes", "passed"), ("kill", "failed")])
+def test_only_a_long_outage_excuses_a_slow_recovery(tmp_path, fault, outcome):
+    assert gong.run(small(BackingOff, fault, virtual_time=True), out=tmp_path).outcome == outcome
+
+
+def test_a_search_finds_a_bug_in_maintenance(tmp_path):
+    result = gong.search(small(Maintained), 60, out=tmp_path)
+    assert result.outcome == "failed"
+    assert "forget on n1" in (result.path / "load.log").read_text()
+
+
+@pytest.mark.parametrize(("virtual_time", "outcome"), [(None, "passed"), (True, "undecided")])
+def test_a_search_changes_to_real_time_unless_it_was_told_not_to(tmp_path, virtual_time, outcome):
+    result = gong.search(small(Refused, virtual_time=virtual_time), 0.1, out=tmp_path)
+    assert result.outcome == outcome
+    assert any("changed to real time" in each for each in result.result["warnings"]) == (
+        not virtual_time
+    )
