@@ -1,0 +1,1 @@
+"""Search releases with published bugs, and the releases that have fixed them."""

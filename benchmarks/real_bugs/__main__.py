@@ -1,0 +1,146 @@
+"""Measure how often a default search finds real, published bugs.
+
+    python -m benchmarks.real_bugs [NAME…] [--cpu SECONDS] [--searches N] [--write PAGE]
+
+Each search that has ended is kept in `--out`, so the same command continues an interrupted
+measurement. docs/scoreboard.md has the method and the results.
+"""
+
+import argparse
+import re
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from statistics import median
+from typing import Final
+
+import msgspec
+
+from benchmarks.real_bugs.catalogue import BUGS, TESTS, Bug
+from benchmarks.real_bugs.releases import NotInstalled, Release
+from benchmarks.real_bugs.searching import Failure, Record, search
+
+_SEEDS_APART: Final = 10_000
+HEADING: Final = (
+    "| Real bug | Description | Versions | Found | Runs | CPU seconds | Fixed version |"
+)
+
+
+def _read(file: Path) -> Record:
+    return msgspec.json.decode(file.read_bytes(), type=Record)
+
+
+def _records(out: Path, release: Release) -> list[Record]:
+    return [*map(_read, sorted((out / str(release)).glob("*.json")))]
+
+
+def _finds(bug: Bug, records: Sequence[Record]) -> list[Failure]:
+    """Return the first failure with the bug's symptom of each search that has one."""
+    shown = ([f for f in record.failures if bug.is_shown_by(f.description)] for record in records)
+    return [each[0] for each in shown if each]
+
+
+def row(bug: Bug, buggy: Sequence[Record], fixed: Sequence[Record]) -> str:
+    """Return a row of the table. A bug counts only if the fixed version lacks its symptom."""
+    found, passed = _finds(bug, buggy), sum(each.runs - each.undecided for each in fixed)
+    count, runs, cpu, control = f"{len(found)} of {len(buggy)}", "-", "-", "not measured"
+    if not any(each.runs > each.undecided for each in buggy):
+        count = "no run had a verdict" if buggy else "not measured"
+    elif found:
+        runs, cpu = f"{median(f.runs for f in found):g}", f"{median(f.cpu_s for f in found):.0f}"
+        count += "" if passed and not _finds(bug, fixed) else ", unconfirmed"
+    else:
+        cpu = f"over {min(each.cpu_s for each in buggy):.0f}"
+    if _finds(bug, fixed):
+        control = "has the symptom too"
+    elif passed:
+        how = "other failures in" if any(each.failures for each in fixed) else "passed"
+        control = f"{how} {passed} runs, {sum(each.cpu_s for each in fixed):.0f} CPU s"
+    versions = ", ".join(each[0].version for each in (buggy, fixed) if each) or "-"
+    return (
+        f"| `{bug.name}` | {bug.description} | {versions} | {count} | {runs} | {cpu} | {control} |"
+    )
+
+
+def _measure(
+    release: Release, bugs: Sequence[Bug], number: int, options: argparse.Namespace
+) -> float:
+    """Perform one search for these bugs unless it is on record, and return its CPU time."""
+    out = options.out / str(release) / str(number)
+    is_fixed, file = release == bugs[0].fixed, out.with_suffix(".json")
+
+    def is_done(record: Record) -> bool:
+        return not is_fixed and all(_finds(bug, [record]) for bug in bugs)
+
+    if file.exists() and (is_done(old := _read(file)) or old.budget_s >= options.cpu):
+        return 0.0
+    if is_fixed and not any(_finds(bug, _records(options.out, bug.buggy)) for bug in bugs):
+        return 0.0  # there is nothing to confirm
+    print(f"{release}, search {number}", file=sys.stderr)
+    record = Record(release.install(options.releases), options.cpu)
+    search(
+        record,
+        TESTS[bugs[0].test],
+        environment=release.environment(options.releases),
+        seed=number * _SEEDS_APART,
+        out=out,
+        is_done=is_done,
+    )
+    (partial := out.with_suffix(".part")).write_bytes(msgspec.json.encode(record))
+    partial.replace(file)
+    return record.cpu_s
+
+
+def _options() -> argparse.Namespace:
+    names = [*TESTS, *(bug.name for bug in BUGS)]
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("names", nargs="*", default=names, metavar="NAME", help=", ".join(names))
+    parser.add_argument("--cpu", type=float, default=600, help="CPU seconds for each search")
+    parser.add_argument(
+        "--total", type=float, default=4 * 3600, help="CPU seconds for this command"
+    )
+    parser.add_argument("--searches", type=int, default=3, help="searches of each buggy release")
+    parser.add_argument("--out", type=Path, default=Path("runs/real-bugs"))
+    parser.add_argument(
+        "--releases", type=Path, default=Path("build/releases"), help="where to install"
+    )
+    parser.add_argument("--write", type=Path, metavar="PAGE", help="replace the table in this page")
+    options = parser.parse_args()
+    if unknown := [name for name in options.names if name not in names]:
+        parser.error(f"there is no system or bug {unknown[0]!r}; expected {', '.join(names)}")
+    if not options.cpu > 0:
+        parser.error("--cpu must be greater than 0")
+    if options.write and not (options.write.is_file() and HEADING in options.write.read_text()):
+        parser.error(f"--write: expected a page with the line {HEADING}")
+    options.releases = options.releases.resolve()
+    return options
+
+
+def main() -> int:
+    """Perform the missing searches and print the table. Return 2 if a release could not be run."""
+    options, spent_s, broken = _options(), 0.0, set[Release]()
+    releases: dict[Release, list[Bug]] = {}
+    chosen = [bug for bug in BUGS if {bug.name, bug.test} & {*options.names}]
+    for release, bug in [(b.buggy, b) for b in chosen] + [(b.fixed, b) for b in chosen]:
+        releases.setdefault(release, []).append(bug)
+    for number in range(1, options.searches + 1):
+        for release, bugs in releases.items():
+            if release in broken or spent_s + options.cpu > options.total:
+                continue
+            try:
+                spent_s += _measure(
+                    release, bugs, 1 if release == bugs[0].fixed else number, options
+                )
+            except (NotInstalled, RuntimeError) as why:
+                print(f"{release} was not measured: {why}", file=sys.stderr)
+                broken.add(release)
+    rows = (row(b, _records(options.out, b.buggy), _records(options.out, b.fixed)) for b in BUGS)
+    print(table := "\n".join((HEADING, "|---" * 7 + "|", *rows)))
+    if options.write:
+        old = re.compile(re.escape(HEADING) + r"(\n\|.*)*")
+        options.write.write_text(old.sub(lambda _: table, options.write.read_text()))
+    return 2 if broken else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
