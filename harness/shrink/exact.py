@@ -13,17 +13,17 @@ import msgspec
 import trio
 from msgspec.structs import replace
 
-from gong.harness.faults.plan import Plan
+from gong.harness.faults.plan import FaultTimes, Plan
 from gong.harness.interrupts import until_signal
 from gong.harness.plurals import times
 from gong.harness.report import write_run_report
 from gong.harness.report.attribution import set_up_of
-from gong.harness.report.coverage import Fault
+from gong.harness.report.coverage import Fault, faults_of
 from gong.harness.report.failure import locate_failure
 from gong.harness.report.sequence import request_story
 from gong.harness.run.changes import CHANGES, Changes, read_changes, read_requests
 from gong.harness.run.directory import RunDirectory
-from gong.harness.run.result import RunResult
+from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.shrink.candidates import size_of
 from gong.harness.shrink.exact_search import ExactSearch
 from gong.harness.shrink.removals import Parts
@@ -105,7 +105,9 @@ class ExactShrinking:
             parts = read_parts(replayed.path, replayed.result, self.standing)
             self.say(f"attempt {number}: {attempt.summary} with {size_of(_size(parts))}")
             return attempt, parts
-        self.say(f"attempt {number}: {attempt.summary[:100]}")
+        # A candidate lacks faults and requests on purpose, so the advice to add some would mislead.
+        is_quiet = [each.kind for each in replayed.result.findings[:1]] == [FindingKind.TOO_QUIET]
+        self.say(f"attempt {number}: {'did not fail' if is_quiet else attempt.summary[:100]}")
         replayed.discard()
         return attempt, None
 
@@ -178,6 +180,10 @@ def read_parts(run: Path, result: RunResult, standing: Collection[str] = ()) -> 
     failure = locate_failure(run, history, result.as_json())
     requests = sorted(read_requests(run), key=lambda each: each.end_s)
     began = first_response(history.operations, changes)
+    calls_hit = [each for each in faults_of(history) if "ids" in each.value]
+    result = replace(
+        result, fault_times=[_at_call(t, calls_hit, began) for t in result.fault_times]
+    )
     faults = _injected(RunDirectory(run).read_plan() or (), result, standing)
     calls = sorted(each.call_time for each in failure.operations)
     keys = [key for each in failure.operations for key in _keys(each)]
@@ -212,6 +218,13 @@ def read_parts(run: Path, result: RunResult, standing: Collection[str] = ()) -> 
         evidence=evidence,
         related=names_of([o for o in history.operations if any(k in keys for k in _keys(o))]),
     )
+
+
+def _at_call(actual: FaultTimes, calls_hit: Sequence[Fault], began: int) -> FaultTimes:
+    """Let a fault start just before its call. Its recorded step would otherwise hit an earlier one."""
+    moments = ((each.start - began) / NS_PER_S for each in calls_hit if each.name == actual.kind)
+    hit_s = next((each for each in moments if actual.start_s <= each <= actual.end_s), 0)
+    return replace(actual, start_s=max(actual.start_s, round(hit_s - 2 * _LATE_S, 3)))
 
 
 def _planned(faults: Sequence[Fault], plan: Plan, began: int) -> Plan:

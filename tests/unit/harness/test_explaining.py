@@ -17,11 +17,12 @@ from gong.harness.run.changes import CHANGES, Changes, Sent, filtering_requests,
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Progress
 from gong.harness.run.options import RunOptions
-from gong.harness.run.result import RunResult
+from gong.harness.run.result import Found, RunResult
 from gong.harness.shrink.branching import Bisection
-from gong.harness.shrink.exact import read_parts
+from gong.harness.shrink.exact import _attempt_of, read_parts
 from gong.harness.shrink.exact_search import ExactSearch
 from gong.harness.shrink.removals import Parts
+from gong.harness.shrink.replays import Replay
 from gong.harness.shrink.search import Attempt
 from gong.harness.virtual.supervisor import python_command, read_report
 from gong.harness.workloads import Played, Request, play, time_limit
@@ -157,6 +158,25 @@ async def test_a_removed_request_serves_a_burst_as_it_did_before(autojump_clock,
     ) as workers:
         await play(writes, workers, random=Random(0))
     assert burst.is_served.is_set()
+
+
+def test_a_fault_that_let_calls_pass_starts_just_before_the_one_that_it_hit(tmp_path):
+    run = RunDirectory.create(RunOptions(out=tmp_path))
+    with Recorder(run.history, lambda: 4000 * MS) as recorder:
+        recorder.annotate("nemesis", "kill", {"node": "api", "ids": [], "starts": 1})
+    run.write_plan(GIVEN.faults[:1])
+    times = [{"kind": "kill", "planned_s": 1.0, "start_s": 1.0, "end_s": 5}]
+    parts = read_parts(run.path, RunResult.of({"outcome": "failed", "fault_times": times}))
+    assert [(each.start_s, parts.ends_s[each]) for each in parts.faults] == [(3.9, 5)]
+
+
+def test_another_assertion_is_another_failure():
+    first, same, other = (
+        _attempt_of(Replay(RunResult(outcome="failed", findings=[found]), None))
+        for found in (Found(level="failure", kind="broken assertion", subject=s) for s in "aab")
+    )
+    assert same.fails_like(first)
+    assert not other.fails_like(first)
 
 
 @pytest.mark.parametrize(("kind", "count"), [("stuck", 0), ("no progress", 2), ("unavailable", 3)])
