@@ -65,6 +65,7 @@ class Effects:
     effects: str
     id: Callable[[Operation], Any] | None
     other_sources: bool = False
+    all_pages: bool = False
     siblings: "tuple[Effects, ...]" = ()
     """The invariants of the same workload whose requests add to the same list."""
 
@@ -203,11 +204,12 @@ class Effects:
     def _require_whole_list(self, history: History, counts: Counts) -> None:
         """An API may limit a list without saying so. A query that the test has written does not."""
         is_query = counts.read.node in history.header.get("dependencies", ())
-        if counts.has_page_size and counts.looks_cut_off and not is_query:
+        if counts.has_page_size and counts.looks_cut_off and not (is_query or self.all_pages):
             raise UserCodeError(
                 f"{self.effects} listed exactly {counts.listed.total():,} effects, and those of "
                 f"{len(counts.lost):,} acknowledged requests are missing, so it probably returns "
-                "only one page; let it fetch all pages. If it does, those effects were lost"
+                "only one page; let it fetch all pages. If the list is already complete, those "
+                f"effects were lost, and {self.__name__}(…, all_pages=True) reports that"
             )
 
     def _require_late_effects(self, history: History, counts: Counts) -> None:
@@ -272,7 +274,7 @@ class Effects:
                 if counts.new
                 else f"No {self.request} took effect at all, so look at the workers' logs first."
             )
-            if counts.looks_cut_off or counts.has_page_size:
+            if (counts.looks_cut_off or counts.has_page_size) and not self.all_pages:
                 reason += f" Also check that {self.effects} does not return only one page."
         else:
             summary = f"{subject} was refused, but took effect"
@@ -348,6 +350,7 @@ def exactly_once(
     *,
     id: Callable[[Operation], Any] | None = None,  # noqa: A002 - the natural name
     other_sources: bool = False,
+    all_pages: bool = False,
 ) -> Effects:
     """Return the invariant that each acknowledged request has exactly one effect.
 
@@ -361,8 +364,10 @@ def exactly_once(
             request's value, or else its key.
         other_sources: whether anything but these requests adds to the list during the run.
             Otherwise a new effect that no request explains is a violation.
+        all_pages: whether `effects` certainly returns the whole list. Otherwise a list that looks
+            like one page of a longer one makes the run undecided.
     """
-    return Effects("exactly once", request, effects, id, other_sources)
+    return Effects("exactly once", request, effects, id, other_sources, all_pages)
 
 
 def at_least_once(
@@ -371,9 +376,10 @@ def at_least_once(
     *,
     id: Callable[[Operation], Any] | None = None,  # noqa: A002 - as above
     other_sources: bool = False,
+    all_pages: bool = False,
 ) -> Effects:
     """Return an invariant like `exactly_once` that allows duplicates."""
-    return Effects("at least once", request, effects, id, other_sources)
+    return Effects("at least once", request, effects, id, other_sources, all_pages)
 
 
 def at_most_once(
@@ -382,6 +388,7 @@ def at_most_once(
     *,
     id: Callable[[Operation], Any] | None = None,  # noqa: A002 - as above
     other_sources: bool = False,
+    all_pages: bool = False,
 ) -> Effects:
     """Return an invariant like `exactly_once` that allows an acknowledged request to be lost."""
-    return Effects("at most once", request, effects, id, other_sources)
+    return Effects("at most once", request, effects, id, other_sources, all_pages)

@@ -72,6 +72,11 @@ def test_one_page_of_a_list_is_a_mistake_in_the_test(rows, invariant):
         anomaly([None] * 60, rows, invariant)
 
 
+def test_a_list_that_is_declared_complete_is_never_taken_for_a_page():
+    invariant = gong.exactly_once("order", "rows", all_pages=True)
+    assert anomaly([None] * 60, range(20), invariant) == "lost effect"
+
+
 def test_other_gaps_are_losses_and_a_page_can_show_a_duplicate():
     assert anomaly([None] * 60, range(21)) == anomaly([None] * 21, range(20)) == "lost effect"
     assert anomaly([None] * 60, [0, *range(19)]) == "duplicate effect"
