@@ -59,7 +59,7 @@ def read_failures(folder: Path) -> dict[Path, StoredFailure]:
     for path in sorted(folder.glob("[!.]*.json")):
         failure = read_json(path, StoredFailure, expected="a failure as a search stores it")
         with as_input_error(InputError, where=str(path)):
-            if others := sorted(failure.options.keys() & _NOT_STORED):
+            if others := sorted(failure.options.keys() & _NOT_STORED - {"virtual_time"}):
                 raise InputError(f"a failure cannot set {others[0]}; give that to the search")
             validate(failure.options, without_range=TYPES)
         found[path] = failure
@@ -70,6 +70,8 @@ def store_failure(folder: Path, scenario: Scenario, origin: Origin) -> Path:
     """Write a file whose name follows from its contents, and return its path. Raises OSError."""
     options = {n: v for n, v in scenario.options.items() if n not in _NOT_STORED}
     options["settings"] = without_settings(options["settings"], origin.settings)
+    if not scenario.options["virtual_time"]:  # the bug may be a data race
+        options["virtual_time"] = False
     if origin.has_isolation:
         del options["isolation"]
     options = {name: value for name, value in options.items() if value not in (None, ())}

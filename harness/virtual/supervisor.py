@@ -131,10 +131,16 @@ def why_not() -> str:
     return tried.stderr.strip() or f"the supervisor ended with status {tried.returncode}"
 
 
+def job_variables() -> list[str]:
+    """Return the variables that a run does not get because they seem to belong to a CI job."""
+    patterns = [names for mark, names in _OF_A_JOB.items() if mark in os.environ]
+    return sorted(name for name in os.environ if any(each.fullmatch(name) for each in patterns))
+
+
 def environment() -> dict[str, str]:
     """Return the environment of a supervised command."""
-    removed = [_OF_THE_SESSION, *(names for mark, names in _OF_A_JOB.items() if mark in os.environ)]
-    kept = {n: text for n, text in os.environ.items() if not any(r.fullmatch(n) for r in removed)}
+    removed = {*job_variables(), *filter(_OF_THE_SESSION.fullmatch, os.environ)}
+    kept = {name: text for name, text in os.environ.items() if name not in removed}
     # Without cached bytecode, compiling gong's own modules would take most of a short run.
     kept.pop("PYTHONDONTWRITEBYTECODE", None)
     # OpenSSL and BoringSSL must not use rdrand or rdseed, which only some processors can hide.

@@ -12,7 +12,13 @@ FIX = 'headers = {"Idempotency-Key": f"order-{order_id}"}'
 
 NOT_RUN = {(PAGE, part): "It prepares the installation." for part in ("venv", "cp -r", "cd shop")}
 
-BRIEF = Step("--search", replace={"--search 120": "--search 1"}, add="--jobs 1", seconds=6)
+BRIEF = Step(
+    "--search",
+    prints=r"failures/shop_test-\S+json",
+    replace={"--search 120": "--search 1"},
+    add="--jobs 1",
+    seconds=6,
+)
 """For the search after the fix, which would take all of its two minutes."""
 
 

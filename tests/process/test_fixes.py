@@ -97,6 +97,7 @@ def job(tmp_path_factory):
         "--tb=short",
         "-pno:cacheprovider",
         CI="true",
+        CI_LEVEL="2",
         DEPLOY_KEY=SECRET * 3,
     )
     assert (folder / "runs/latest").exists(), done.stdout
@@ -115,6 +116,7 @@ def test_pytest_shows_the_failure_and_stores_nothing_private(job):
     assert f"{run}/report.html" in output
     assert f"gong run --replay {run}" in output
     (stored,) = (folder / "failures").iterdir()
+    assert "CI_LEVEL" in (folder / run / "report.html").read_text()
     assert "/" not in stored.read_text()
     assert not [f for f in folder.rglob("*") if f.is_file() and SECRET.encode() in f.read_bytes()]
 

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
+from gong.harness.virtual.supervisor import job_variables
 
 
 def remark_on_virtual_time(run: EndedRun) -> Iterator[Finding]:
@@ -19,6 +20,8 @@ def remark_on_virtual_time(run: EndedRun) -> Iterator[Finding]:
             f"{virtual.comparison}: {virtual.difference}",
             kind=FindingKind.REPLAY_DIVERGED,
         )
+    if names := ", ".join(job_variables()):
+        yield Finding(Level.NOTE, f"The run did not get these variables of the CI job: {names}.")
     yield Finding(
         Level.NOTE,
         "All times are virtual, so they say nothing about performance. Threads took turns only at "

@@ -103,6 +103,12 @@ def test_a_failure_is_stored_once(search):
     assert len(stored()) == 1
 
 
+def test_a_failure_in_real_time_is_tried_in_real_time(search, runs):
+    search([failed()], *SEARCH)
+    search([failed()], *(each for each in SEARCH if each != "--no-virtual-time"))
+    assert not runs.prepared[0].options.virtual_time
+
+
 def test_a_stored_failure_does_not_inject_what_the_search_rules_out(search, runs):
     search([failed()], *SEARCH)
     done = search([PASSED], *SEARCH, "--faults=pause")
