@@ -1,11 +1,13 @@
 """Show the progress of a run on stderr, and format its final summary."""
 
 import errno
+import shutil
+import sys
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict
-from textwrap import indent
+from textwrap import fill, indent
 from typing import Final
 
 import click
@@ -111,13 +113,30 @@ def summary(result: RunResult, *, is_verbose: bool = False) -> str:
     errors = ERRORS_LISTED_MAX if is_verbose else _BRIEF_MAX * bool(result.reason)
     paragraphs = [
         [indent(visible_lines(result.answer), "  ")] if result.answer else [],
-        _explanation(result, is_verbose=is_verbose),
-        _remarks(result, is_verbose=is_verbose),
+        _wrapped(_explanation(result, is_verbose=is_verbose)),
+        _wrapped(_remarks(result, is_verbose=is_verbose)),
         _coverage(result.coverage if is_verbose else ()),
         _errors(result.errors, result.tracebacks, errors),
         _labelled(_ending(result, is_verbose=is_verbose)),
     ]
     return f"{headline(result)}\n" + "\n\n".join("\n".join(each) for each in paragraphs if each)
+
+
+def _wrapped(texts: list[str]) -> list[str]:
+    """On a terminal, break long lines between words. Elsewhere they stay whole, for searches."""
+    if not sys.stdout.isatty():
+        return texts
+    return [
+        fill(
+            line,
+            shutil.get_terminal_size().columns,
+            subsequent_indent=" " * (len(line) - len(line.lstrip()) + 2),
+            break_long_words=False,
+            break_on_hyphens=False,
+        )
+        for text in texts
+        for line in text.split("\n")
+    ]
 
 
 def _explanation(result: RunResult, *, is_verbose: bool) -> list[str]:

@@ -54,6 +54,14 @@ def test_a_pass_says_what_it_did_not_test():
     assert "2 of 9 calls were tried." in text
 
 
+def test_a_terminal_gets_whole_words_and_an_unbroken_command(monkeypatch):
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    monkeypatch.setenv("COLUMNS", "24")
+    text = summary(RunResult(outcome="failed", **BUSY))
+    assert "a log has a\n    panic" in text
+    assert text.endswith(BUSY["replay"])
+
+
 def test_an_undecided_run_shows_the_most_common_errors():
     assert summary(RunResult(outcome="undecided", reason="too quiet", **BUSY)).count("refused") == 3
 
