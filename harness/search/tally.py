@@ -243,7 +243,8 @@ class Tally:
         ]
         if not self.runs:
             parts = [_first_run(self.folder)]
-        return f"searching, {elapsed_s:.0f} of {self.limit_s:g} s: {', '.join(parts)}"
+        limit = f" of {self.limit_s:g}" if elapsed_s <= self.limit_s else ""
+        return f"searching, {elapsed_s:.0f}{limit} s: {', '.join(parts)}"
 
 
 def _as_retried(result: RunResult, retry: Retry) -> RunResult:

@@ -45,7 +45,7 @@ _OF_A_JOB: Final = {
         r"|RUNNER_(ARCH|DEBUG|ENVIRONMENT|NAME|OS|PERFLOG|TEMP|TOOL_CACHE|TRACKING_ID|USER"
         r"|WORKSPACE)"
     ),
-    "CI": re.compile(r"CI_.*"),
+    "GITLAB_CI": re.compile(r"CI_(COMMIT|CONCURRENT|JOB|MERGE_REQUEST|PIPELINE|RUNNER)_.*"),
 }
 """The variables that a CI service sets, each by the variable with which it marks its jobs."""
 _PYTHON_PROCESS: Final = re.compile(r"process (\d+) \([^()]* -P -c  # (gong's [^#]+) #.*?\.\.\.\)")

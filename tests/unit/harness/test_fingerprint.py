@@ -104,7 +104,7 @@ def test_a_divergence_is_explained_only_by_what_was_observed(tmp_path, facts, ex
 def test_the_variables_of_an_application_stay_even_if_they_resemble_those_of_a_job(monkeypatch):
     own = {"TERMINATION_GRACE_S", "SSH_HOST", "GITHUB_TOKEN", "RUNNER_THREADS", "CI_ENVIRONMENT"}
     others = {"TERM", "SSH_TTY", "GITHUB_ACTIONS", "GITHUB_RUN_ID", "RUNNER_NAME"}
-    monkeypatch.delenv("CI", raising=False)
+    own, others = own | {"CI", "GITLAB_CI"}, others | {"CI_JOB_ID"}
     for name in own | others:
         monkeypatch.setenv(name, "1")
     assert environment().keys() & (own | others) == own
