@@ -35,6 +35,7 @@ from gong.harness.virtual.fingerprint import (
     Fingerprint,
     changed,
     fingerprint_of,
+    has_code_changed,
     how_logs_differ,
     only_logs_differ,
     what_is_known,
@@ -172,13 +173,27 @@ def _inputs(run: PreparedRun, day: date) -> bytes:
 
 
 def _repeated_inputs(directory: RunDirectory) -> bytes:
-    moved = directory.relocation()
-    if moved.old == moved.new == Path.cwd():
+    """With the same code, the strategies propose the same steps again. Otherwise they are given."""
+    moved, earlier = directory.relocation(), _stored_fingerprint(directory)
+    recorded = {(f.kind, f.seed): f.steps for f in directory.read_plan() or () if f.steps}
+    if not (recorded and earlier and has_code_changed(earlier)):
+        recorded = {}
+    if moved.old == moved.new == Path.cwd() and not recorded:
         return directory.virtual_inputs.read_bytes()
     inputs = read_json(directory.virtual_inputs, child.Inputs, expected=_EXPECTED)
     options, path = moved.options(inputs.options), tuple(map(moved.path, inputs.import_path))
-    inputs = msgspec.structs.replace(inputs, options=options, import_path=path)
+    plan = tuple(
+        msgspec.structs.replace(fault, steps=recorded.get((fault.kind, fault.seed), fault.steps))
+        for fault in inputs.plan
+    )
+    inputs = msgspec.structs.replace(inputs, options=options, import_path=path, plan=plan)
     return msgspec.json.encode(inputs, enc_hook=str)
+
+
+def _stored_fingerprint(directory: RunDirectory) -> Fingerprint | None:
+    if not (path := directory.path / child.FOLDER / _FINGERPRINT).exists():
+        return None
+    return with_paths(read_json(path, Fingerprint, expected=_EXPECTED), directory.relocation().path)
 
 
 def _day_of(run: Path | None) -> date:
@@ -325,10 +340,8 @@ def _describe(
         steps=report.steps,
         cpu_s=cpu_seconds(report),
     )
-    if run.replayed is None or not (stored := run.replayed / child.FOLDER / _FINGERPRINT).exists():
+    if run.replayed is None or not (earlier := _stored_fingerprint(RunDirectory(run.replayed))):
         return described
-    earlier = read_json(stored, Fingerprint, expected=_EXPECTED)
-    earlier = with_paths(earlier, RunDirectory(run.replayed).relocation().path)
     if earlier.digest == own.digest:
         return msgspec.structs.replace(described, replay="identical")
     outputs = changed(earlier.outputs, own.outputs)

@@ -93,6 +93,15 @@ def with_paths(fingerprint: Fingerprint, moved: Callable[[str], str]) -> Fingerp
     )
 
 
+def has_code_changed(earlier: Fingerprint) -> bool:
+    """Return whether a program or a module of a stored run has been edited since."""
+    now = listings_of(map(Path, earlier.directories))
+    if any(n.endswith(".py") and how == "changed" for n, how in changes(earlier.directories, now)):
+        return True
+    readable = (name for name in earlier.files if os.access(name, os.R_OK) and Path(name).is_file())
+    return any(_hash(Path(name)) != earlier.files[name] for name in readable)
+
+
 def only_logs_differ(earlier: Fingerprint, later: Fingerprint, report: Report) -> bool:
     """Return whether two different runs have the same schedule, traffic and history.
 
