@@ -137,8 +137,9 @@ async def run_virtually(
         _repair(directory, run)
     else:
         run.system.restore_state(ending.system_state)
-    if (environment := _environment(run)).remark:
-        observed.warnings.append(environment.remark)
+    if (environment := _environment(run)).changes:
+        (folder / "variables.txt").write_text(f"{environment.remark()}\n", errors="replace")
+        observed.notes.append(f"Variables {environment.remark(3)} (see --own-environment).")
     if runner.why_no_snapshot:
         observed.warnings.append(
             "each run starts slowly, because gong cannot take a snapshot of its Python process: "

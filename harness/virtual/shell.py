@@ -42,10 +42,18 @@ class Restored(NamedTuple):
     """The environment of a replay."""
 
     variables: dict[str, str]
-    remark: str = ""
-    """How it differs from this shell's and from the run's, if it does."""
+    changes: Mapping[str, list[str]] = {}
+    """The names of the variables that differ from this shell's or from the run's, by how they do."""
     fillers: frozenset[str] = frozenset()
     """The variables that only take the place of missing ones."""
+
+    def remark(self, most: int | None = None) -> str:
+        """Describe the changes, with at most so many names of each kind."""
+        return "; ".join(
+            f"{how}: {', '.join(names[:most])}"
+            + (f" and {len(names) - most} more" if most and len(names) > most else "")
+            for how, names in self.changes.items()
+        )
 
 
 def shell_of(variables: Mapping[str, str], files: Iterable[str]) -> Shell:
@@ -76,14 +84,13 @@ def restored(shell: Shell, own: Mapping[str, str]) -> Restored:
     words = _words_in(shell.files) if added else set()
     variables |= {n: own[n] for n in added if n in words or _OF_A_RUNTIME.fullmatch(n)}
     parts = {
-        "leaves out {}, which the run did not have": [n for n in added if n not in variables],
-        "has the run's {}": [n for n in own if variables.get(n, own[n]) != own[n]],
-        "lacks the run's {}, which this shell does not set": missing,
+        "left out": [n for n in added if n not in variables],
+        "taken from the run": [n for n in own if variables.get(n, own[n]) != own[n]],
+        "not set in this shell": missing,
     }
-    remark = "; it ".join(text.format(", ".join(names)) for text, names in parts.items() if names)
-    advice = "To use this shell's variables as they are, pass --own-environment"
+    changes = {how: names for how, names in parts.items() if names}
     fillers = variables.keys() - {*own, *shell.lengths}
-    return Restored(variables, remark and f"the replay {remark}. {advice}", frozenset(fillers))
+    return Restored(variables, changes, frozenset(fillers))
 
 
 def _is_usable(shell: Shell, name: str, own: Mapping[str, str]) -> bool:

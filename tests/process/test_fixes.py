@@ -126,7 +126,7 @@ def test_a_replay_is_identical_in_another_shell_and_directory(job, tmp_path):
     path = f"{os.environ['PATH']}:{tmp_path}"
     code, result = gong_run(tmp_path, "--replay=artifact", PATH=path, OF_THE_LAPTOP="1")
     assert (code, result["replay"]) == (1, "identical"), result["warnings"]
-    assert "leaves out OF_THE_LAPTOP" in str(result["warnings"])
+    assert "left out: OF_THE_LAPTOP" in str(result["notes"])
 
 
 def test_a_stored_failure_survives_a_harmless_change(job, tmp_path):

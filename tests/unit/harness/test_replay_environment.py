@@ -8,14 +8,15 @@ def test_a_missing_variable_keeps_its_size_but_gets_no_false_value():
     found = restored(shell, {"URL": "new"})
     assert "secret" not in repr(shell)
     assert found.variables == {"CI": "true", "TOKEN_": "xxxxxx", "TOKENz": "xxxx", "URL": "new"}
-    assert "TOKEN1, TOKEN2" in found.remark
+    assert "TOKEN1, TOKEN2" in found.remark()
+    assert found.remark(1).endswith("TOKEN1 and 1 more")
 
 
 def test_a_new_variable_arrives_if_a_script_names_it_and_is_otherwise_reported(tmp_path):
     (script := tmp_path / "api.js").write_text("if (process.env.DEBUG) {}")
     found = restored(shell_of({}, [str(script)]), {"DEBUG": "1", "THEME": "dark"})
     assert found.variables == {"DEBUG": "1"}
-    assert "leaves out THEME" in found.remark
+    assert found.remark() == "left out: THEME"
 
 
 def test_a_path_that_leads_to_another_version_is_kept(tmp_path):
