@@ -53,6 +53,8 @@ class FaultStats:
     """For each fault, the error of each injection that the system refused or did not answer."""
     caveats: dict[str, str] = field(default_factory=dict)
     """What a fault says that it has left untested, as a warning."""
+    missed: dict[str, str] = field(default_factory=dict)
+    """A warning for each stored point that a replay has not reached."""
     crash_points: CrashCoverage = field(default_factory=CrashCoverage)
     events: EventCoverage = field(default_factory=EventCoverage)
     calls: CallCoverage = field(default_factory=CallCoverage)
@@ -89,7 +91,7 @@ class FaultStats:
         """Warn that a replay has not reached these points."""
         if crashes:
             warning = f"the replay did not reach {crashes[0].place}{advice}"
-            self.caveats[warning] = warning
+            self.missed[crashes[0].place] = warning
             self.not_injected.setdefault(fault, warning)
 
 

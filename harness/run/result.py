@@ -45,6 +45,7 @@ class FindingKind(StrEnum):
     UNUSED_ROLE = "unused role"
     UNTRIED_CALLS = "untried calls"
     LOGGED_ERROR = "logged error"
+    NOT_REACHED = "step not reached"
     REPLAY_DIVERGED = "replay diverged"
     COVERAGE = "coverage"
     REMARK = "remark"

@@ -84,10 +84,15 @@ def _stored_shell(run: PreparedRun) -> Shell | None:
     """Return the environment of the run that this one repeats, if it is to be restored."""
     if run.replayed is None or not run.is_repetition or run.has_own_environment:
         return None
-    if not (run.replayed / SHELL).exists():
+    return read_shell(run.replayed)
+
+
+def read_shell(run: Path) -> Shell | None:
+    """Return the environment of a stored run, if it has recorded that. Raises InputError."""
+    if not (run / SHELL).exists():
         return None
-    shell = read_json(run.replayed / SHELL, Shell, expected=_EXPECTED)
-    files = map(RunDirectory(run.replayed).relocation().path, shell.files)
+    shell = read_json(run / SHELL, Shell, expected=_EXPECTED)
+    files = map(RunDirectory(run).relocation().path, shell.files)
     return msgspec.structs.replace(shell, files=[*files])
 
 

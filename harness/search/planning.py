@@ -17,10 +17,14 @@ from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE
 from gong.harness.run.options import OPTIONS, RunOptions, as_arguments, flags_of
 from gong.harness.run.preparation import PreparedRun, named_test, prepare
 from gong.harness.run.references import UNNAMED, is_reference
+from gong.harness.run.virtual_run import read_shell
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import Attempt, Scenario
 from gong.harness.search.stored import Origin, StoredFailure, without_settings
+from gong.harness.virtual.shell import unlike_the_run
+from gong.harness.virtual.supervisor import environment
 
+_VARIABLES_SHOWN: Final = 5
 _OF_THE_STEPS: Final = ("seed", "time_limit_s", "nemesis")
 """A stored failure keeps these options even if the search was given others."""
 
@@ -96,8 +100,21 @@ def try_check(given: Mapping[str, Any], retry: Retry) -> Trial:
             if name not in {"system", "workload", *_OF_THE_STEPS}
             and not {*as_arguments({name: value})}
             <= {*as_arguments({name: getattr(run.options, name)})}
-        ],
+        ]
+        + _other_variables(retry.source),
     )
+
+
+def _other_variables(run: Path) -> list[str]:
+    """A variable that switched on the faulty code may be missing, which would look like a fix."""
+    shell = read_shell(run)
+    if shell is None or not (names := unlike_the_run(shell, environment())):
+        return []
+    more = f" and {len(names) - _VARIABLES_SHOWN} more" if names[_VARIABLES_SHOWN:] else ""
+    listed = ", ".join(names[:_VARIABLES_SHOWN]) + more
+    return [
+        f"this shell differs from the run's in {listed}; if the bug needs those, a pass shows no fix"
+    ]
 
 
 def _origin(run: PreparedRun, chosen: Mapping[str, Any]) -> Origin:

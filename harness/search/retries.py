@@ -3,15 +3,12 @@
 from collections import Counter
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final
 
 import msgspec
 
 from gong.harness.plurals import count_of, times
 from gong.harness.run.result import RunResult
 from gong.harness.search.scenario import Attempt, Scenario, reached_by
-
-_LISTED_MAX: Final = 3
 
 
 @dataclass(slots=True)
@@ -69,9 +66,9 @@ class Retry:
         runs = count_of(self.outcomes.total(), "run")
         if not (missed := [goal for goal in self.scenario.goals if goal not in self._seen]):
             return f"the steps were not all reached with a verdict in {runs}"
-        more = f"; and {len(missed) - _LISTED_MAX} more" if len(missed) > _LISTED_MAX else ""
-        listed = "; ".join(missed[:_LISTED_MAX]) + more
-        return f"the code no longer reaches the steps: {runs} did not reach {listed}"
+        # The wait for the first may have left no time for the others, so they are not named.
+        more = f", nor {count_of(len(missed) - 1, 'later step')}" if missed[1:] else ""
+        return f"the code no longer reaches the steps: {runs} did not reach {missed[0]}{more}"
 
     def evidence(self) -> str:
         """Say what the runs have shown, if none has failed."""

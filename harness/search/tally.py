@@ -249,10 +249,12 @@ class Tally:
 
 def _as_retried(result: RunResult, retry: Retry) -> RunResult:
     """Leave out what a single replay says about itself, because `retry` sums that up."""
+    kinds = {FindingKind.NOT_REACHED, FindingKind.REPLAY_DIVERGED}
+    summed_up = {each.text for each in result.findings if each.kind in kinds}
     return replace(
         result,
         answer=retry.comparison(result) if result.outcome == "failed" else None,
-        warnings=[each for each in result.warnings if not each.startswith("the replay ")],
+        warnings=[each for each in result.warnings if each not in summed_up],
         faults_skipped={},
     )
 

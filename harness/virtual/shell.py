@@ -93,6 +93,19 @@ def restored(shell: Shell, own: Mapping[str, str]) -> Restored:
     return Restored(variables, changes, frozenset(fillers))
 
 
+def unlike_the_run(shell: Shell, own: Mapping[str, str]) -> list[str]:
+    """Return the variables that are known to differ, with those that the sources name first."""
+    now, words = shell_of(own, ()).lengths, _words_in(shell.files)
+    names = [
+        name
+        for name in shell.lengths | now
+        if shell.lengths.get(name) != now.get(name)
+        and (name in shell.lengths or name in words)
+        and not _PUBLIC.fullmatch(name)
+    ]
+    return sorted(names, key=lambda name: name not in words)
+
+
 def _is_usable(shell: Shell, name: str, own: Mapping[str, str]) -> bool:
     """Return whether a stored value works here. PATH must not undo the choice of another version."""
     if name not in shell.values or not _PUBLIC.fullmatch(name):

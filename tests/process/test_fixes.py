@@ -97,7 +97,8 @@ def job(tmp_path_factory):
         "--tb=short",
         "-pno:cacheprovider",
         CI="true",
-        CI_LEVEL="2",
+        GITLAB_CI="true",
+        CI_JOB_ID="2",
         DEPLOY_KEY=SECRET * 3,
     )
     assert (folder / "runs/latest").exists(), done.stdout
@@ -116,7 +117,7 @@ def test_pytest_shows_the_failure_and_stores_nothing_private(job):
     assert f"{run}/report.html" in output
     assert f"gong run --replay {run}" in output
     (stored,) = (folder / "failures").iterdir()
-    assert "CI_LEVEL" in (folder / run / "report.html").read_text()
+    assert "CI_JOB_ID" in (folder / run / "report.html").read_text()
     assert "/" not in stored.read_text()
     assert not [f for f in folder.rglob("*") if f.is_file() and SECRET.encode() in f.read_bytes()]
 
@@ -148,6 +149,7 @@ def test_only_a_search_shows_a_fix(job, tmp_path):
     assert f"{job[2]} --search" in result["answer"]
     code, result = gong_run(folder, "--replay", job[2], "--search=0.01", "--jobs=1")
     assert (code, result["search"]["reached"]) == (0, result["runs"])
+    assert "DEPLOY_KEY" in str(result["warnings"])
 
 
 def test_steps_that_are_not_reached_show_no_fix(job, tmp_path):

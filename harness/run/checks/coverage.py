@@ -52,6 +52,8 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     for fault, gap in gaps.items():
         yield Finding(Level.WARNING, gap, UNLESS_FAILED, kind=FindingKind.FAULT_GAP, subject=fault)
     yield from findings(Level.WARNING, effect_warnings(options, stats), UNLESS_FAILED)
+    for at, text in stats.missed.items():
+        yield Finding(Level.WARNING, text, UNLESS_FAILED, kind=FindingKind.NOT_REACHED, subject=at)
     level = Level.INCONCLUSIVE if run.requires_stress else Level.WARNING
     if run.observed.problem is None:  # a run that was cut short had no chance
         yield from findings(level, [too_light], UNLESS_FAILED, kind=FindingKind.TOO_QUIET)

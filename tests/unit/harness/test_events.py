@@ -129,7 +129,7 @@ async def test_gong_tries_each_event_and_a_replay_aims_at_the_stored_one(
     missed = await perform(cluster, [fault(kind, 0.5, 0, event="sent:d")], script[:150])
     assert missed.stats.effects == {kind: 0}
     if kind != "hold":
-        assert [*missed.stats.caveats] == ['the replay did not reach the event "sent:d"']
+        assert [*missed.stats.missed.values()] == ['the replay did not reach the event "sent:d"']
 
 
 async def test_held_messages_can_arrive_when_the_first_leader_leads_again(autojump_clock, cluster):

@@ -79,7 +79,7 @@ async def test_a_replay_warns_of_a_crash_for_which_it_had_no_time(autojump_clock
     late = fault("crash-points", 3, 0.1, crashes=(Crash(point="after `a`", how="kill"),))
     run = Run(Cluster(restart_s=9), fault("kill", 1, 1, 1), late)
     await run.schedule.run(5)
-    assert "did not reach the crash point after `a` in time" in "".join(run.stats.caveats)
+    assert "did not reach the crash point after `a` in time" in "".join(run.stats.missed.values())
     assert "did not reach the crash point" in run.stats.not_injected["crash-points"]
 
 
