@@ -26,8 +26,8 @@ from gong.harness.cluster.network.traffic import Tap
 
 _LEVEL: Final = int.from_bytes(b"gong")
 """The level of the socket options through which the supervisor takes orders."""
-_Order = IntEnum("_Order", "OPEN CLOSE ALIAS WATCH CUT SLOW BREAK HEAL TAKE_BACK", start=0)
-_Notice = IntEnum("_Notice", "CONNECTED DELAYED BYPASSED", start=0)
+_Order = IntEnum("_Order", "OPEN CLOSE ALIAS WATCH CUT SLOW BREAK HEAL TAKE_BACK NAME MOVE PUBLISH", start=0)
+_Notice = IntEnum("_Notice", "CONNECTED DELAYED BYPASSED UNANSWERED LISTENING", start=0)
 _NOTICE_HEAD: Final = struct.Struct("3i")
 _NOTICE_BYTES_MAX: Final = 4096
 _COUNTED: Final = (Ability.CUT, Ability.SLOW, Ability.BREAK)
@@ -58,6 +58,10 @@ class RoutedProxies(Proxies):
         self._aliases: dict[tuple[int, int], socket.socket] = {}
         """For each node and port, a socket that reserves the port which the clients use."""
         self._relayed: dict[RelayedConnection, tuple[int, int]] = {}
+        self.unanswered: list[tuple[int, int, int]] = []
+        """Each caller, host and port of a connection that led nowhere. The host 0 is localhost."""
+        self.listening: list[tuple[int, int]] = []
+        """Each node and real port on which it has listened. Both lists need named hosts."""
         self._waiting = 0
         self._hits: dict[Ability, int] = {}
         self._is_open = True
@@ -91,6 +95,18 @@ class RoutedProxies(Proxies):
             else:  # another thread has asked for the same port
                 alias.close()
         return f"{LOOPBACK}:{self._aliases[target, port].getsockname()[1]}"
+
+    def name_host(self, source: int, host: int, target: int) -> None:
+        """Lead the connections of `source` to the address 127.0.1.`host` to a node."""
+        self._order(_Order.NAME, source, host, target)
+
+    def move_port(self, node: int, fixed: int, real: int) -> None:
+        """Use the real port when the node binds the fixed one, and when its callers ask for that."""
+        self._order(_Order.MOVE, node, fixed, real)
+
+    def publish_port(self, port: int, host: int, fixed: int) -> None:
+        """Lead a port of localhost to a fixed port of a host, unless a process listens on it."""
+        self._order(_Order.PUBLISH, port, host, fixed)
 
     def cut(self, source: int, target: int) -> None:
         """Hold back the streams from `source`, and drop its datagrams."""
@@ -161,6 +177,10 @@ class RoutedProxies(Proxies):
                 elif kind == _Notice.BYPASSED:
                     how = notice[_NOTICE_HEAD.size :].decode(errors="replace")
                     self.bypasses.note(source, target, how)
+                elif kind == _Notice.UNANSWERED:
+                    self.unanswered.append((source, target, int(notice[_NOTICE_HEAD.size :])))
+                elif kind == _Notice.LISTENING:
+                    self.listening.append((source, int(notice[_NOTICE_HEAD.size :])))
                 elif sockets:
                     self._nursery.start_soon(self._relay, (source, target), sockets)
                 else:

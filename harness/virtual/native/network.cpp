@@ -33,7 +33,9 @@ Action on_bind(World& world, Thread& thread) {
     if (result == 0) note_bound(world, thread, socket_of(thread));
     return result;
   };
-  return address.port() == 0 ? respond(finish(bind_next_port(world, socket_of(thread), address))) : attempt({}, finish);
+  if (address.port() == 0) return respond(finish(bind_next_port(world, socket_of(thread), address)));
+  const std::optional<long> result = bind_fixed_port(world, thread, address);
+  return result ? respond(finish(*result)) : attempt({}, finish);
 }
 
 Action on_listen(World& world, Thread& thread) {
@@ -93,12 +95,14 @@ long start_connecting(const Descriptor& socket, const Address& address) {
   return result;
 }
 
-Action connect_stream(World& world, Thread& thread, const Descriptor& socket, const Address& address) {
+Action connect_stream(World& world, Thread& thread, const Descriptor& socket, const Address& wanted) {
+  if (!wanted.is_loopback()) throw outside_connection(thread, wanted.host() + " port " + std::to_string(wanted.port()));
+  const Address address = translate_address(world, thread, wanted);
   const int port = address.port();
-  if (!address.is_loopback()) throw outside_connection(thread, address.host() + " port " + std::to_string(port));
   if (!world.network.ports_called.contains(port)) world.network.ports_called[port] = thread.describe();
   set_socket_option(socket, TCP_NODELAY, 1, IPPROTO_TCP);
   long result = route_connection(world, thread, socket, address);
+  if (port != wanted.port()) settings_of(world, socket).peer_port = wanted.port();
   if (fcntl(*socket, F_GETFL) & O_NONBLOCK) return respond(result);
   if (result == -EINPROGRESS) result = start_connecting(socket, address);  // this only fetches the outcome
   if (result != -EALREADY) return respond(result);

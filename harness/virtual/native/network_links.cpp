@@ -9,9 +9,9 @@
 namespace gong {
 namespace {
 
-enum class Order { kOpen, kClose, kAlias, kWatch, kCut, kSlow, kBreak, kHeal, kTakeBack };
+enum class Order { kOpen, kClose, kAlias, kWatch, kCut, kSlow, kBreak, kHeal, kTakeBack, kName, kMove, kPublish };
 
-constexpr size_t kBypassesMax = 1000;
+constexpr size_t kNotedMax = 1000;
 
 void send_notices(Relay& relay) {
   for (; !relay.notices.empty(); relay.notices.pop_front()) {
@@ -88,10 +88,13 @@ void Relay::announce(Notice::Kind kind, const Link& link, const std::string& tex
   send_notices(*this);
 }
 
+void Relay::note_once(Notice::Kind kind, int source, int target, const std::string& text) {
+  if (noted.size() < kNotedMax && noted.insert(bytes_of(kind) + bytes_of(source) + bytes_of(target) + text).second)
+    announce(kind, {source, target}, text);
+}
+
 void Relay::note_bypass(int source, int target, const std::string& how) {
-  if (source == target || source == kClients || target == kClients || bypasses.size() == kBypassesMax) return;
-  if (bypasses.insert(bytes_of(source) + bytes_of(target) + how).second)
-    announce(Notice::kBypassed, {source, target}, how);
+  if (source != target && source != kClients && target != kClients) note_once(Notice::kBypassed, source, target, how);
 }
 
 void note_owner(World& world, const Thread& thread, int protocol, const Address& address) {
@@ -100,6 +103,8 @@ void note_owner(World& world, const Thread& thread, int protocol, const Address&
       relay->named_sockets[full_name(thread, address)] = relay->end_of(*thread.process);
       continue;
     }
+    if (protocol == IPPROTO_TCP && !relay->named_nodes.empty())
+      relay->note_once(Notice::kListening, relay->end_of(*thread.process), 0, std::to_string(address.port()));
     auto& hosts = relay->owners[{protocol, address.port()}];
     if (address.is_wildcard()) hosts.clear();
     hosts[address.is_wildcard() ? "" : address.host()] = relay->end_of(*thread.process);
@@ -133,6 +138,9 @@ Action on_order(World& world, Thread& thread) {
       break;
     case Order::kClose: relays.erase(id); break;
     case Order::kAlias: relay.aliases[first] = {second, third}; break;
+    case Order::kName: relay.named_nodes[{first, second}] = third; break;
+    case Order::kMove: relay.moved_ports[{first, second}] = third; break;
+    case Order::kPublish: relay.published_ports[first] = {second, third}; break;
     case Order::kWatch:
       relay.announces_delays = first, relay.announces_connections = second, relay.hands_over = third;
       break;

@@ -61,7 +61,7 @@ struct Datagram {
 
 // A message for gong.
 struct Notice {
-  enum Kind { kConnected, kDelayed, kBypassed };
+  enum Kind { kConnected, kDelayed, kBypassed, kUnanswered, kListening };
   std::string bytes;
   Descriptor sockets[2];
 };
@@ -70,7 +70,7 @@ struct Relay {
   int id;
   Descriptor channel;
   std::deque<Notice> notices;  // those for which the channel has had no room
-  std::set<std::string> bypasses;
+  std::set<std::string> noted;
   bool announces_delays = false, announces_connections = false;
   bool hands_over = false;  // gong relays new connections itself, because it follows their calls
 
@@ -82,6 +82,11 @@ struct Relay {
   std::map<std::pair<int, int>, std::map<std::string, int>> owners;  // by protocol and port, and by host or ""
   std::map<std::string, int> named_sockets;                          // the owners of Unix sockets
   std::map<int, std::pair<int, int>> aliases;  // for each port that the clients use, a node and its port
+
+  std::map<std::pair<int, int>, int> named_nodes;      // for each caller and host, the node that it reaches
+  std::map<std::pair<int, int>, int> moved_ports;      // for each node and fixed port, the real port
+  std::map<int, std::pair<int, int>> published_ports;  // for a port of localhost, a host and its fixed port
+  std::map<int, int> first_binders;                    // the node that keeps each undeclared port
 
   Descriptor entrance, dead_end;  // listeners, of which the second drops all packets
   Descriptor events;
@@ -98,6 +103,7 @@ struct Relay {
   Time draw_due(World& world, const Link& link);
   void announce(Notice::Kind kind, const Link& link, const std::string& text = "", Descriptor caller = Descriptor(),
                 Descriptor callee = Descriptor());
+  void note_once(Notice::Kind kind, int source, int target, const std::string& text);
   void note_bypass(int source, int target, const std::string& how);
 };
 

@@ -10,7 +10,7 @@
 namespace gong {
 namespace {
 
-constexpr int kFirstPort = 32768, kPortCount = 28232;  // the kernel's default range of ephemeral ports
+constexpr int kNameServerPort = 53;  // every stack has one, which is idle until another socket asks it
 
 // Returns the inode of the socket that a descriptor refers to now, or 0. This touches no file system of the run.
 ino_t socket_held_by(const SocketHolder& holder) {
@@ -85,7 +85,7 @@ void note_bound(World& world, const Thread& thread, const Descriptor& socket) {
 void note_receiver(World& world, const Thread& thread, const Descriptor& socket) {
   Network& network = world.network;
   const Address own = Address::of(socket);
-  network.has_udp_ports |= is_udp(socket);
+  network.has_udp_ports |= is_udp(socket) && own.port() != kNameServerPort;
   note_owner(world, thread, is_udp(socket) ? IPPROTO_UDP : IPPROTO_TCP, own);
   if (!socket_option<int>(socket, SO_REUSEPORT)) return;
   network.sharing[own.port()][inode_of(socket)] = {thread.process, thread.call.integer(0)};

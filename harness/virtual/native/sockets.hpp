@@ -12,7 +12,8 @@
 
 namespace gong {
 
-constexpr int kBacklog = 4096;  // a full queue drops connections, which retry in real time
+constexpr int kBacklog = 4096;                         // a full queue drops connections, which retry in real time
+constexpr int kFirstPort = 32768, kPortCount = 28232;  // the kernel's default range of ephemeral ports
 
 struct Address {
   union {
@@ -162,6 +163,12 @@ constexpr int kLevelOfLinks = 0x676f6e67;  // "gong"; its socket options control
 void note_owner(World& world, const Thread& thread, int protocol, const Address& address);
 void note_unix_traffic(World& world, const Thread& thread, const Address& address);
 Handler on_order, on_hits_request;
+
+// network_names.cpp
+// Returns the result of a `bind` by a node that has ports of its own, or nothing if the kernel can execute the call.
+std::optional<long> bind_fixed_port(World& world, const Thread& thread, const Address& wanted);
+// Returns where the thread's TCP connection to a loopback address really goes.
+Address translate_address(World& world, const Thread& thread, const Address& wanted);
 
 // network_streams.cpp
 // Is like `start_connecting`, but leads a connection to another node over their link.
