@@ -7,6 +7,7 @@
 #include <linux/fuse.h>
 #include <sys/socket.h>
 #include <sys/sysmacros.h>
+#include <sys/vfs.h>
 #include <termios.h>
 
 #include <algorithm>
@@ -61,6 +62,18 @@ Action attempt_and_note(std::function<void()> note) {
 // A disk keeps the times of its files itself.
 bool is_on_disk(const std::optional<FileStatus>& file) { return file && file->is_on_disk; }
 
+// An overlay file system copies a file before its first change, and would give that up at every attempt.
+void copy_up(World& world, const Thread& thread, const FileName& name) {
+  constexpr long kOverlay = 0x794c7630;
+  const std::optional<FileStatus> file = look_up(world.files, thread, name);
+  if (!file || file->is_on_disk || file->type() != S_IFREG) return;
+  if (const FileRecord* record = find_record(world.files, *file); record && record->was_written) return;
+  const std::string path = path_for_supervisor(world.files, thread, name);
+  if (struct statfs system; statfs(path.c_str(), &system) == 0 && system.f_type == kOverlay) {
+    const Descriptor copy(open(path.c_str(), O_WRONLY | O_NONBLOCK | O_CLOEXEC));
+  }
+}
+
 int open_flags(const Thread& thread) {
   const Call& call = thread.call;
   if (call.type->name == "creat") return O_WRONLY | O_CREAT | O_TRUNC;
@@ -90,6 +103,7 @@ Action on_open(World& world, Thread& thread) {
   if (!(flags & (file ? O_WRONLY | O_RDWR | O_TRUNC : O_CREAT))) return proceed();
   // The call waits for the holder of a lease.
   if (std::exchange(thread.call.was_attempted, false)) return block_and_retry(world, thread.call);
+  if (file) copy_up(world, thread, thread.call.names[0]);
   return attempt({}, [&world, &thread, flags, has_existed = file.has_value()](long result) {
     if (result >= 0) note_opening(world, thread, result, flags, has_existed);
     return result;
@@ -117,6 +131,7 @@ Action on_remove(World& world, Thread& thread) {
 Action on_move(World& world, Thread& thread) {
   const std::optional<FileStatus>& replaced = named_file(world, thread);
   if (is_on_disk(replaced)) return proceed();
+  copy_up(world, thread, thread.call.names[1]);
   return attempt({}, [&world, &thread, &replaced](long result) {
     const Call& call = thread.call;
     const FileName &to = call.names[0], &from = call.names[1];
@@ -143,6 +158,7 @@ Action on_move(World& world, Thread& thread) {
 template <Change kChange>
 Action on_change(World& world, Thread& thread) {
   if (is_on_disk(named_file(world, thread))) return proceed();
+  copy_up(world, thread, thread.call.names[0]);
   return attempt_and_note([&] { note_change(world, look_up(world.files, thread, thread.call.names[0]), kChange); });
 }
 
@@ -159,6 +175,7 @@ std::array<timespec, 2> given_times(const Thread& thread) {
 
 Action on_set_times(World& world, Thread& thread) {
   if (is_on_disk(named_file(world, thread))) return proceed();
+  copy_up(world, thread, thread.call.names[0]);
   return attempt_and_note([&] {
     const auto [accessed, modified] = given_times(thread);
     if (accessed.tv_nsec == UTIME_OMIT && modified.tv_nsec == UTIME_OMIT) return;
