@@ -63,6 +63,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     at_call.PauseCaller,
     at_call.HoldRequest,
     at_call.LateRequest,
+    at_call.HttpErrors,
     clock.ClockJump,
     clock.ClockStrobe,
     clock.ClockDrift,

@@ -22,7 +22,14 @@ REPLAY_WAIT_S: Final = 20.0
 """A stored point may take longer to come up, once the faults before it have been removed."""
 CALL_FAULT_MAX_S: Final = 7200.0
 Action: TypeAlias = Literal[
-    "lose-response", "kill-caller", "pause-caller", "hold-request", "late-request"
+    "lose-response",
+    "kill-caller",
+    "pause-caller",
+    "hold-request",
+    "late-request",
+    "http-503",
+    "http-429",
+    "http-504",
 ]
 ACTIONS: Final[tuple[Action, ...]] = get_args(Action)
 Source: TypeAlias = Literal[

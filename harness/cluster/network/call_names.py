@@ -1,4 +1,4 @@
-"""Name a request by its first words, without knowing its protocol.
+"""Name a request by its first words, without knowing its protocol unless that is AMQP.
 
 Requests that differ only in numbers, identifiers and quoted strings get the same name, so a service
 makes tens of distinct calls and not thousands. A wrong name only makes gong try a call too seldom
@@ -8,6 +8,8 @@ or too often. It never changes the bytes that are relayed.
 import re
 from collections import Counter
 from typing import Final, NamedTuple
+
+from gong.harness.cluster.network.amqp_names import GREETING, amqp_words
 
 ENCRYPTED: Final = "encrypted data"
 BINARY: Final = "binary data"
@@ -80,7 +82,7 @@ class Namer:
     """Names the requests of one connection, in their order."""
 
     def __init__(self) -> None:
-        self._is_encrypted = False
+        self._is_encrypted = self._is_amqp = False
         self._statements: dict[str, str] = {}
         self._previous = ""
         self._position = 0
@@ -98,6 +100,9 @@ class Namer:
         return Name(words, previous if _WORD.fullmatch(words) else "")
 
     def _words(self, request: bytes) -> str:
+        self._is_amqp |= request.startswith(GREETING)
+        if self._is_amqp:
+            return _first_words([amqp_words(request)])
         texts = [text.decode() for text in _TEXT.findall(_HEADER.sub(b"", request[:_BYTES_MAX]))]
         if not (texts and _HANDLE.fullmatch(handle := texts[0])):
             return _first_words(texts)
@@ -108,6 +113,11 @@ class Namer:
             del self._statements[next(iter(self._statements))]
         self._statements[handle] = words
         return words and f"# {words}"  # to prepare a statement is not to execute it
+
+
+def is_http(request: bytes | bytearray) -> bool:
+    """Return whether these are the first bytes of a request in HTTP/1."""
+    return bool(re.match(rb"[A-Z]+ \S+ HTTP/1\.[01]\r\n", request))
 
 
 def ids_in(request: bytes) -> list[str]:

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from typing import Final
 from uuid import UUID
 
+from gong.harness.cluster.network.amqp_names import GREETING, amqp_words
 from gong.harness.cluster.network.call_names import BINARY
 
 _STATEMENTS_MAX: Final = 512
@@ -37,7 +38,7 @@ class Reader:
     """Reads the calls of one connection, in their order. Their bytes may be cut off anywhere."""
 
     def __init__(self) -> None:
-        self._is_postgres = False
+        self._is_postgres = self._is_amqp = False
         self._statements: dict[bytes, str] = {}
 
     def read(self, request: bytes, response: bytes) -> tuple[str, str, str]:
@@ -54,6 +55,11 @@ class Reader:
             if _SECRET_COLUMN.search(sql) or _SECRET_COLUMN.search(_strings(response)):
                 sql, rows = _STRING.sub("***", sql), _STRING.sub("***", rows)
             return sql, status, rows
+        self._is_amqp |= request.startswith(GREETING)
+        if self._is_amqp and (method := amqp_words(request)):
+            if method.startswith("connection."):
+                return method, "", ""
+            return f"{method.split()[0]} {_strings(request)}", "", _strings(response)
         if _REDIS_REQUEST.match(request):
             return _redis(request), "", _redis(response)
         line, reply = _HTTP_REQUEST.match(request), _HTTP_RESPONSE.match(response)

@@ -32,6 +32,7 @@ _LOOK_AGAIN_S: Final = 0.01
 _LOOK_AGAIN_S_MAX: Final = 0.1
 _LOOK_TIMEOUT_S: Final = 0.5
 _WAIT_FOR_FILES_S: Final = 0.05
+_LINGER_S: Final = 5.0
 _ABORT: Final = struct.pack("ii", 1, 0)
 """An SO_LINGER value with which `close` discards unsent data and sends RST."""
 
@@ -229,6 +230,7 @@ class RelayedConnection:
         self._directions: list[_Direction] = []
         self._is_broken = self._is_given_up = False
         self._in_flight: tuple[bytes, trio.Event] | None = None
+        self._answer = b""
 
     def break_off(self) -> None:
         """Reset the connection, as if a middlebox had dropped its state."""
@@ -239,6 +241,11 @@ class RelayedConnection:
         """Discard the held bytes, and reset both ends."""
         self._is_broken = True
         self._carrying.cancel()
+
+    def answer(self, response: bytes) -> None:
+        """Discard the held bytes, respond in the target's place, and end the connection."""
+        self._answer = response
+        self.reset()
 
     def reset_caller(self, in_flight: bytes, arrives: trio.Event) -> None:
         """Reset the initiator's end now. The target still gets these bytes once `arrives` is set."""
@@ -263,8 +270,19 @@ class RelayedConnection:
                 directions.start_soon(self._carry, target, initiator, self._backward, responses)
         if self._is_broken and not self._is_given_up:
             async with trio.open_nursery() as resets:
-                resets.start_soon(_reset, self._initiator, self._backward)
+                resets.start_soon(self._end_initiator)
                 resets.start_soon(self._end_target)
+
+    async def _end_initiator(self) -> None:
+        if not self._answer:
+            await _reset(self._initiator, self._backward)
+            return
+        with suppress(OSError), trio.move_on_after(_LINGER_S):  # the initiator may have gone
+            await _send_all(self._initiator, self._backward, self._answer)
+            # To close with the rest of a request unread would reset the connection.
+            await trio.lowlevel.wait_readable(self._initiator)
+            while self._initiator.recv(_CHUNK_BYTES):
+                await trio.lowlevel.wait_readable(self._initiator)
 
     async def _end_target(self) -> None:
         if self._in_flight is None:

@@ -1,16 +1,21 @@
 """The actions that need a call as their moment. A proxy holds it back until the action returns."""
 
+import json
+from functools import partial
+from http import HTTPStatus
 from random import Random
 from typing import Final
 
 import trio
 
-from gong.harness.cluster.network.call_names import ids_in
+from gong.harness.cluster.network.call_names import ids_in, is_http
 from gong.harness.cluster.network.calls import Stop
 from gong.harness.cluster.network.interface import CLIENTS
+from gong.harness.cluster.network.relay import RelayedConnection
 from gong.harness.errors import UserCodeError
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.coverage.calls import LONG_PAUSE, point_of
+from gong.harness.faults.fault import Actions
 from gong.harness.faults.moments.traffic import calls_of
 from gong.harness.virtual.supervisor import is_supervised
 from gong.harness.waiting import until
@@ -85,10 +90,33 @@ async def _late_request(cluster: ClusterControl, _random: Random) -> None:
     await cluster.sleep(seconds)
 
 
-AT_CALLS: Final = {
+async def _answer(status: HTTPStatus, cluster: ClusterControl, _random: Random) -> None:
+    """Respond as a gateway in front of the callee would."""
+    call = _HeldCall(cluster, f"http-{status}")
+    stop, line, is_late = call.stop, f"{status} {status.phrase}", call.stop.side == "response"
+    if not is_http(stop.request.sent) or (is_late and status != HTTPStatus.GATEWAY_TIMEOUT):
+        raise UserCodeError(
+            f"a step with the action http-{status} must wait for an HTTP request, and only "
+            "http-504 may wait for its response"
+        )
+    call.begin(
+        f"after {call.sent}, the response was replaced by {line}"
+        if is_late
+        else f"when {call.sent}, it got {line}, and the request was not delivered"
+    )
+    body = json.dumps({"error": {"message": status.phrase}})
+    head = [f"HTTP/1.1 {line}", "Connection: close", *["Retry-After: 1"] * (not is_late)]
+    head += "Content-Type: application/json", f"Content-Length: {len(body)}"
+    body = "" if stop.request.sent.startswith(b"HEAD") else body
+    assert isinstance(stop.connection, RelayedConnection)
+    stop.connection.answer("\r\n".join((*head, "", body)).encode())
+
+
+AT_CALLS: Final[Actions] = {
     "lose-response": _lose_response,
     "kill-caller": _kill_caller,
     "pause-caller": _pause_caller,
     "hold-request": _hold_request,
     "late-request": _late_request,
+    **{f"http-{status}": partial(_answer, HTTPStatus(status)) for status in (503, 429, 504)},
 }

@@ -16,6 +16,7 @@ from gong.harness.plurals import count_of
 
 _HARMLESS: Final = re.compile(
     r"# |(?:auth|begin|client|connect|deallocate|get|head|hello|hget\w*|exists|info|ping|pong|"
+    r"connection|channel|confirm|basic\.qos|(?:queue|exchange)\.(?:declare|bind)|"
     r"rollback|select|set autocommit|set names|show|start transaction|sub|user)\b",
     re.IGNORECASE,
 )

@@ -1,5 +1,6 @@
 """Inject a fault at a call from one service to another, preferring the calls that are untried."""
 
+import re
 from collections.abc import Iterator, Sequence
 from math import inf
 from random import Random
@@ -7,7 +8,8 @@ from typing import Final
 
 import trio
 
-from gong.harness.cluster.network.calls import Call, Side
+from gong.harness.cluster.network.call_names import is_http
+from gong.harness.cluster.network.calls import Call, Request, Side
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.roles import stated_settle_s
 from gong.harness.faults.actions.calls import AT_CALLS
@@ -56,10 +58,16 @@ LAST_PAUSE: Final = Moment("response", within_s=_STALL_S + WAIT_S, outlasts_load
 _AFTERMATH_S: Final = 3.0
 """The clients should still send requests for this long after a fault."""
 _OF_CALLERS: Final = ("kill-caller", "pause-caller")
-_OF_REQUESTS: Final = ("hold-request", "late-request")
+_OF_REQUESTS: Final = ("http-503", "hold-request", "late-request", "http-429")
+_OF_HTTP: Final = ("http-504", "http-503", "http-429")
+_HTTP_CALL: Final = re.compile(r"(?:GET|HEAD|POST|PUT|PATCH|DELETE) /")
 _BRIEF: Final = ("lose-response", "kill-caller")
 """These come first at each call, because they leave the most time to other faults."""
-_LEFT_OUT_WITH: Final = {"kill": "kill-caller", "pause": "pause-caller"}
+_LEFT_OUT_WITH: Final = {
+    "kill": ("kill-caller",),
+    "pause": ("pause-caller",),
+    "http-errors": _OF_HTTP,
+}
 _LINKS: Final = (Need.CALLS, Ability.BREAK)
 _NO_TIME: Final = "no call came up in time; raise --time-limit"
 _NO_CALLS: Final = (
@@ -72,7 +80,7 @@ class AtCall(Strategy):
     """Loses a response, kills or pauses a caller, or holds a request, at each distinct call."""
 
     name = "calls"
-    choices: tuple[Action, ...] = (*_BRIEF, "pause-caller", "hold-request")
+    choices: tuple[Action, ...] = (*_BRIEF, "pause-caller", "hold-request", *_OF_HTTP)
     needs: Needs = (*_LINKS, Need.KILL, Need.PAUSE)
     placement = (Placement.EVERY_ROUND, Placement.DURING_RECOVERY, Placement.ALONE)
     chooses_moment = acts_on_links = in_stacks = True
@@ -89,10 +97,10 @@ class AtCall(Strategy):
     @classmethod
     def without(cls, kind: str) -> Kind | None:
         """Return a fault that lacks one of the actions, if that or its like is left out."""
-        left_out = _LEFT_OUT_WITH.get(kind, kind)
-        if left_out not in ACTIONS or issubclass(cls, _OneAction):
+        left_out = _LEFT_OUT_WITH.get(kind, (kind,))
+        if left_out[0] not in ACTIONS or issubclass(cls, _OneAction):
             return None
-        return variant(cls, choices=tuple(each for each in cls.choices if each != left_out))
+        return variant(cls, choices=tuple(each for each in cls.choices if each not in left_out))
 
     @classmethod
     def at_event(cls, source: str, text: str) -> Kind:
@@ -125,25 +133,37 @@ class AtCall(Strategy):
     def _possible(self) -> dict[Call, list[Action]]:
         return {
             call: [
-                each for each in ACTIONS if any(each in self._actions_on(*link) for link in links)
+                each
+                for each in ACTIONS
+                if any(each in self._actions_on(call, *link) for link in links)
             ]
             for call, links in self._calls.links.items()
         }
 
-    def _actions_on(self, source: int, target: int) -> Sequence[Action]:
+    def _actions_on(self, call: Call, source: int, target: int) -> Sequence[Action]:
         """Return the actions that may hit a link. A role that makes calls spares its own callers."""
         links = links_in_use(self, self._cluster)
         if self.links and (source, target) not in links:
             return ()
         callers = {caller for caller, _ in links} & {*self.among}
         is_spared = source == CLIENTS or (callers and source not in callers)
-        return [each for each in self.choices if not (is_spared and each in _OF_CALLERS)]
+        # To gong's own clients, an error status means no more than a lost response.
+        has_statuses = _HTTP_CALL.match(call.name.words) and (
+            source != CLIENTS or not self.in_stacks
+        )
+        excluded = (*(_OF_CALLERS if is_spared else ()), *(() if has_statuses else _OF_HTTP))
+        return [each for each in self.choices if each not in excluded]
 
     def _actions_at(self, event: Event) -> tuple[Call, Sequence[Action]]:
         assert event.stop is not None
         request = event.stop.request
         is_up = request.source == CLIENTS or self._cluster.running(request.source)
-        return request.call, self._actions_on(request.source, request.target) if is_up else ()
+        actions = self._actions_at_request(request) if is_up else ()
+        return request.call, actions
+
+    def _actions_at_request(self, request: Request) -> Sequence[Action]:
+        actions = self._actions_on(request.call, request.source, request.target)
+        return [each for each in actions if each not in _OF_HTTP or is_http(request.sent)]
 
     def _last_pause(self, calls: Sequence[Call], seconds: float) -> Choice:
         """Pause at the most promising of these calls, or at any if that one does not come."""
@@ -163,7 +183,12 @@ class AtCall(Strategy):
     def _least_tried(self) -> Choice:
         """Take the first call at which an action is untried, or else the least tried."""
         coverage, planned = self._coverage, self._cluster.planned
-        order = [*self._random.sample(_BRIEF, len(_BRIEF)), *_OF_REQUESTS, "pause-caller"]
+        order = [
+            *self._random.sample(_BRIEF, len(_BRIEF)),
+            "http-504",
+            *_OF_REQUESTS,
+            "pause-caller",
+        ]
         delays_s = coverage.delays_across_calls_s()
 
         def best(call: Call, possible: Sequence[Action]) -> Action:
@@ -183,8 +208,8 @@ class AtCall(Strategy):
 
         def step(event: Event) -> Step:
             assert event.stop is not None
-            call, source, target, *_ = event.stop.request
-            action = best(call, self._actions_on(source, target))
+            call = event.stop.request.call
+            action = best(call, self._actions_at_request(event.stop.request))
             return Step(kind=action, length_s=self._seconds(action, call))
 
         at = Moment(
@@ -257,6 +282,12 @@ class HoldRequest(_OneAction):
     """Holds one request back, while those on other connections pass."""
 
     choices, needs = ("hold-request",), _LINKS
+
+
+class HttpErrors(_OneAction):
+    """Answers an HTTP request with 503 or 429, or with 504 after it has taken effect."""
+
+    choices, needs = _OF_HTTP, _LINKS
 
 
 class LateRequest(_OneAction):

@@ -39,7 +39,13 @@ def test_most_default_faults_of_a_stack_are_at_calls(vary):
 )
 def test_an_action_can_be_left_out(faults, kind):
     kinds = prepare({**STACK, "nemesis": faults}).kinds
-    assert kinds[kind].choices == ("lose-response", "pause-caller")
+    assert kinds[kind].choices == (
+        "lose-response",
+        "pause-caller",
+        "http-504",
+        "http-503",
+        "http-429",
+    )
 
 
 def test_an_adapter_gets_proxies_if_it_names_the_fault():
