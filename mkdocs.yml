@@ -41,7 +41,9 @@ nav:
   - Home: index.md
   - Test an application:
       - applications/tutorial.md
+      - applications/compose.md
       - applications/stacks.md
+      - applications/stand-ins.md
       - applications/call-faults.md
   - Test a database:
       - databases/tutorial.md

@@ -37,8 +37,8 @@ class Result(NamedTuple):
 class Session:
     """A session that runs each statement in its own transaction."""
 
-    def __init__(self, address: str, user: str) -> None:
-        self._user = user
+    def __init__(self, address: str, user: str, database: str = "postgres") -> None:
+        self._user, self._database = user, database
         self._connection = Connection(address, self._greet)
 
     def run(self, statement: str, *parameters: str) -> Result:
@@ -72,7 +72,7 @@ class Session:
 
     def _greet(self, connection: Connection) -> None:
         """Send the startup message. Test servers use trust authentication, so need no password."""
-        options = f"user\0{self._user}\0database\0postgres\0\0".encode()
+        options = f"user\0{self._user}\0database\0{self._database}\0\0".encode()
         connection.send(pack("!ii", len(options) + 8, _VERSION) + options)
         self._result(connection)
 

@@ -53,6 +53,7 @@ _OF_THE_MACHINE: Final = re.compile(
 )
 """The sockets through which programs look up users and hosts, and write the system's log."""
 _DNS_PORT: Final = 53
+_CLOSED_MAX: Final = 5
 _EPHEMERAL_PORT_MIN: Final = 32768
 _USE_NAMESPACES: Final = "pass --network namespaces or --virtual-time"
 
@@ -72,6 +73,18 @@ class _Watch:
         self._began_ns = cluster.logs.stat().st_mtime_ns
         self._owners: dict[tuple[str, int | None], int] = {}
         """The node that receives at an address, or `CLIENTS` if it is another allowed program."""
+
+        self._closed: dict[int, str] = {}
+        """The attempts at ports of this machine on which nothing listened."""
+
+    def dead_ends(self) -> list[str]:
+        """Describe the ports that were tried, but never reached."""
+        reached = {*self._cluster.ports.values(), *(port for _, port in self._owners)}
+        return [
+            f"{attempt}, where nothing listens; a role has a fixed port only with --virtual-time"
+            for port, attempt in self._closed.items()
+            if port not in reached
+        ]
 
     def logs(self) -> list[Path]:
         """Return the logs of the programs to watch. A dependency is trusted."""
@@ -142,6 +155,8 @@ class _Watch:
             return None  # it is missing, or a process of the test has renamed or left it
         # A service may wait for a port that is not open yet. It may also have opened just now.
         if _is_on_this_machine(attempt) and not _has_receiver(attempt):
+            if port is not None and len(self._closed) < _CLOSED_MAX:
+                self._closed.setdefault(port, f"{name} connected to {address_text(host, port)}")
             return errno.ECONNREFUSED
         if self._owner_of(attempt) is None:
             self._on_refusal(self._numbers.get(name), _refusal(name, attempt))
@@ -176,6 +191,7 @@ async def watching_connections(
             finally:
                 if watch.has_links and not is_supervised():
                     watch.note_datagram_sockets()
+                warnings += watch.dead_ends()
                 warnings += bypasses_of(cluster.network).warnings([n.name for n in cluster.places])
                 with trio.CancelScope(shield=True):
                     await cluster.stop()

@@ -32,6 +32,8 @@ class Layout:
     """The roles that are trusted to be correct, such as a database."""
     restarted: frozenset[str]
     """The roles whose nodes are started again if they exit by themselves."""
+    learns_links: bool = False
+    """Whether services may have addresses in their code, so that `calls` may be incomplete."""
 
     @property
     def names(self) -> list[str]:

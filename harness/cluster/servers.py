@@ -89,7 +89,10 @@ async def prepare(system: System, method: Callable[..., Any], *arguments: object
             if isinstance(error, (LookupError, *DEFECTS)):
                 said = with_place(error, method)
             raise StartError(f"the {noun_for(system)}'s {name}() raised {said}") from error
-    raise StartError(f"the {noun_for(system)}'s {name}() took more than {limit_s:.0f} s")
+    step = "set-up step" if (noun_for(system), name) == ("stack", "begin") else f"{name}()"
+    raise StartError(
+        f"the {noun_for(system)}'s {step} took more than {limit_s:.0f} s, its `start_timeout_s`"
+    )
 
 
 async def command_of(

@@ -89,6 +89,7 @@ def aimed(name: str, layout: Layout, kinds: Mapping[str, Kind], *, in_all: bool 
         [link for link in among if {*link} & {*nodes}] or _between(target, layout, among)
         for among in (layout.links, layout.possible_links)
     )
+    links = links or (possible if layout.learns_links else [])
     if not (links if kind.acts_on_links else nodes and CLIENTS not in nodes):
         raise InputError(f"--faults: {name}: {_why_no_target(kind, target, layout)}")
     return _changed(

@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator, Collection, Iterator, Mapping
 from contextlib import asynccontextmanager
 from functools import partial
-from random import SystemRandom
+from random import Random, SystemRandom
 from typing import Any, ClassVar, Final
 
 import trio
@@ -180,8 +180,8 @@ class Adapted(SystemFactory):
                 nodes=nodes,
                 names=self.node_names(options),
                 # Ports are not generated from the seed, because runs with one seed must not share
-                # them.
-                random=SystemRandom(),
+                # them. In a private network they are always the same, as migrated data needs.
+                random=Random(0) if options.virtual_time else SystemRandom(),
                 network=network,
             ) as cluster,
         ):

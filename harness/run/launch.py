@@ -22,6 +22,7 @@ from gong.harness.report import write_run_report
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import show_progress, showing_phase, summary
+from gong.harness.run.migrated_data import migrated_data
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.options import ALIASES
 from gong.harness.run.preparation import PreparedRun, prepare, prepare_replay
@@ -203,11 +204,15 @@ def perform(
         return observed
 
     raise_limit()
-    with preloaded_runner(run) if is_virtual else nullcontext() as runner:
+    with (
+        preloaded_runner(run) if is_virtual else nullcontext() as runner,
+        migrated_data(run, runner, test) as supply,
+    ):
         try:
             directory = RunDirectory.create(run.options, model=run.model)
         except OSError as error:
             raise InputError(f"--out: {error.filename}: {error.strerror}") from error
+        supply(directory.path)
         return directory, trio.run(run_and_show)
 
 

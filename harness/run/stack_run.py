@@ -16,6 +16,7 @@ from gong.harness.run.quiet import patience_for
 from gong.harness.run.recovery import Recovery, answer_of
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
+from gong.harness.stack.stack import Stack
 from gong.harness.workloads import Load, Request, Worker, play
 from gong.history import Response, load
 
@@ -98,6 +99,12 @@ class StackRun(ApplicationRun):
     def end(self) -> None:
         """Also note the roles to which no service has connected, if the network shows that."""
         super().end()
+        observed = self._context.observed
+        assert isinstance(self._system, Stack)
+        if observed.problem:
+            observed.add_problems([*self._system.dead_ends()])
+        else:
+            observed.warnings += self._system.dead_ends()
         layout, network = self._layout, self.cluster.network
         if isinstance(network, Proxies):
             used = {layout.role_of(target) for source, target in network.connected if source}

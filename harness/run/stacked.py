@@ -1,6 +1,7 @@
 """A stack as the system of a run: its default options, its network and the faults that it allows."""
 
 from collections.abc import Collection, Iterator, Mapping
+from pathlib import Path
 from random import Random
 from typing import Any, Final
 
@@ -41,8 +42,17 @@ class Stacked(Adapted):
 
     def __init__(self, test: Test) -> None:
         super().__init__(test)
+        assert isinstance(self.adapter, Stack)
+        self.stack = self.adapter
         self.run_class = StackRun
-        self.checks = (check_recovery, check_refusals, check_roles, check_calls, _remark_on_disks)
+        self.checks = (
+            check_recovery,
+            check_refusals,
+            check_roles,
+            check_calls,
+            _remark_on_disks,
+            self._remark_on_images,
+        )
 
     def varied(self, given: Mapping[str, Any], random: Random) -> dict[str, Any]:
         """Draw the load."""
@@ -56,7 +66,14 @@ class Stacked(Adapted):
                 raise InputError(problem)
         if given.get("replicas", self.adapter.nodes) != self.adapter.nodes:
             raise InputError("--nodes: the `count` of each service decides the size of a stack")
-        return super().configure(given)
+        problem = self.stack.why_not_in_real_time()
+        if problem and not given.get("virtual_time", True):
+            raise InputError(problem)
+        return super().configure({**given, "virtual_time": True} if problem else given)
+
+    def _remark_on_images(self, _run: EndedRun) -> Iterator[Finding]:
+        if self.stack.deployment.roles:
+            yield Finding(Level.NOTE, self.stack.deployment.substitutions())
 
     def lacks(self, options: RunOptions, wanted: Kind | None, needs: Collection[object]) -> Lacks:
         """Return what a stack does not have, and what its network cannot do."""
@@ -67,11 +84,14 @@ class Stacked(Adapted):
         """Prefer proxies, because each service gets its addresses from gong."""
         return "namespaces" if any(each in needs for each in OF_PACKETS) else "proxies"
 
+    def migration_sources(self) -> list[Path]:
+        """Ask the stack."""
+        return self.stack.migration_sources()
+
     def fill_caches(self) -> None:
         """Let the dependencies prepare their data."""
-        assert isinstance(self.adapter, Stack)
         with as_input_error(StartError, where="cannot set up a dependency"):
-            self.adapter.fill_caches()
+            self.stack.fill_caches()
 
     def header(self, options: RunOptions) -> Mapping[str, Any]:
         """Add the names of each role's nodes, and those of the dependencies."""

@@ -8,6 +8,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
+from pathlib import Path
 from random import Random
 from typing import Any, ClassVar, Protocol
 
@@ -171,6 +172,10 @@ class SystemFactory(ABC):
     @abstractmethod
     def open(self, context: RunContext) -> AbstractAsyncContextManager[SystemUnderTest]:
         """Prepare the system without starting it. Leaving the block ends all its processes."""
+
+    def migration_sources(self) -> list[Path]:
+        """Return the directories on which migrated data depends, if runs can share such data."""
+        return []
 
     def fill_caches(self) -> None:  # noqa: B027 - most systems have none
         """Do what later runs need not repeat. This is never in virtual time. Raises InputError."""

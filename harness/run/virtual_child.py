@@ -26,6 +26,7 @@ from gong.harness.run.checks.mistakes import ClientOutline
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fault_selection import registry_for
+from gong.harness.run.migration_child import migrate_if_wanted
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.options import RunOptions
 from gong.harness.run.preparation import PreparedRun, prepare
@@ -181,6 +182,8 @@ def _without_live_objects(observed: Observed) -> Observed:
 def main() -> None:
     """Perform the run whose directory is at `MOUNT_POINT`."""
     raise_limit()
+    if migrate_if_wanted(read_test):
+        quick_exit(0)
     create_mark()
     folder = MOUNT_POINT / FOLDER
     try:

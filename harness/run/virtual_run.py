@@ -121,7 +121,7 @@ async def run_virtually(
     """Like `run_cluster`, but in virtual time. `test` is the result of `pickled_test`."""
     folder = directory.virtual_inputs.parent
     folder.mkdir()
-    directory.virtual_inputs.write_bytes(_inputs(run, runner.day))
+    directory.virtual_inputs.write_bytes(inputs_of(run, runner.day))
     # Opening a file reads the clock, so a run must open this one too to equal its branches.
     (directory.path / CHANGES).write_bytes(msgspec.json.encode(run.changes or {}))
     if test is not None:
@@ -163,7 +163,8 @@ async def run_virtually(
     return observed
 
 
-def _inputs(run: PreparedRun, day: date) -> bytes:
+def inputs_of(run: PreparedRun, day: date) -> bytes:
+    """Return the `Inputs` of the child as JSON."""
     if run.is_repetition:
         assert run.replayed is not None
         return _repeated_inputs(RunDirectory(run.replayed))

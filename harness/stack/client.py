@@ -21,14 +21,17 @@ class StackClient(TracksOperations):
     async_library: ClassVar[Literal["asyncio", "trio"] | None] = None
     """The library on which async methods run. By default, the imports of the module decide."""
 
+    prepared: Any = None
+    """What the stack's `set_up` has returned, such as tokens or the IDs of products."""
+
     _handles: Mapping[str, Handle] = {}
     _state: OperationState
 
     @classmethod
     def _create(cls, handles: Mapping[str, Handle], state: OperationState) -> "StackClient":
+        """Return an instance whose `__init__` has not been called."""
         client = cls.__new__(cls)
         client._handles, client._state = handles, state  # noqa: SLF001 - its own class
-        cls.__init__(client)
         return client
 
     def _begin_operation(self) -> None:
@@ -38,6 +41,10 @@ class StackClient(TracksOperations):
     def served_by(self) -> Node | None:
         """The node that the client called last."""
         return self._state.node
+
+    def __dir__(self) -> list[str]:
+        """Add the stand-ins, which are operations too."""
+        return [*super().__dir__(), *(n for n, each in self._handles.items() if callable(each))]
 
     def __getattr__(self, name: str) -> Any:  # noqa: ANN401 - each role has its own methods
         if name in self._handles:

@@ -3,87 +3,84 @@
 A dependency is trusted, so its defaults make every acknowledged write durable.
 """
 
-from abc import ABC, abstractmethod
+import shlex
+from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from contextlib import closing
-from dataclasses import replace
+from os import PathLike
 from pathlib import Path
 from typing import Any, ClassVar, Final
 from urllib.parse import quote, unquote, urlsplit
 
-from gong.harness.adapters import Node, System, etcd, mariadb, nats, postgres, redis_single
-from gong.harness.adapters.connection import Connection
+from gong.harness.adapters import Node, etcd, mariadb, nats, postgres, redis_single
+from gong.harness.adapters.connection import TIMEOUT_S, Connection
 from gong.harness.adapters.postgres_client import Session
 from gong.harness.adapters.programs import find_program
-from gong.harness.adapters.redis_sentinel import ask
+from gong.harness.adapters.redis_sentinel import ask, find_server
 from gong.harness.adapters.settings import Configurable
-from gong.harness.errors import InputError, as_input_error
+from gong.harness.errors import InputError
 from gong.harness.json_values import as_json_value
 from gong.harness.stack import postgres_template
+from gong.harness.stack.dependency import Dependency, credentials, version_of
 from gong.harness.stack.handles import Handle
+from gong.harness.stack.references import FromFile
+from gong.harness.stack.service import Service, require_variables
 
 _USER: Final = "gong"
 
 
-class Dependency(ABC):
-    """The base class of ready-made servers. Raises InputError.
+class _Database(Dependency):
+    scheme: ClassVar[str]
+    default_database: ClassVar[str]
+    variable, keeps_data = "DATABASE_URL", True
 
-    Args:
-        settings: settings for the server, in its own spelling.
-    """
+    def __init__(
+        self,
+        *,
+        user: str = _USER,
+        password: str = "",
+        database: str | None = None,
+        init: Sequence[str | PathLike[str]] = (),
+        env: Mapping[str, object] | None = None,
+        **options: Any,  # noqa: ANN401 - as for every dependency
+    ) -> None:
+        database = self.default_database if database is None else database
+        self.fields = {"user": user, "database": database, "password": password}
+        for name, value in dict[str, object](self.fields).items():
+            if not (
+                isinstance(value, str) and value.isprintable() and (value or name == "password")
+            ):
+                raise InputError(f"{type(self).__name__}: expected one line of text for {name}")
+        self.url = f"{self.scheme}://{credentials(user, password)}{{}}/{quote(database, safe='')}"
+        self.init = [*map(str, init if isinstance(init, list | tuple) else [init])]
+        require_variables(env or {})
+        self._env = env or {}
+        super().__init__(**options)
 
-    count: ClassVar[int] = 1
-    variable: ClassVar[str]
-    """The environment variable in which applications usually expect the URL."""
-    url: ClassVar[str]
-    """The URL, with `{}` for the address."""
-    fields: ClassVar[Mapping[str, str]] = {}
-    """What a reference can name apart from the URL and the address."""
-    handle: ClassVar[type[Handle]] = Handle
-    defaults: ClassVar[Mapping[str, str]] = {}
-    fixed: ClassVar[tuple[str, ...]] = ("port",)
-    """The settings with which gong could not reach the server."""
-
-    def __init__(self, *, settings: Mapping[str, object] | None = None) -> None:
-        if not isinstance(settings, Mapping | None):
-            raise InputError(f"settings is {settings!r}; expected a dictionary")
-        self.settings = {str(name): str(value) for name, value in (settings or {}).items()}
-        self.adapter({})
-
-    def adapter(self, overrides: Mapping[str, str]) -> System:
-        """Return the adapter that runs the server, with further settings. Raises InputError."""
-        adapter = self._adapter()
-        if names := [name for name in (*self.settings, *overrides) if name in self.fixed]:
-            raise InputError(
-                f"{type(self).__name__}: leave out the setting {names[0]}, because gong chooses "
-                "the server's address and accounts"
-            )
-        with as_input_error(ValueError, where=type(self).__name__):
-            adapter.use_settings({**self.defaults, **self.settings, **overrides})
-        return adapter
-
-    def url_with(self, overrides: Mapping[str, str]) -> str:
-        """Return `url`, with the credentials that the settings and these further ones require."""
-        del overrides
-        return self.url
-
-    def fill_caches(self) -> None:  # noqa: B027 - most servers start quickly
-        """Do what later runs need not repeat. Raises StartError."""
+    def provision(self, node: Node) -> Sequence[Service]:
+        """Return the commands that execute the files of `init`."""
+        client, variables = self._client(node)
+        env = {name: FromFile(value) for name, value in {**self._env, **variables}.items()}
+        scripts = (
+            f"bash {shlex.quote(file)}"
+            if file.endswith(".sh")
+            else f"gzip -cdf {shlex.quote(file)} | {shlex.join(client)}"
+            for file in self.init
+        )
+        words = (["bash", "-o", "pipefail", "-c", FromFile(script)] for script in scripts)
+        return [Service(each, env=env) for each in words]
 
     @abstractmethod
-    def _adapter(self) -> Configurable: ...
-
-
-def alone(node: Node) -> Node:
-    """Return the node as the only one of its cluster, which is how an adapter must see it."""
-    single: Node = replace(node, group=lambda: (single,))
-    return single
+    def _client(self, node: Node) -> tuple[list[str], dict[str, object]]:
+        """Return the command that executes its input as SQL, and its environment."""
 
 
 class _PostgresHandle(Handle):
-    def query(self, statement: str, *parameters: object) -> list[list[Any]]:
+    def query(self, statement: str, *parameters: object, database: str = "") -> list[list[Any]]:
         """Run one SQL statement, whose parameters are `$1`, `$2` and so on. Return its rows."""
-        with closing(Session(self.address, _USER)) as session:
+        url = urlsplit(self.url)
+        user, database = unquote(url.username or _USER), database or unquote(url.path[1:])
+        with closing(Session(self.address, user, database)) as session:
             return session.query(statement, *map(str, parameters))
 
 
@@ -100,45 +97,123 @@ class _PostgresServer(postgres.System):
         return super().command(node)
 
 
-class Postgres(Dependency):
-    """A PostgreSQL server, whose superuser `gong` needs no password."""
+class Postgres(_Database):
+    """A PostgreSQL server. `user` is a superuser that owns `database`, and any password is accepted.
 
-    variable, url = "DATABASE_URL", f"postgresql://{_USER}@{{}}/postgres"
-    fields: ClassVar[Mapping[str, str]] = {"user": _USER, "database": "postgres"}
+    The `.sql`, `.sql.gz` and `.sh` files of `init` run before the migrations, with `env`.
+    """
+
+    scheme, default_database = "postgresql", "postgres"
+    usual_ports: ClassVar[tuple[int, ...]] = (5432,)
     handle: ClassVar[type[Handle]] = _PostgresHandle
     # Otherwise they would be those of the machine at the time when the template was created.
-    defaults: ClassVar[Mapping[str, str]] = {"timezone": "UTC", "log_timezone": "UTC"}
+    defaults: Mapping[str, str] = {"timezone": "UTC", "log_timezone": "UTC"}
 
     def fill_caches(self) -> None:
         """Create the empty cluster that each run copies."""
         postgres_template.create()
+
+    def provision(self, node: Node) -> Sequence[Service]:
+        """Create the user and the database."""
+        user, database = (self.fields[name].replace('"', '""') for name in ("user", "database"))
+        with closing(Session(node.address(), _USER)) as session:
+            if user != _USER:
+                session.run(f'CREATE ROLE "{user}" LOGIN SUPERUSER')
+            if database != self.default_database:
+                session.run(f'CREATE DATABASE "{database}" OWNER "{user}"')
+        return super().provision(node)
+
+    def version(self) -> str:
+        """Return the name and the version of the server."""
+        return version_of("PostgreSQL", postgres.find("postgres"))
+
+    def _client(self, node: Node) -> tuple[list[str], dict[str, object]]:
+        return [postgres.find("psql") or "psql", "-Xq", "-v", "ON_ERROR_STOP=1"], {
+            **dict.fromkeys(("PGHOST", "PGHOSTADDR"), node.host),
+            **dict.fromkeys(("PGUSER", "POSTGRES_USER"), self.fields["user"]),
+            **dict.fromkeys(("PGDATABASE", "POSTGRES_DB"), self.fields["database"]),
+            "PGPORT": node.port(),
+        }
 
     def _adapter(self) -> Configurable:
         return _PostgresServer()
 
 
 class _MariaDBHandle(Handle):
-    def query(self, statement: str, *parameters: object) -> list[list[Any]]:
+    def query(self, statement: str, *parameters: object, database: str = "") -> list[list[Any]]:
         """Run one SQL statement, whose parameters are `%s`, and return its rows."""
-        self.note_sent()
-        with closing(mariadb.System().connect(self.node)) as connection:
+        import pymysql  # noqa: PLC0415 - an optional dependency
+
+        url = urlsplit(self.url)
+        with pymysql.connect(
+            host=self.node.host,
+            port=self.node.port(),
+            user=unquote(url.username or _USER),
+            password=unquote(url.password or ""),
+            database=database or unquote(url.path[1:]),
+            autocommit=True,
+            ssl_disabled=True,
+            connect_timeout=int(TIMEOUT_S),
+            read_timeout=int(TIMEOUT_S),
+        ) as connection:
             cursor = connection.cursor()
             cursor.execute(statement, parameters or None)
             return [[*map(as_json_value, row)] for row in cursor.fetchall()]
 
 
-class MariaDB(Dependency):
-    """A MariaDB server, whose user `gong` needs no password and owns the database `gong`."""
+class _MariaDBServer(mariadb.System):
+    accounts = ""
 
-    variable, url = "DATABASE_URL", f"mysql://{_USER}@{{}}/gong"
-    fields: ClassVar[Mapping[str, str]] = {"user": _USER, "database": "gong"}
+    def set_up(self, node: Node) -> None:
+        super().set_up(node)
+        with (node.data / "account.sql").open("a") as file:
+            file.write(self.accounts)
+
+
+class MariaDB(_Database):
+    """A MariaDB server whose `user` owns `database`. It has the arguments of `Postgres`.
+
+    With a `root_password`, the application and the files of `init` can also connect as root.
+    """
+
+    scheme, default_database = "mysql", "gong"
+    usual_ports: ClassVar[tuple[int, ...]] = (3306,)
     handle: ClassVar[type[Handle]] = _MariaDBHandle
-    defaults: ClassVar[Mapping[str, str]] = {
-        "innodb_lock_wait_timeout": "50"
-    }  # the server's own default
+    defaults: Mapping[str, str] = {"innodb_lock_wait_timeout": "50"}  # the server's own default
+
+    def __init__(self, *, root_password: str | None = None, **options: Any) -> None:  # noqa: ANN401
+        self._root = {} if root_password is None else {"root": str(root_password)}
+        super().__init__(**options)
+        if self.fields["user"] == _USER and self.fields["password"]:
+            raise InputError("MariaDB: the user gong has no password; also pass `user`")
+
+    def version(self) -> str:
+        """Return the name and the version of the server."""
+        return version_of("MariaDB", find_program("mariadbd"))
+
+    def _passwords(self) -> dict[str, str]:
+        return self._root | {self.fields["user"]: self.fields["password"]}
+
+    def _client(self, node: Node) -> tuple[list[str], dict[str, object]]:
+        user, password = next(iter(self._passwords().items()))
+        words = ["mariadb", "--no-defaults", f"--user={user}", self.fields["database"]]
+        return words, {
+            "MYSQL_HOST": node.host,
+            "MYSQL_TCP_PORT": node.port(),
+            "MYSQL_PWD": password,
+        }
 
     def _adapter(self) -> Configurable:
-        return mariadb.System()
+        server, database = _MariaDBServer(), self.fields["database"].replace("`", "``")
+        server.accounts = f"CREATE DATABASE IF NOT EXISTS `{database}`;\n"
+        for account in self._passwords().items():
+            user, password = (each.replace("\\", "\\\\").replace("'", "''") for each in account)
+            scope = "*" if user == "root" else f"`{database}`"
+            server.accounts += (
+                f"GRANT ALL ON {scope}.* TO '{user}' "
+                f"IDENTIFIED BY '{password}' WITH GRANT OPTION;\n"
+            )
+        return server
 
 
 class _RedisHandle(Handle):
@@ -154,14 +229,25 @@ class Redis(Dependency):
     """A Redis or Valkey server that syncs its append-only file before each reply."""
 
     variable, url = "REDIS_URL", "redis://{}/0"
+    usual_ports: ClassVar[tuple[int, ...]] = (6379,)
     handle: ClassVar[type[Handle]] = _RedisHandle
-    defaults: ClassVar[Mapping[str, str]] = {"appendfsync": "always"}
+    defaults: Mapping[str, str] = {"appendfsync": "always"}
     fixed: ClassVar[tuple[str, ...]] = ("port", "aclfile")
+
+    def __init__(self, *, password: str = "", **options: Any) -> None:  # noqa: ANN401 - of the base
+        super().__init__(**options)
+        if password:
+            self.settings["requirepass"] = str(password)
+        self.keeps_data = self.settings.get("appendonly", "yes") == "yes"
 
     def url_with(self, overrides: Mapping[str, str]) -> str:
         """Add the password of the setting `requirepass`."""
         password = {**self.settings, **overrides}.get("requirepass")
         return f"redis://:{quote(password, safe='')}@{{}}/0" if password else self.url
+
+    def version(self) -> str:
+        """Return the name and the version of the server."""
+        return version_of("Redis", find_server())
 
     def _adapter(self) -> Configurable:
         return redis_single.System()
@@ -193,6 +279,11 @@ class NATS(Dependency):
     """A NATS server with JetStream. Its settings are flags of `nats-server`."""
 
     variable, url = "NATS_URL", "nats://{}"
+    usual_ports: ClassVar[tuple[int, ...]] = (4222,)
+
+    def version(self) -> str:
+        """Return the name and the version of the server."""
+        return version_of("NATS", find_program("nats-server"))
 
     def _adapter(self) -> Configurable:
         return _NatsServer()
@@ -207,6 +298,11 @@ class Etcd(Dependency):
     """An etcd server. Its settings are flags of `etcd`."""
 
     variable, url = "ETCD_URL", "http://{}"
+    usual_ports: ClassVar[tuple[int, ...]] = (2379,)
+
+    def version(self) -> str:
+        """Return the name and the version of the server."""
+        return version_of("etcd", find_program("etcd"))
 
     def _adapter(self) -> Configurable:
         return _EtcdServer()

@@ -14,10 +14,16 @@ from contextlib import closing
 from dataclasses import dataclass, field
 from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException, HTTPResponse
+from http.cookiejar import CookieJar, DefaultCookiePolicy
+from mimetypes import guess_type
 from typing import Any, Final
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
+from urllib.request import Request
+
+from xxhash import xxh3_128_hexdigest
 
 from gong.harness.adapters import Node, NotExecuted
+from gong.harness.cluster.interface import MAIN
 
 TIMEOUT_S: Final = 5.0
 _UNCERTAIN: Final = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.CONFLICT)
@@ -33,11 +39,35 @@ class OperationState:
     node: Node | None = None
     """The node that it called last."""
     may_have_effect: bool = False
+    cookies: CookieJar = field(default_factory=lambda: CookieJar(_AsInProduction()))
+    """These outlast the operation. All roles share them, as the ports of one host do."""
+
+
+class _AsInProduction(DefaultCookiePolicy):
+    """Ignores `Secure` and `Domain`, because a test has neither the site's TLS nor its name."""
+
+    def _allow(self, *_: object, **__: object) -> bool:
+        return True
+
+    set_ok_domain = return_ok_domain = domain_return_ok = return_ok_secure = _allow
+
+
+class _Headers(dict[str, str]):
+    """Has its names in lower case, and finds them in any case."""
+
+    def __getitem__(self, name: str) -> str:
+        return super().__getitem__(name.lower())
+
+    def __contains__(self, name: object) -> bool:
+        return super().__contains__(str(name).lower())
+
+    def get(self, name: str, default: Any = None) -> Any:  # noqa: ANN401 - as for any dictionary
+        return super().get(name.lower(), default)
 
 
 @dataclass(frozen=True, slots=True)
 class HttpResponse:
-    """A complete HTTP response. The names of its headers are in lower case.
+    """A complete HTTP response. The names of its headers ignore case.
 
     The values of a repeated header are joined with commas.
     """
@@ -76,6 +106,15 @@ class Handle:
     def __init__(self, node: Node, url: str, state: OperationState) -> None:
         self.node, self._url, self._state = node, url, state
 
+    def note_called(self) -> None:
+        """Note a request to the node that has no effect."""
+        self._state.node = self.node
+
+    def address_of(self, port: str) -> str:
+        """Return the `host:port` of one of the role's further `ports`."""
+        self.note_sent()
+        return self.node.address(port)
+
     def note_sent(self) -> None:
         """Note a request to the node whose effect gong cannot tell."""
         self._state.node, self._state.may_have_effect = self.node, True
@@ -95,6 +134,21 @@ class Handle:
 class HttpHandle(Handle):
     """A service that speaks HTTP. Each request uses a new connection, and none is retried."""
 
+    def __init__(self, node: Node, url: str, state: OperationState, *, port: str = MAIN) -> None:
+        super().__init__(node, url, state)
+        self._port = port
+        self.headers: dict[str, object] = {}
+        """The headers of all further requests, such as `Authorization`."""
+
+    @property
+    def cookies(self) -> dict[str, str | None]:
+        """The values of the cookies that the client keeps."""
+        return {cookie.name: cookie.value for cookie in self._state.cookies}
+
+    def clear_cookies(self) -> None:
+        """Forget all cookies, as for a new visitor."""
+        self._state.cookies.clear()
+
     def request(
         self,
         method: str,
@@ -102,6 +156,8 @@ class HttpHandle(Handle):
         *,
         json: object = None,
         data: Mapping[str, object] | str | bytes | None = None,
+        files: Mapping[str, tuple[str, bytes]] | None = None,
+        params: Mapping[str, object] | None = None,
         headers: Mapping[str, object] | None = None,
         ok: Collection[int] = (),
         refused: Collection[int] = (),
@@ -115,6 +171,8 @@ class HttpHandle(Handle):
             path: the path, with any query.
             json: a value to send as JSON.
             data: the fields of a form, or the body itself.
+            files: the name and the contents of the file for each such field of a form.
+            params: further fields of the query.
             headers: further headers.
             ok: further statuses that acknowledge the request.
             refused: further statuses that prove that it had no effect.
@@ -126,9 +184,16 @@ class HttpHandle(Handle):
         state, what = self._state, f"{method} {path}"
         state.node, had_effect = self.node, state.may_have_effect
         refusal = HttpError if had_effect else Refused
-        body, described = _encoded(json, data)
-        sent = described | {name.title(): str(value) for name, value in (headers or {}).items()}
-        with closing(HTTPConnection(self.node.address(), timeout=timeout_s)) as connection:
+        body, described = _encoded(json, data) if files is None else _multipart(data or {}, files)
+        if params:
+            path += ("&" if "?" in path else "?") + urlencode(params, doseq=True)
+        given = {**described, **self.headers, **(headers or {})}
+        asked = Request(f"http://localhost{path}", headers={n: str(v) for n, v in given.items()})
+        state.cookies.add_cookie_header(asked)
+        sent = {name.title(): value for name, value in asked.header_items()}
+        with closing(
+            HTTPConnection(self.node.address(self._port), timeout=timeout_s)
+        ) as connection:
             try:
                 connection.connect()
             except OSError as error:
@@ -137,6 +202,7 @@ class HttpHandle(Handle):
             try:
                 connection.request(method, path, body, sent)
                 raw = connection.getresponse()
+                state.cookies.extract_cookies(raw, asked)
                 response = _read(raw)
             except (OSError, HTTPException) as error:
                 raise HttpError(f"{what}: no response from {self.node.name}: {error}") from error
@@ -178,7 +244,7 @@ def _read(raw: HTTPResponse) -> HttpResponse:
         each.partition(";")[0].partition("=") for each in raw.headers.get_all("set-cookie", [])
     )
     cookies = {name.strip(): value.strip() for name, _, value in pairs}
-    return HttpResponse(raw.status, headers, raw.read(), cookies)
+    return HttpResponse(raw.status, _Headers(headers), raw.read(), cookies)
 
 
 def _encoded(
@@ -190,8 +256,31 @@ def _encoded(
             raise TypeError("pass either json= or data=, but not both")
         return json_module.dumps(json).encode(), {"Content-Type": "application/json"}
     if isinstance(data, Mapping):
-        return urlencode(data).encode(), {"Content-Type": "application/x-www-form-urlencoded"}
+        return urlencode(data, doseq=True).encode(), {
+            "Content-Type": "application/x-www-form-urlencoded"
+        }
     return data.encode() if isinstance(data, str) else data, {}
+
+
+def _multipart(
+    data: object, files: Mapping[str, tuple[str, bytes]]
+) -> tuple[bytes, dict[str, str]]:
+    """Return a form with files; see RFC 7578."""
+    if not isinstance(data, Mapping):
+        raise TypeError("with files=, data= must be a dictionary")
+    parts = [
+        f'name="{quote(name, "[]")}"\r\n\r\n{each}'.encode()
+        for name, value in data.items()
+        for each in (value if isinstance(value, list | tuple) else [value])
+    ]
+    for name, (file, contents) in files.items():
+        kind = guess_type(file)[0] or "application/octet-stream"
+        head = f'name="{quote(name, "[]")}"; filename="{quote(file, " ")}"\r\nContent-Type: {kind}'
+        parts.append(f"{head}\r\n\r\n".encode() + contents)
+    boundary = xxh3_128_hexdigest(b"".join(parts))
+    start = f"--{boundary}\r\nContent-Disposition: form-data; ".encode()
+    body = b"".join(start + part + b"\r\n" for part in parts) + f"--{boundary}--\r\n".encode()
+    return body, {"Content-Type": f"multipart/form-data; boundary={boundary}"}
 
 
 def _quoted(response: HttpResponse) -> str:

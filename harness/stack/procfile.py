@@ -19,7 +19,7 @@ _SERVER: Final = re.compile(
 def read_procfile(path: Path) -> dict[str, str]:
     """Return the command of each role. Hyphens in names become underscores. Raises InputError."""
     commands: dict[str, str] = {}
-    for number, line in enumerate(map(str.strip, _text_of(path).splitlines()), start=1):
+    for number, line in enumerate(map(str.strip, text_of(path).splitlines()), start=1):
         if not line or line.startswith("#"):
             continue
         if (entry := _ENTRY.fullmatch(line)) is None:
@@ -30,18 +30,18 @@ def read_procfile(path: Path) -> dict[str, str]:
     return commands
 
 
-def read_env_file(path: Path) -> dict[str, str]:
-    """Return the variables that the file sets. Raises InputError."""
+def read_env_file(path: Path, outer: Mapping[str, str] = os.environ) -> dict[str, str]:
+    """Return the variables that the file sets, which may refer to `outer`. Raises InputError."""
     from dotenv import parser, variables  # noqa: PLC0415 - few runs need it
 
     values: dict[str, str] = {}
-    for binding in parser.parse_stream(StringIO(_text_of(path))):
+    for binding in parser.parse_stream(StringIO(text_of(path))):
         if binding.error:
             raise InputError(f"{path}, line {binding.original.line}: expected NAME=VALUE")
         if binding.key is not None and (value := binding.value) is not None:
             # python-dotenv would expand `${NAME}` in single quotes, unlike Compose and the shell.
             if not binding.original.string.partition("=")[2].lstrip().startswith("'"):
-                known = os.environ | values
+                known = {**outer, **values}
                 value = "".join(part.resolve(known) for part in variables.parse_variables(value))
             values[binding.key] = FromFile(value)
     return values
@@ -58,7 +58,8 @@ def outside_servers(
     ]
 
 
-def _text_of(path: Path) -> str:
+def text_of(path: Path) -> str:
+    """Return the contents of one of the application's files. Raises InputError."""
     try:
         return path.read_text(encoding="utf-8-sig")
     except (OSError, UnicodeDecodeError) as error:

@@ -16,16 +16,21 @@ OWN: Final = ("port", "host", "name", "data")
 ADDRESSES: Final = ("url", "address", "host", "port")
 """What it can ask about every role that has a port."""
 
-_PLACEHOLDER: Final = re.compile(r"(?<!\$)\{(\w+)(?:\.(\w+))?\}")
+_PLACEHOLDER: Final = re.compile(r"(?<!\$)\{(\w[\w-]*)(?:\.(\w+))?\}")
 
 
 class FromFile(str):
-    """A value from the application's own `.env` file, which was not written for gong.
+    """A value from the application's own `.env` or Compose file, which was not written for gong.
 
     Only a valid reference to a role is replaced. `{name}` is more likely a part of a log format.
     """
 
     __slots__ = ()
+
+
+def as_text(value: object) -> str:
+    """Return a value as a string. Unlike `str`, this keeps a `FromFile`."""
+    return value if isinstance(value, str) else str(value)
 
 
 def referenced(texts: Iterable[str], fields: Mapping[str, Collection[str]]) -> list[str]:
@@ -53,6 +58,7 @@ def filled(text: str, value_of: ValueOf) -> str:
 
     def replacement(match: re.Match[str]) -> str:
         is_kept = isinstance(text, FromFile) and match[2] is None
-        return match[0] if is_kept else value_of(match[1], match[2]) or match[0]
+        value = None if is_kept else value_of(match[1], match[2])
+        return match[0] if value is None else value
 
     return _PLACEHOLDER.sub(replacement, text)

@@ -6,7 +6,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Final
 
+from gong.harness.cluster.interface import MAIN
 from gong.harness.errors import InputError
+from gong.harness.stack.references import as_text
 
 _PORT: Final = re.compile(r"\{port\}|\$\{?PORT\b")
 COUNT_MAX: Final = 10
@@ -23,6 +25,9 @@ class Service:
         env: environment variables, whose values may contain the same placeholders.
         health: a path for which an HTTP GET succeeds when the service is ready.
         port: whether the service listens. By default, it does if it mentions `{port}` or `$PORT`.
+            A number is the fixed port on which the program listens, and needs virtual time.
+        ports: the names of further ports, for `{port.NAME}`, or a fixed port for each name.
+        hosts: its host names, apart from the name of its role. They need virtual time.
         restart: whether gong restarts the service if it exits. Otherwise an exit fails the run.
         directory: the working directory, relative to that of the stack.
     """
@@ -32,7 +37,9 @@ class Service:
     count: int = 1
     env: Mapping[str, object] = field(default_factory=dict)
     health: str | None = None
-    port: bool | None = None
+    port: bool | int | None = None
+    ports: Sequence[str] | Mapping[str, int] = ()
+    hosts: Sequence[str] = ()
     restart: bool = True
     directory: str = "."
 
@@ -46,10 +53,37 @@ class Service:
         if self.health is not None and not str(self.health).startswith("/"):
             raise InputError(f'health is {self.health!r}; expected a path such as "/health"')
         if not isinstance(self.port, bool | None):
-            raise InputError(
-                f"port is {self.port!r}, but gong chooses the ports; write {{port}} in the "
-                "command, or pass port=True if the program reads the variable PORT"
-            )
+            require_port(self.port)
+        for port in self.ports.values() if isinstance(self.ports, Mapping) else ():
+            require_port(port)
+        names_in(self.hosts, "hosts")
+        names = names_in([*self.ports] if isinstance(self.ports, Mapping) else self.ports, "ports")
+        for name in re.findall(r"\{port\.(\w+)\}", " ".join(text for text, _ in self.texts)):
+            if name not in names:
+                raise InputError(f'{{port.{name}}} names no port; pass ports=["{name}"]')
+
+    @property
+    def texts(self) -> list[tuple[str, str]]:
+        """The parts of the command and the values of `env`, each with its variable or ""."""
+        words = [self.command] if isinstance(self.command, str) else self.command
+        values = ((as_text(value), name) for name, value in self.env.items())
+        return [*((as_text(word), "") for word in words), *values]
+
+    @property
+    def fixed_ports(self) -> dict[int, str]:
+        """The name of the port that each fixed number stands for."""
+        named = {MAIN: self.port, **(self.ports if isinstance(self.ports, Mapping) else {})}
+        return {port: name for name, port in named.items() if type(port) is int}
+
+    @property
+    def needs_own_network(self) -> bool:
+        """Whether it has addresses that only virtual time can provide."""
+        return bool(self.fixed_ports or self.hosts)
+
+    @property
+    def takes_port(self) -> bool:
+        """Whether it mentions the port that gong chooses."""
+        return any(_PORT.search(text) for text, _ in self.texts)
 
     @property
     def script(self) -> str:
@@ -61,9 +95,43 @@ class Service:
     def listens(self) -> bool:
         """Whether the service has a port."""
         if self.port is not None:
-            return self.port
-        texts = (self.script, *map(str, self.env.values()))
-        return self.health is not None or any(map(_PORT.search, texts))
+            return bool(self.port)
+        return self.health is not None or self.takes_port
+
+
+@dataclass(frozen=True)
+class Server(Service):
+    """Any command as a dependency: it starts before the migrations, and is trusted.
+
+    It has the arguments of `Service`, must listen, and should keep its files in `{data}`.
+
+    Args:
+        url: the value of `{ROLE.url}`, with `{}` for the address.
+    """
+
+    _: KW_ONLY
+    url: str = "http://{}"
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        if not re.fullmatch(r"[^{}]*\{\}[^{}]*", str(self.url)):
+            raise InputError(f'url is {self.url!r}; expected one such as "mongodb://{{}}/shop"')
+
+
+def require_port(port: object) -> int:
+    """Return a fixed port. Raises InputError."""
+    if type(port) is not int or not 0 < port < 65536:
+        raise InputError(f"port is {port!r}; expected a number from 1 to 65535")
+    return port
+
+
+def names_in(names: object, argument: str) -> list[str]:
+    """Return an argument that must be a list of names. Raises InputError."""
+    if not isinstance(names, list | tuple) or not all(
+        isinstance(name, str) and re.fullmatch(r"[\w.-]+", name, re.ASCII) for name in names
+    ):
+        raise InputError(f"{argument} is {names!r}; expected a list of names")
+    return [*names]
 
 
 def require_variables(env: object) -> None:

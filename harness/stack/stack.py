@@ -1,36 +1,38 @@
 """`gong.Stack`: the services of an application and their dependencies, as one system."""
 
-import os
 import re
-import shlex
-import shutil
-import subprocess
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from functools import partial
+from inspect import iscoroutinefunction
 from math import inf
-from os import PathLike, pathsep
+from os import PathLike
 from pathlib import Path
+from random import Random
 from typing import Any, ClassVar, Final, Self
 
-from gong.harness.adapters import Node, StartError, System, search_path
+from gong.harness.adapters import Node, StartError, System
 from gong.harness.adapters.settings import Configurable
-from gong.harness.cluster import keeper
 from gong.harness.cluster.async_library import library_of
-from gong.harness.cluster.interface import listens
+from gong.harness.cluster.interface import MAIN, listens
 from gong.harness.cluster.log_excerpt import excerpt
-from gong.harness.cluster.network.interception import interception_prefix
+from gong.harness.cluster.network.interface import Network
 from gong.harness.cluster.roles import WithRoles
-from gong.harness.cluster.servers import inherited_environment
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.stack import migrations
 from gong.harness.stack.client import StackClient
-from gong.harness.stack.dependencies import Dependency, alone
+from gong.harness.stack.commands import environment_of, in_shell
+from gong.harness.stack.dependency import Dependency, alone
+from gong.harness.stack.deployment import Deployment, Part
 from gong.harness.stack.handles import Handle, HttpHandle, OperationState
 from gong.harness.stack.procfile import read_env_file, read_procfile
-from gong.harness.stack.references import ValueOf, filled
-from gong.harness.stack.service import Service, require_variables
-from gong.harness.stack.wiring import MIGRATE, Part, wire
+from gong.harness.stack.service import Server, Service, names_in, require_variables
+from gong.harness.stack.surroundings import Surroundings, open_surroundings
+from gong.harness.stack.wiring import MIGRATE, wire
+from gong.harness.user_code import with_place
+from gong.harness.virtual.supervisor import is_supervised
 
 _HTTP: Final = "http://{}"
 _HEALTH_TIMEOUT_S: Final = 2.0
@@ -44,6 +46,10 @@ class Stack(WithRoles, Configurable):
         env: environment variables for all services, which may contain references such as `{db.url}`.
         env_file: a `.env` file with further variables.
         migrate: shell commands that run once, after the dependencies and before the services start.
+            A `gong.Service` among them has its own `env` and `directory`.
+        reuse_migrations: whether the runs of a search share the migrated data. By default, they do
+            if every dependency is known to keep all its data on disk.
+        set_up: a function that gets a client when all services have started, before any fault.
         directory: the working directory. By default, it is that of the file that creates the stack.
         settle_s: the longest time for which the application may leave work untouched, for example
             until a lease or a visibility timeout has expired.
@@ -72,7 +78,9 @@ class Stack(WithRoles, Configurable):
         client: type[StackClient] = StackClient,
         env: Mapping[str, object] | None = None,
         env_file: str | PathLike[str] | None = None,
-        migrate: str | Sequence[str] | None = None,
+        migrate: str | Service | Sequence[str | Service] | None = None,
+        reuse_migrations: bool | None = None,
+        set_up: Callable[[Any], object] | None = None,
         directory: str | PathLike[str] | None = None,
         settle_s: float | None = None,
         drain_limit_s: float | None = None,
@@ -80,15 +88,20 @@ class Stack(WithRoles, Configurable):
         operation_timeout_s: float = 15.0,
         log_patterns: Sequence[str] = (),
         allow_outside: Sequence[str] = (),
+        _deployment: Deployment | None = None,
         **roles: Part,
     ) -> None:
-        self._parts, self._client = roles, client
+        self.deployment = _deployment or Deployment()
+        self._parts, self._client = self.deployment.roles | roles, client
         self._directory = _callers_directory() / (directory or "")
-        self._migrations = [migrate] if isinstance(migrate, str) else [*map(str, migrate or ())]
+        self._migrations, self._reuse, self._set_up = _commands(migrate), reuse_migrations, set_up
+        self._prepared: object = None
+        self._surroundings: Surroundings | None = None
         self.allow_outside = _addresses(allow_outside)
         require_variables(env or {})
-        wiring = wire(
-            roles,
+        self._wiring = wiring = wire(
+            self._parts,
+            deployment=self.deployment,
             env={name: str(value) for name, value in (env or {}).items()},
             from_file=read_env_file(self._directory / env_file) if env_file else {},
             migrations=self._migrations,
@@ -140,7 +153,53 @@ class Stack(WithRoles, Configurable):
                 defaults[role] = Service(command, count=count, port=role == "web" or None)
         return cls(**(defaults | options))
 
+    @classmethod
+    def from_compose(
+        cls,
+        path: str | PathLike[str] | Sequence[str | PathLike[str]] = ".",
+        *,
+        counts: Mapping[str, int] | None = None,
+        profiles: Sequence[str] = (),
+        **options: Any,  # noqa: ANN401 - as for the constructor
+    ) -> Self:
+        """Return the stack of a Compose file, which runs in virtual time. Raises InputError.
+
+        Args:
+            path: the file or its directory, or a list of exactly the files to merge.
+            counts: the number of instances of each service, which may be 0.
+            profiles: the profiles to enable.
+            options: the arguments of the constructor. A role among them replaces the service of
+                that name and keeps its variables and addresses, and None leaves the service out.
+        """
+        from gong.harness.stack.compose import files, translation  # noqa: PLC0415 - it loads PyYAML
+
+        base, own = _callers_directory(), cls.__init__.__kwdefaults__ or {}
+        if not path or not isinstance(counts, Mapping | None):
+            raise InputError("from_compose needs a path, and `counts` must be a dictionary")
+        paths = (
+            files.files_at(base / path)
+            if isinstance(path, str | PathLike)
+            else [base / p for p in path]
+        )
+        directory = base / options.pop("directory", paths[0].parent)
+        require_variables(env := options.get("env") or {})
+        file = options.get("env_file")
+        translated = translation.Translation(
+            paths,
+            given={name: options.pop(name) for name in [*options] if name not in own},
+            counts=counts or {},
+            profiles=names_in(profiles, "profiles"),
+            env=(read_env_file(directory / file) if file else {})
+            | {n: str(v) for n, v in env.items()},
+            migrations=_commands(options.pop(MIGRATE)) if MIGRATE in options else None,
+        )
+        options |= {MIGRATE: translated.migrations, "directory": directory}
+        return cls(**options, _deployment=translated.deployment)
+
     def _validate(self) -> None:
+        set_up: object = self._set_up
+        if set_up is not None and (not callable(set_up) or iscoroutinefunction(set_up)):
+            raise InputError(f"set_up is {set_up!r}; expected a plain function that takes a client")
         client: object = self._client
         if not (isinstance(client, type) and issubclass(client, StackClient)):
             raise InputError(f"client is {self._client!r}; expected a subclass of gong.StackClient")
@@ -148,7 +207,7 @@ class Stack(WithRoles, Configurable):
         if library not in ("asyncio", "trio", None):
             raise InputError(f'async_library is {library!r}; expected "asyncio" or "trio"')
         for role, part in self._parts.items():
-            if role in self.layout.listening and hasattr(self._client, role):
+            if role in self.layout.listening and hasattr(self._client, role.replace("-", "_")):
                 raise InputError(f"{role} is both a role and a member of {self._client.__name__}")
             if isinstance(part, Service) and not (self._directory / part.directory).is_dir():
                 raise InputError(
@@ -180,7 +239,67 @@ class Stack(WithRoles, Configurable):
     def missing(self) -> str:
         """Say how to install the dependencies that are missing."""
         parts = [part for part in self._parts.values() if isinstance(part, Dependency)]
-        return "; ".join(dict.fromkeys(filter(None, (p.adapter({}).missing() for p in parts))))
+        needs = [*(part.adapter({}).missing() for part in parts), *self.deployment.missing]
+        return "; ".join(dict.fromkeys(filter(None, needs)))
+
+    def why_not_in_real_time(self) -> str:
+        """Return why the stack can run only in virtual time, or ""."""
+        fixed = [role for role, part in self._parts.items() if part.needs_own_network]
+        owner = "a Compose file" if self.deployment.roles else ", ".join(fixed)
+        return owner and (
+            f"the fixed addresses of {owner} exist only in the private network of virtual time; "
+            "pass --virtual-time, or mark a pytest test with gong_virtual_time"
+        )
+
+    def dead_ends(self) -> Iterator[str]:
+        """Describe the addresses that may have led nowhere in the current run."""
+        if self._surroundings:
+            yield from self._surroundings.resolver.dead_ends()
+            return
+        texts = [
+            t for part in self._parts.values() if isinstance(part, Service) for t in part.texts
+        ]
+        texts += ((value, name) for name, value in self._shared.items())
+        for role in dict.fromkeys(r for t in texts for r in self._wiring.addresses.called_in(*t)):
+            yield (
+                f"the fixed address of {role} works only with --virtual-time; "
+                f"in real time, use {{{role}.url}}"
+            )
+
+    def migration_sources(self) -> list[Path]:
+        """Return the directories on which the migrated data depends, or none if it is not reused."""
+        parts = {role: self._parts[role] for role in self.layout.dependencies}
+        is_safe = all(
+            isinstance(part, Dependency)
+            and part.keeps_data
+            and "appendonly" not in self._settings_of(role)
+            for role, part in parts.items()
+        )
+        is_alone = self._wiring.first_service == self._wiring.first_migrated
+        if not (
+            self._migrations
+            and parts
+            and is_alone
+            and (is_safe if self._reuse is None else self._reuse)
+        ):
+            return []
+        return [self._directory, *(self._directory / each.directory for each in self._migrations)]
+
+    def network(self, nodes: int, random: Random) -> AbstractAsyncContextManager[Network] | None:
+        """Return a network with the application's own addresses, if the run is in virtual time."""
+        del nodes
+        if not is_supervised() and (problem := self.why_not_in_real_time()):
+            raise InputError(problem)
+        return self._own_network(random) if is_supervised() else None
+
+    @asynccontextmanager
+    async def _own_network(self, random: Random) -> AsyncIterator[Network]:
+        async with open_surroundings(self._wiring, random) as surroundings:
+            self._surroundings = surroundings
+            try:
+                yield surroundings.network
+            finally:
+                self._surroundings = None
 
     def fill_caches(self) -> None:
         """Do what later runs need not repeat, outside virtual time. Raises StartError."""
@@ -190,74 +309,94 @@ class Stack(WithRoles, Configurable):
 
     def set_up(self, node: Node) -> None:
         """Install a dependency's data, or run the migrations before the first service starts."""
-        layout, part = self.layout, self._part(node)
+        layout, part, around = self.layout, self._part(node), self._surroundings
+        if around and node.number == layout.nodes_in(layout.stages[0])[0]:
+            around.install(node.all, self._parts, self.deployment, self._directory)
+        if around and around.migrated_at is not None:
+            if node.number == self._wiring.first_migrated:  # no timestamp may lie in the future
+                time.sleep(max(0, around.migrated_at - time.monotonic()))
+            return
         if isinstance(part, System):
             part.set_up(alone(node))
-        elif node.number == layout.roles[layout.stages[bool(layout.dependencies)][0]][0]:
-            # The limit comes just before that of the caller, which knows nothing of migrations.
-            deadline = time.monotonic() + max(self.start_timeout_s - 1, 0.8 * self.start_timeout_s)
-            for command in self._migrations:
-                self._migrate(command, node, deadline)
+        commands: list[Service] = []
+        for role, each in self._parts.items():
+            if node.number == self._wiring.first_service and isinstance(each, Dependency):
+                commands += each.provision(node.all[layout.roles[role][0] - 1])
+        is_due = node.number == self._wiring.first_migrated
+        self._run_once(commands + self._migrations * is_due, node)
+        if is_due and around and migrations.WANTED.exists():
+            raise migrations.Migrated
 
-    def _migrate(self, command: str, node: Node, deadline: float) -> None:
-        """Run a migration under a keeper, which ends it if gong exits. It bypasses the proxies."""
-        value_of = partial(self._value_of, node, is_direct=True)
-        log = node.data.parents[1] / "logs" / f"{MIGRATE}.log"
-        logged = log.stat().st_size if log.exists() else 0
-        variables = {**self._shared, **self._settings_of("")}
-        words = _in_shell(command, self._directory, value_of)
-        process = subprocess.Popen(  # noqa: S603 - the user's own command
-            [*interception_prefix(log), *keeper.command_for(str(log), (), *words)],
-            stdin=subprocess.PIPE,
-            env=inherited_environment() | _environment(variables, value_of),
-            start_new_session=True,
-        )
-        with process:
+    def begin(self, nodes: Sequence[Node]) -> None:
+        """Run the commands and the set-up step that need the services."""
+        node = nodes[self._wiring.first_migrated - 1]
+        self._run_once(self.deployment.late_commands, node)
+        if self._set_up is not None:
             try:
-                process.wait(deadline - time.monotonic())
-            except subprocess.TimeoutExpired:
+                self._prepared = self._set_up(self._bare_client(node))
+            except Exception as error:
                 raise StartError(
-                    f"the migration `{command}` did not finish in time; raise the stack's "
-                    f"`start_timeout_s`, which is {self.start_timeout_s:g}: {excerpt(log, logged)}"
-                ) from None
-        if process.returncode:
-            raise StartError(
-                f"the migration `{command}` exited with status {process.returncode}: "
-                f"{excerpt(log, logged)}"
+                    f"the stack's set_up raised {with_place(error, self._set_up)}"
+                ) from error
+
+    def _run_once(self, commands: Sequence[Service], node: Node) -> None:
+        """Run migrations, which bypass the proxies."""
+        # The limit comes just before that of the caller, which knows nothing of migrations.
+        deadline = time.monotonic() + max(self.start_timeout_s - 1, 0.8 * self.start_timeout_s)
+        value_of = partial(self._value_of, node, is_direct=True)
+        for each in commands:
+            log = node.data.parents[1] / migrations.LOG
+            words = in_shell(each.command, self._directory / each.directory, value_of)
+            variables = environment_of(
+                {**self._common(), **each.env, **self._settings_of("")}, value_of
             )
+            if not migrations.run_once(
+                each.script, words, variables, log, deadline - time.monotonic()
+            ):
+                raise StartError(
+                    f"the migration `{each.script}` did not finish in time; raise the stack's "
+                    f"`start_timeout_s`, which is {self.start_timeout_s:g}: {excerpt(log, 0)}"
+                )
+
+    def _common(self) -> dict[str, str]:
+        return {**(self._surroundings.variables if self._surroundings else {}), **self._shared}
 
     def command(self, node: Node) -> Sequence[str]:
         """Return the command of the node's role, with its placeholders filled in."""
         if isinstance(part := self._part(node), System):
             return part.command(alone(node))
         directory = self._directory / part.directory
-        return _in_shell(part.command, directory, partial(self._value_of, node))
+        return in_shell(part.command, directory, partial(self._value_of, node))
 
     def environment(self, node: Node) -> Mapping[str, str]:
         """Return the variables of a service, with their placeholders filled in."""
         if isinstance(part := self._part(node), System):
             return part.environment(alone(node))
         variables = {
-            **self._shared,
-            **({"PORT": "{port}"} if part.listens else {}),
+            **({} if isinstance(part, Server) else self._common()),
+            **({"PORT": "{port}"} if part.listens and type(part.port) is not int else {}),
             **part.env,
             **self._settings_of(""),
             **self._settings_of(self.layout.role_of(node.number)),
         }
-        return _environment(variables, partial(self._value_of, node))
+        return environment_of(variables, partial(self._value_of, node))
 
     def _value_of(
         self, node: Node, name: str, field: str | None, *, is_direct: bool = False
     ) -> str | None:
         """Return what a placeholder stands for on this node, or None if it is not gong's."""
+        if name == "port":
+            return str(node.port(field or MAIN))
         if field is None:
-            if name == "port":
-                return str(node.port())
             return {"host": node.host, "name": node.name, "data": str(node.data)}.get(name)
         if (part := self._parts.get(name)) is None or name not in self.layout.listening:
             return None
         other = node.all[self.layout.partner(node.number, name) - 1]
-        address = other.address() if is_direct else node.way_to(other)
+        which, _, last = field.rpartition("_")
+        which, field = (
+            (which, last) if isinstance(part, Service) and which in part.ports else (MAIN, field)
+        )
+        address = other.address(which) if is_direct else node.way_to(other, which)
         host, _, port = address.rpartition(":")
         url, fields = self._url_of(name), {} if isinstance(part, Service) else part.fields
         values = {"url": url.format(address), "address": address, "host": host, "port": port}
@@ -265,25 +404,40 @@ class Stack(WithRoles, Configurable):
 
     def _url_of(self, role: str) -> str:
         part = self._parts[role]
-        return _HTTP if isinstance(part, Service) else part.url_with(self._settings_of(role))
+        if isinstance(part, Dependency):
+            return part.url_with(self._settings_of(role))
+        return part.url if isinstance(part, Server) else _HTTP
 
     def is_healthy(self, node: Node) -> bool:
         """Return whether the node serves. A service without a port only has to run."""
         if isinstance(part := self._part(node), System):
             return bool(part.is_healthy(alone(node)))
         if part.health is not None:
-            handle = HttpHandle(node, _HTTP, OperationState())
+            handle = self._http_handle(node, _HTTP, OperationState())
             return bool(handle.get(part.health, timeout_s=_HEALTH_TIMEOUT_S))
         return not part.listens or listens(node.host, node.port())
 
     def client(self, node: Node) -> StackClient:
         """Return a client that calls one node of each role, and this node for its own role."""
+        client = self._bare_client(node)
+        if self._set_up is not None:
+            client.prepared = self._prepared
+        self._client.__init__(client)
+        return client
+
+    def _http_handle(self, node: Node, url: str, state: OperationState) -> HttpHandle:
+        handle = HttpHandle(node, url, state)
+        if host := self._wiring.addresses.local_address(self.layout.role_of(node.number)):
+            handle.headers["Host"] = host  # applications check it, and build their URLs from it
+        return handle
+
+    def _bare_client(self, node: Node) -> StackClient:
         state, handles = OperationState(), dict[str, Handle]()
         for role, part in self._parts.items():
             if role in self.layout.listening:
-                kind = HttpHandle if isinstance(part, Service) else part.handle
+                kind = self._http_handle if isinstance(part, Service) else part.handle_for
                 partner = node.all[self.layout.partner(node.number, role) - 1]
-                handles[role] = kind(partner, self._url_of(role), state)
+                handles[role.replace("-", "_")] = kind(partner, self._url_of(role), state)
         return self._client._create(handles, state)  # noqa: SLF001 - hidden from workloads
 
     @property
@@ -319,41 +473,6 @@ def _callers_directory() -> Path:
     return Path(frame.f_globals.get("__file__") or "./-").absolute().parent
 
 
-def _in_shell(command: str | Sequence[str], directory: Path, value_of: ValueOf) -> list[str]:
-    """Return the arguments that run a command in a directory, with its placeholders filled in."""
-    if isinstance(command, str):
-
-        def quoted(name: str, field: str | None) -> str | None:
-            value = value_of(name, field)
-            return value and shlex.quote(value)
-
-        script = filled(command, quoted)
-    else:
-        script = "exec " + shlex.join(filled(str(word), value_of) for word in command)
-    return ["sh", "-c", f"cd {shlex.quote(str(directory))} || exit; {script}"]
-
-
-def _path_of_services() -> str:
-    """Return PATH with the directory of gong's Python.
-
-    A user who calls `.venv/bin/gong` means that environment, so it comes first, as if it had been
-    activated. It comes last if PATH has an environment already, or leads to gong, as with pipx.
-    """
-    own, entries = Path(sys.executable).parent, search_path().split(pathsep)
-    gong = shutil.which("gong")
-    is_linked = gong is not None and Path(gong).resolve().parent == own.resolve()
-    is_first = _is_venv(own) and not is_linked and not any(map(_is_venv, map(Path, entries)))
-    return pathsep.join([str(own), *entries] if is_first else [*entries, str(own)])
-
-
-def _is_venv(programs: Path) -> bool:
-    return os.access(programs.parent / "pyvenv.cfg", os.F_OK)
-
-
-def _environment(variables: Mapping[str, object], value_of: ValueOf) -> dict[str, str]:
-    defaults = {
-        "PATH": _path_of_services(),
-        "PYTHONUNBUFFERED": "1",  # a kill would lose the last lines of the log
-    }
-    texts = {name: v if isinstance(v, str) else str(v) for name, v in variables.items()}
-    return defaults | {name: filled(text, value_of) for name, text in texts.items()}
+def _commands(given: str | Service | Sequence[str | Service] | None) -> list[Service]:
+    commands = [given] if isinstance(given, str | Service) else given or ()
+    return [each if isinstance(each, Service) else Service(str(each)) for each in commands if each]

@@ -1,24 +1,24 @@
 """Derive the links, the start order and the environments of a stack from its references."""
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final, TypeAlias
+from typing import Final
 
 from gong.harness.cluster.roles import CLIENTS_ROLE, Layout
 from gong.harness.errors import InputError, as_input_error
-from gong.harness.stack.dependencies import Dependency
+from gong.harness.stack.addresses import Addresses, addresses_of
+from gong.harness.stack.dependency import Dependency
+from gong.harness.stack.deployment import Deployment, Part
 from gong.harness.stack.procfile import outside_servers
 from gong.harness.stack.references import ADDRESSES, OWN, referenced
-from gong.harness.stack.service import Service
-
-Part: TypeAlias = Service | Dependency
+from gong.harness.stack.service import Server, Service
 
 NODES_MAX: Final = 30
 MIGRATE: Final = "migrate"
 _ROLE: Final = re.compile(r"[A-Za-z]\w{0,39}", re.ASCII)
 """A hyphen would be ambiguous in the name of a link."""
-_RESERVED: Final = (CLIENTS_ROLE, MIGRATE, *OWN)
+RESERVED: Final = (CLIENTS_ROLE, MIGRATE, *OWN)
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +28,11 @@ class Wiring:
     layout: Layout
     shared: Mapping[str, str]
     """The environment variables of all services and migrations, with their placeholders."""
+    addresses: Addresses
+    first_service: int
+    """The node that starts first after the dependencies."""
+    first_migrated: int
+    """The node that starts first after the migrations."""
 
 
 def wire(
@@ -35,51 +40,87 @@ def wire(
     *,
     env: Mapping[str, str],
     from_file: Mapping[str, str],
-    migrations: Sequence[str],
+    migrations: Sequence[Service],
+    deployment: Deployment,
 ) -> Wiring:
     """Connect the roles. `from_file` has the variables of a `.env` file. Raises InputError."""
-    _validate(parts)
+    _validate(parts, deployment)
     services = {role: part for role, part in parts.items() if isinstance(part, Service)}
     fields = {role: _fields_of(part) for role, part in parts.items()}
-    own = {}
-    for role, service in services.items():
-        with as_input_error(InputError, where=role):
-            own[role] = referenced([service.script, *map(str, service.env.values())], fields)
-    with as_input_error(InputError, where="env"):
-        mentioned = referenced([*from_file.values(), *env.values()], fields)
+    addresses = addresses_of(parts, deployment)
+
+    def called_by(where: str, texts: Sequence[tuple[str, str]]) -> list[str]:
+        with as_input_error(InputError, where=where):
+            roles = referenced([text for text, _ in texts], fields)
+        return roles + [
+            role for each in texts for role in addresses.called_in(*each) if fields[role]
+        ]
+
+    own = {role: called_by(role, service.texts) for role, service in services.items()}
+    mentioned = called_by("env", _texts(env.items())) + referenced(from_file.values(), fields)
     mentioned += (role for roles in own.values() for role in roles)
-    shared = {**from_file, **dict(_conventional(parts, mentioned, from_file, env)), **env}
+    # The application finds these by itself, so nothing needs to mention them.
+    fixed = [role for role, part in parts.items() if deployment.roles or part.needs_own_network]
+    usual = _conventional(parts, [*mentioned, *fixed], from_file, env)
+    shared = {**from_file, **dict(usual), **env}
     for name in outside_servers(from_file, fields):
-        if name not in env and shared[name] == from_file[name]:
+        if (
+            name not in env
+            and shared[name] == from_file[name]
+            and not addresses.named_in(shared[name])
+        ):
             if not all(name in service.env for service in services.values()):
                 raise InputError(
                     f"{name} in the .env file names a server outside the test; replace it, as in "
                     f'env={{"{name}": "{{ROLE.url}}"}}'
                 )
             del shared[name]
-    with as_input_error(InputError, where=MIGRATE):
-        referenced(migrations, fields)
+    trusted = [role for role, part in parts.items() if isinstance(part, Dependency | Server)]
     calls = {}
     for role, service in services.items():
-        inherited = [value for name, value in shared.items() if name not in service.env]
-        called = dict.fromkeys((*own[role], *referenced(inherited, fields)))
-        calls[role] = [each for each in called if each != role]
-    return Wiring(_layout(parts, calls), shared)
+        inherited = [each for each in shared.items() if each[0] not in service.env]
+        called = [*own[role], *called_by("env", _texts(inherited) if role not in trusted else [])]
+        called += (each for each in deployment.depends_on.get(role, ()) if fields[each])
+        calls[role] = [each for each in dict.fromkeys(called) if each != role]
+    used = {role for called in calls.values() for role in called}
+    for role in (each for each in calls if each not in trusted):
+        calls[role] += (each for each in trusted if each in fixed and each not in used)
+    # A service that a migration names is a server, unless it may itself need the migrated data.
+    named = called_by(MIGRATE, [text for each in migrations for text in each.texts])
+    of_services = {each for role in calls if role not in trusted for each in calls[role]}
+    early = [
+        r
+        for r in calls
+        if r in named and r in of_services and not (calls[r] or r in trusted or deployment.roles)
+    ]
+    late = [role for role in calls if role not in (*trusted, *early)]
+    groups = [[*_stages(roles, calls, deployment.depends_on)] for roles in (trusted, early, late)]
+    layout = _layout(parts, calls, groups, learns_links=bool(fixed))
+    first, migrated = (layout.roles[each[0][0]][0] for each in (groups[1] or groups[2], groups[2]))
+    return Wiring(layout, shared, addresses, first, migrated)
 
 
-def _validate(parts: Mapping[str, Part]) -> None:
+def _texts(variables: Iterable[tuple[str, str]]) -> list[tuple[str, str]]:
+    return [(value, name) for name, value in variables]
+
+
+def _validate(parts: Mapping[str, Part], deployment: Deployment) -> None:
     for role, part in parts.items():
         if not isinstance(part, Service | Dependency):
             raise InputError(
                 f"{role} is {part!r}; expected a gong.Service(COMMAND), or a dependency such as "
                 "gong.Postgres()"
             )
-        if not _ROLE.fullmatch(role) or role in _RESERVED:
+        if isinstance(part, Server) and not part.listens:
+            raise InputError(
+                f"{role}: a server must listen; write {{port}} in its command, or pass `port`"
+            )
+        if not (_ROLE.fullmatch(role) or role in deployment.hosts) or role in RESERVED:
             raise InputError(
                 f"{role!r} cannot be the name of a role; expected letters, digits and underscores, "
-                f"and none of {', '.join(_RESERVED)}"
+                f"and none of {', '.join(RESERVED)}"
             )
-    if not any(isinstance(part, Service) for part in parts.values()):
+    if all(isinstance(part, Dependency | Server) for part in parts.values()):
         raise InputError("a stack needs at least one service, such as api=gong.Service(COMMAND)")
     if (nodes := sum(part.count for part in parts.values())) > NODES_MAX:
         raise InputError(f"the stack has {nodes} nodes; the maximum is {NODES_MAX}")
@@ -88,7 +129,8 @@ def _validate(parts: Mapping[str, Part]) -> None:
 def _fields_of(part: Part) -> tuple[str, ...]:
     if isinstance(part, Dependency):
         return (*ADDRESSES, *part.fields)
-    return ADDRESSES if part.listens else ()
+    further = (f"{name}_{field}" for name in part.ports for field in ("address", "port"))
+    return (*ADDRESSES, *further) if part.listens else ()
 
 
 def _conventional(
@@ -101,23 +143,30 @@ def _conventional(
     dependencies = {role: part for role, part in parts.items() if isinstance(part, Dependency)}
     variables = [part.variable for part in dependencies.values()]
     for role, part in dependencies.items():
-        is_free = variables.count(part.variable) == 1 and part.variable not in env
+        is_free = variables.count(part.variable) == 1 and part.variable not in ("", *env)
         if is_free and (role not in mentioned or part.variable in from_file):
             yield part.variable, f"{{{role}.url}}"
-        elif role not in mentioned:
+        elif role not in mentioned and part.variable:
             raise InputError(
                 f"no service gets the address of {role}; write {{{role}.url}} in a command or "
                 "in env"
             )
 
 
-def _layout(parts: Mapping[str, Part], calls: Mapping[str, Sequence[str]]) -> Layout:
+def _layout(
+    parts: Mapping[str, Part],
+    calls: Mapping[str, Sequence[str]],
+    groups: Sequence[Sequence[tuple[str, ...]]],
+    *,
+    learns_links: bool,
+) -> Layout:
+    """`groups` has the stages of the dependencies, and then those of the services."""
     roles, first = {}, 1
     for role, part in parts.items():
         roles[role] = tuple(range(first, first := first + part.count))
-    dependencies = [role for role in parts if role not in calls]
+    dependencies = [role for stage in groups[0] for role in stage]
     listening = [role for role, part in parts.items() if _fields_of(part)]
-    servers = [role for role in listening if role in calls]
+    servers = [role for role in listening if role not in dependencies]
     entries = [role for role in servers if not any(role in calls[each] for each in servers)]
     return Layout(
         roles=roles,
@@ -125,7 +174,8 @@ def _layout(parts: Mapping[str, Part], calls: Mapping[str, Sequence[str]]) -> La
             *((caller, role) for caller, called in calls.items() for role in called),
             *((CLIENTS_ROLE, role) for role in entries or servers),
         ),
-        stages=tuple(filter(None, (tuple(dependencies), *_stages(calls)))),
+        stages=tuple(stage for group in groups for stage in group),
+        learns_links=learns_links,
         listening=frozenset(listening),
         dependencies=frozenset(dependencies),
         restarted=frozenset(
@@ -134,10 +184,13 @@ def _layout(parts: Mapping[str, Part], calls: Mapping[str, Sequence[str]]) -> La
     )
 
 
-def _stages(calls: Mapping[str, Sequence[str]]) -> Iterator[tuple[str, ...]]:
-    """Yield the services after those that they call. In a cycle, the first one defined goes first."""
-    waiting = list(calls)
+def _stages(
+    roles: Sequence[str], calls: Mapping[str, Sequence[str]], after: Mapping[str, Sequence[str]]
+) -> Iterator[tuple[str, ...]]:
+    """Yield the roles after those that they call. In a cycle, the first one defined goes first."""
+    waiting = list(roles)
     while waiting:
-        ready = [role for role in waiting if not any(each in waiting for each in calls[role])]
-        yield (stage := tuple(ready or waiting[:1]))
+        allowed = [role for role in waiting if {*waiting}.isdisjoint(after.get(role, ()))]
+        ready = [role for role in allowed if {*waiting}.isdisjoint(calls.get(role, ()))]
+        yield (stage := tuple(ready or allowed[:1]))
         waiting = [role for role in waiting if role not in stage]

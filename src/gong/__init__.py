@@ -64,8 +64,12 @@ if TYPE_CHECKING:
         Redis as Redis,
     )
     from gong.harness.stack.handles import HttpError as HttpError
-    from gong.harness.stack.service import Service as Service
+    from gong.harness.stack.rabbitmq import RabbitMQ as RabbitMQ
+    from gong.harness.stack.s3 import S3 as S3
+    from gong.harness.stack.service import Server as Server, Service as Service
     from gong.harness.stack.stack import Stack as Stack
+    from gong.harness.stack.stand_ins.mail import Mail as Mail
+    from gong.harness.stack.stand_ins.provider import Provider as Provider
     from gong.harness.workloads import Request as Request, Workload as Workload
     from gong.harness.workloads.effects import (
         at_least_once as at_least_once,
@@ -103,7 +107,11 @@ else:
             "harness.stack.client": "StackClient",
             "harness.stack.dependencies": "Etcd MariaDB NATS Postgres Redis",
             "harness.stack.handles": "HttpError",
-            "harness.stack.service": "Service",
+            "harness.stack.rabbitmq": "RabbitMQ",
+            "harness.stack.s3": "S3",
+            "harness.stack.service": "Server Service",
+            "harness.stack.stand_ins.mail": "Mail",
+            "harness.stack.stand_ins.provider": "Provider",
             "harness.stack.stack": "Stack",
             "harness.errors": "InputError",
             "harness.faults.fault": "Fault",

@@ -9,14 +9,17 @@ The supervisor then hands it both sockets of each new connection.
 import socket
 import struct
 from collections.abc import Callable
+from contextlib import AsyncExitStack
 from enum import IntEnum
 from functools import partial
 from random import Random
+from ssl import SSLContext
 from typing import Final
 
 import trio
 
 from gong.harness.cluster.network.calls import Calls
+from gong.harness.cluster.network.decryption import decrypted
 from gong.harness.cluster.network.direct import LOOPBACK
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.network.proxies import Proxies
@@ -26,7 +29,9 @@ from gong.harness.cluster.network.traffic import Tap
 
 _LEVEL: Final = int.from_bytes(b"gong")
 """The level of the socket options through which the supervisor takes orders."""
-_Order = IntEnum("_Order", "OPEN CLOSE ALIAS WATCH CUT SLOW BREAK HEAL TAKE_BACK NAME MOVE PUBLISH", start=0)
+_Order = IntEnum(
+    "_Order", "OPEN CLOSE ALIAS WATCH CUT SLOW BREAK HEAL TAKE_BACK NAME MOVE PUBLISH", start=0
+)
 _Notice = IntEnum("_Notice", "CONNECTED DELAYED BYPASSED UNANSWERED LISTENING", start=0)
 _NOTICE_HEAD: Final = struct.Struct("3i")
 _NOTICE_BYTES_MAX: Final = 4096
@@ -62,6 +67,8 @@ class RoutedProxies(Proxies):
         """Each caller, host and port of a connection that led nowhere. The host 0 is localhost."""
         self.listening: list[tuple[int, int]] = []
         """Each node and real port on which it has listened. Both lists need named hosts."""
+        self.decrypted: dict[int, SSLContext] = {}
+        """The nodes that also accept plain text, each with the certificate that gong has made."""
         self._waiting = 0
         self._hits: dict[Ability, int] = {}
         self._is_open = True
@@ -141,7 +148,7 @@ class RoutedProxies(Proxies):
         super().stop_following_calls()
         self._tell_interests()
         for connection, link in self._relayed.items():
-            if ends := connection.give_up():
+            if link[1] not in self.decrypted and (ends := connection.give_up()):
                 self._order(_Order.TAKE_BACK, *link, *(end.fileno() for end in ends))
 
     async def wait_connection(self) -> None:
@@ -193,10 +200,13 @@ class RoutedProxies(Proxies):
                 each.close()
 
     async def _relay(self, link: tuple[int, int], sockets: list[int]) -> None:
-        with socket.socket(fileno=sockets[0]) as caller, socket.socket(fileno=sockets[1]) as callee:
+        async with AsyncExitStack() as closing:
+            caller, callee = (closing.enter_context(socket.socket(fileno=each)) for each in sockets)
             for end in caller, callee:
                 end.setblocking(False)
                 end.set_inheritable(False)
+            if context := self.decrypted.get(link[1]):
+                caller = await closing.enter_async_context(decrypted(caller, context))
             forward, backward = self._links[link], self._links[link[::-1]]
             connection = RelayedConnection(self._mover, caller, callee, forward, backward)
             self._relayed[connection] = link

@@ -147,7 +147,7 @@ class Clashing(gong.StackClient):
         (lambda: Stack(a=Service("a"), client=object), "expected a subclass of gong.StackClient"),
         (lambda: Stack(api=Service("a {port}"), client=Clashing), "both a role and a member"),
         (lambda: Stack(a=Service("a"), log_patterns="("), "log_patterns: '('"),
-        (lambda: Service("a", port=8000), "gong chooses the ports"),
+        (lambda: Service("a", port="80"), "expected a number from 1 to 65535"),
         (lambda: Service("a", count=0), "count is 0"),
         (lambda: Service(" "), "needs a command"),
     ],

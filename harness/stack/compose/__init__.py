@@ -1,0 +1,1 @@
+"""Turn a Compose file into the roles of a stack. Read `translation` first."""

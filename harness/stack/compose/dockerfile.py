@@ -1,0 +1,137 @@
+"""Learn from a Dockerfile how its image starts, and where its files come from. Nothing is built."""
+
+import json
+import posixpath
+import re
+import shlex
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from copy import deepcopy
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+from gong.harness.errors import InputError
+from gong.harness.stack.compose.interpolation import Interpolation
+from gong.harness.stack.compose.model import Build
+from gong.harness.stack.procfile import text_of
+
+_HERE_DOCUMENT: Final = re.compile(
+    r"""<<-?["']?(\w+)["']?.*?^\s*\1\s*$""", re.DOTALL | re.MULTILINE
+)
+_ABSOLUTE: Final = re.compile(r"""(?:^|(?<=[\s=,'":])|(?<=:///)|(?<=file://))/(?!/)[\w./@+-]*""")
+
+
+@dataclass(slots=True)
+class Image:
+    """What one stage of a Dockerfile has set."""
+
+    base: str = ""
+    directory: str = "/"
+    entrypoint: list[str] = field(default_factory=list)
+    command: list[str] = field(default_factory=list)
+    env: dict[str, str] = field(default_factory=dict)
+    exposed: list[str] = field(default_factory=list)
+    places: list[tuple[str, Path]] = field(default_factory=list)
+    """Paths in the container, each with the path on this machine that has been put there."""
+
+    def inside(self, path: str) -> str:
+        """Return a path in the container as an absolute one."""
+        return posixpath.normpath(posixpath.join(self.directory, path))
+
+    def on_machine(self, path: str) -> Path | None:
+        """Return the path on this machine that a path in the container stands for, if any."""
+        wanted = Path(self.inside(path))
+        found = [
+            (target, source / wanted.relative_to(target))
+            for target, source in sorted(self.places, key=lambda each: len(each[0]))[::-1]
+            if wanted.is_relative_to(target)
+        ]
+        existing = (each for _, each in found if posixpath.exists(each))
+        return next(existing, None) or next((each for at, each in found if at != "/"), None)
+
+    def translated(self, text: str) -> str:
+        """Replace the container's absolute paths in an argument or a value."""
+
+        def replacement(path: re.Match[str]) -> str:
+            found = path[0] != "/" and self.on_machine(path[0])
+            return str(found) + "/" * path[0].endswith("/") if found else path[0]
+
+        return _ABSOLUTE.sub(replacement, text)
+
+
+def read_image(build: Build) -> Image:
+    """Return the stage that is built. Raises InputError."""
+    context = Path(build.context)
+    stages, image, arguments = dict[str, Image](), Image(), dict[str, str]()
+    text = build.dockerfile_inline or text_of(context / build.dockerfile)
+    for instruction, rest in _instructions(text):
+        words = _words(rest, arguments | image.env)
+        plain = [word for word in words if not word.startswith("--")]
+        match instruction, plain:
+            case "FROM", [base, *others]:
+                image = deepcopy(stages.get(base.lower())) or Image(base)
+                stages[others[-1].lower() if others else str(len(stages))] = image
+            case "ARG", _:
+                for name, _, default in (word.partition("=") for word in words):
+                    arguments[name] = build.args.get(name) or default or arguments.get(name, "")
+            case "ENV", [name, *_] if "=" not in name:
+                image.env[name] = " ".join(words[1:])
+            case "ENV", _:
+                image.env.update(word.partition("=")[::2] for word in words)
+            case "WORKDIR", [directory, *_]:
+                image.directory = image.inside(directory)
+            case "EXPOSE", _:
+                image.exposed += plain
+            case "CMD" | "ENTRYPOINT", _:
+                command = _json_form(rest)
+                name = "command" if instruction == "CMD" else "entrypoint"
+                setattr(image, name, ["sh", "-c", rest] if command is None else command)
+            case "COPY" | "ADD", [*sources, target]:
+                named = (w.partition("=")[2].lower() for w in words if w.startswith("--from="))
+                origin = next(
+                    (stages.get(n, Image()) for n in named), Image(places=[("/", context)])
+                )
+                image.places += _copies(origin, sources, image, target)
+            case _:
+                pass
+    if build.target and build.target.lower() not in stages:
+        raise InputError(f"{context / build.dockerfile} has no stage {build.target}")
+    return stages.get(build.target.lower(), image)
+
+
+def _copies(
+    origin: Image, sources: list[str], image: Image, target: str
+) -> Iterator[tuple[str, Path]]:
+    place = image.inside(target)
+    for source in sources:
+        folder, name = posixpath.split(posixpath.join("/", source))
+        parent = origin.on_machine(folder)
+        if parent and re.search(r"[*?]", name):
+            found = sorted(parent.glob(name.replace("**", "*")))
+        else:
+            found = [*filter(None, [origin.on_machine(posixpath.join(folder, name))])]
+        for each in found:
+            is_into = each.is_file() and (target.endswith("/") or place == image.directory)
+            yield posixpath.join(place, each.name) if is_into else place, each
+
+
+def _instructions(text: str) -> Iterator[tuple[str, str]]:
+    text = re.sub(r"(?m)^\s*#.*\n", "", _HERE_DOCUMENT.sub("", text))
+    for line in re.sub(r"\\[ \t]*\n+", "", text).splitlines():
+        if len(parts := line.split(None, 1)) == 2:
+            yield parts[0].upper(), parts[1].strip()
+
+
+def _json_form(text: str) -> list[str] | None:
+    with suppress(ValueError):  # Docker then takes the text for the shell form too
+        if isinstance(words := json.loads(text), list):
+            return [*map(str, words)]
+    return None
+
+
+def _words(text: str, variables: Mapping[str, str]) -> list[str]:
+    try:
+        return [*map(Interpolation(variables), _json_form(text) or shlex.split(text))]
+    except (ValueError, InputError):  # this is shell code, as after RUN
+        return text.split()

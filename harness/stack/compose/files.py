@@ -1,0 +1,203 @@
+"""Read Compose files: their YAML, variables, `include` and `extends`, and how they are merged."""
+
+import os
+import re
+from collections.abc import Mapping, Sequence
+from copy import deepcopy
+from pathlib import Path
+from typing import Any, Final, NamedTuple, TypeAlias
+
+import yaml
+from msgspec import ValidationError, convert
+
+from gong.harness.errors import InputError, as_input_error
+from gong.harness.stack.compose.interpolation import Interpolation
+from gong.harness.stack.compose.model import Container, Source, absolute, listed, long_form
+from gong.harness.stack.procfile import read_env_file, text_of
+
+_Tree: TypeAlias = dict[str, Any]
+_Place: TypeAlias = tuple[str, ...]
+
+_NAMES: Final = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
+_REPLACED: Final = ("command", "entrypoint", "test")
+"""A later file replaces these lists, and extends all others."""
+_VALUES_MAX: Final = 200_000
+_DEPTH_MAX: Final = 30
+_MISTAKES: Final = (InputError, ValidationError, ValueError, RuntimeError, OSError)
+
+
+class _Tagged(NamedTuple):
+    """A value with `!override`, or None for `!reset`."""
+
+    value: object
+
+
+class _Loader(yaml.SafeLoader):
+    """Reads scalars as text. In PyYAML's YAML 1.1, `no` is false and `22:22` is 1342."""
+
+    def text(self, node: yaml.Node) -> str:
+        return str(node.value)
+
+    def tagged(self, node: yaml.Node) -> _Tagged:
+        if node.tag == "!reset":
+            return _Tagged(None)
+        if isinstance(node, yaml.MappingNode):
+            return _Tagged(self.construct_mapping(node, deep=True))
+        if isinstance(node, yaml.SequenceNode):
+            return _Tagged(self.construct_sequence(node, deep=True))
+        return _Tagged(node.value)
+
+
+for _tag in "bool", "int", "float", "timestamp", "value":
+    _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", _Loader.text)
+for _tag in "!reset", "!override":
+    _Loader.add_constructor(_tag, _Loader.tagged)
+
+
+def files_at(path: Path) -> list[Path]:
+    """Return the Compose file that a path stands for, and its override file. Raises InputError."""
+    if path.is_dir():
+        if not (found := [path / name for name in _NAMES if (path / name).exists()]):
+            raise InputError(f"{path} has none of {', '.join(_NAMES)}")
+        path = found[0]
+    overrides = (path.with_suffix(f".override.{suffix}") for suffix in ("yaml", "yml"))
+    return [path, *(each for each in overrides if path.name in _NAMES and each.exists())][:2]
+
+
+class Project:
+    """The merged contents of some files. `variables` override all others. Raises InputError."""
+
+    def __init__(self, files: Sequence[Path], variables: Mapping[str, str]) -> None:
+        self.directory = files[0].parent.resolve()
+        self._values = 0
+        self.variables = _dotenv(self.directory) | os.environ | {"PWD": str(self.directory)}
+        self.variables |= variables
+        self.variables.setdefault("COMPOSE_PROJECT_NAME", self.directory.name.lower())
+        self.interpolation = Interpolation(self.variables)
+        tree = self._merged(files, self.directory, ())
+        self.containers: dict[str, Container] = {}
+        for name, service in tree["services"].items():
+            with as_input_error(*_MISTAKES, where=f"{files[0]}: the service {name}"):
+                if not re.fullmatch(r"[\w.-]+", name, re.ASCII):
+                    raise InputError("expected a name of letters, digits and . _ -")
+                self.containers[name] = convert(service, Container, strict=False)
+        if not self.containers:
+            raise InputError(f"{files[0]} has no `services`")
+        with as_input_error(*_MISTAKES, where=f"{files[0]}: secrets or configs"):
+            self.secrets = convert(tree["secrets"], dict[str, Source])
+            self.configs = convert(tree["configs"], dict[str, Source])
+
+    def _merged(self, files: Sequence[Path], directory: Path, chain: tuple[Path, ...]) -> _Tree:
+        merged: _Tree = {}
+        for file in files:
+            tree, tagged = self._read(file, directory)
+            with as_input_error(*_MISTAKES, where=str(file)):
+                if file in chain:
+                    raise InputError("the file includes itself")
+                for entry in listed(tree.pop("include", None)):
+                    merged = _merge(merged, self._included(entry, directory, (*chain, file)))
+                services = {n: self._extended(n, tree, tagged, directory) for n in tree["services"]}
+            for place in tagged:
+                _remove(merged, place)
+            merged = _merge(merged, tree | {"services": services})
+        for service in merged.get("services", {}).values():
+            service.get("build", {}).setdefault("context", str(directory))
+        return merged
+
+    def _included(self, entry: object, directory: Path, chain: tuple[Path, ...]) -> _Tree:
+        given = entry if isinstance(entry, dict) else {"path": entry}
+        if not (files := [Path(absolute(each, directory)) for each in listed(given.get("path"))]):
+            raise InputError("include: expected a path")
+        own = Path(absolute(given.get("project_directory", str(files[0].parent)), directory))
+        outer, defaults = self.interpolation.variables, _dotenv(own)
+        for name in listed(given.get("env_file")):
+            defaults |= read_env_file(Path(absolute(name, directory)))
+        self.interpolation.variables = {**defaults, **outer}
+        tree = self._merged(files, own, chain)
+        self.interpolation.variables = outer
+        return tree
+
+    def _extended(
+        self, name: str, tree: _Tree, tagged: list[_Place], directory: Path, depth: int = 0
+    ) -> _Tree:
+        if name not in tree["services"] or depth > _DEPTH_MAX:
+            raise InputError(f"extends: the service {name!r} is missing, or extends itself")
+        service: _Tree = deepcopy(tree["services"][name])
+        if not (extends := service.pop("extends", None)):
+            return service
+        given = (
+            {"service": extends} if isinstance(extends, str) else convert(extends, dict[str, str])
+        )
+        source = tree, tagged
+        if "file" in given:
+            file = Path(absolute(given["file"], directory))
+            source = self._read(file, directory := file.parent)
+        base = self._extended(given.get("service", ""), *source, directory, depth + 1)
+        for place in tagged:
+            _remove({"services": {name: base}}, place)
+        return _merge(base, service)
+
+    def _read(self, file: Path, directory: Path) -> tuple[_Tree, list[_Place]]:
+        """Return a file in the long form, and the places whose earlier values it discards."""
+        tagged: list[_Place] = []
+        try:
+            loaded = yaml.load(text_of(file), _Loader)  # noqa: S506 - it is a SafeLoader
+        except yaml.MarkedYAMLError as error:
+            line = error.problem_mark.line + 1 if error.problem_mark else 1
+            raise InputError(f"{file}, line {line}: this is not YAML: {error.problem}") from error
+        except (yaml.YAMLError, RecursionError) as error:
+            raise InputError(f"{file} is not YAML: {str(error).splitlines()[0]}") from error
+        if not isinstance(loaded, dict | None):
+            raise InputError(f"{file}: expected a mapping with the key `services`")
+        with as_input_error(*_MISTAKES, where=str(file)):
+            tree = self._plain(loaded or {}, (), tagged)
+        for section in "services", "secrets", "configs":
+            with as_input_error(*_MISTAKES, where=f"{file}: {section}"):
+                entries = convert(tree.get(section) or {}, dict[str, dict[str, Any] | None])
+            tree[section] = {name: {} for name in entries}
+            for name, entry in entries.items():
+                for key, value in (entry or {}).items():
+                    with as_input_error(*_MISTAKES, where=f"{file}: {section}.{name}.{key}"):
+                        if key == "file":
+                            tree[section][name][key] = absolute(value, directory)
+                        elif value is not None:
+                            tree[section][name][key] = long_form(key, value, directory)
+        return tree, tagged
+
+    def _plain(self, value: object, place: _Place, tagged: list[_Place]) -> Any:  # noqa: ANN401
+        """Return a copy of a value without tags and aliases, with its variables replaced."""
+        self._values += 1
+        if self._values > _VALUES_MAX or len(place) > _DEPTH_MAX:
+            raise InputError("its aliases refer to themselves, or expand to too many values")
+        if isinstance(value, _Tagged):
+            tagged.append(place)
+            value = value.value
+        if isinstance(value, dict):
+            plain = {k: self._plain(v, (*place, str(k)), tagged) for k, v in value.items()}
+            return {k: v for k, v in plain.items() if value[k] != _Tagged(None)}
+        if isinstance(value, list):
+            return [self._plain(each, (*place, str(n)), tagged) for n, each in enumerate(value)]
+        with as_input_error(InputError, where=".".join(place)):
+            return self.interpolation(value) if isinstance(value, str) else value
+
+
+def _dotenv(directory: Path) -> dict[str, str]:
+    return read_env_file(directory / ".env") if (directory / ".env").is_file() else {}
+
+
+def _remove(tree: object, place: _Place) -> None:
+    if isinstance(tree, dict) and len(place) > 1:
+        _remove(tree.get(place[0]), place[1:])
+    elif isinstance(tree, dict):
+        tree.pop(place[0], None)
+
+
+def _merge(earlier: _Tree, later: _Tree) -> _Tree:
+    merged = earlier | later
+    for key, new in later.items():
+        old = earlier.get(key)
+        if isinstance(old, dict) and isinstance(new, dict):
+            merged[key] = _merge(old, new)
+        elif isinstance(old, list) and isinstance(new, list) and key not in _REPLACED:
+            merged[key] = [*old, *new]  # of two mounts with one target, the later one counts
+    return merged

@@ -1,0 +1,78 @@
+"""Run the commands that prepare a stack's data, and store or restore their result.
+
+`gong.harness.run.migrated_data` decides when a run gets the result of an earlier migration.
+"""
+
+import subprocess
+import time
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+from gong.harness.cluster import keeper
+from gong.harness.cluster.log_excerpt import excerpt
+from gong.harness.cluster.network.interception import interception_prefix
+from gong.harness.cluster.servers import inherited_environment
+from gong.harness.errors import StartError
+from gong.harness.stack.private_files import WRITTEN
+from gong.harness.virtual.supervisor import MOUNT_POINT
+
+ARCHIVE: Final = MOUNT_POINT / "migrated.tar"
+"""A run in virtual time that finds this file does not migrate."""
+WANTED: Final = MOUNT_POINT / "migrate-only"
+"""One that finds this file only migrates, and creates the archive."""
+LOG: Final = Path("logs", "migrate.log")
+_DATA, _ENDED = MOUNT_POINT / "data", WRITTEN / "migrated-at"
+
+
+class Migrated(StartError):
+    """Ends the start of a stack of which only the migrated data is wanted."""
+
+
+def run_once(
+    script: str, words: Sequence[str], variables: Mapping[str, str], log: Path, timeout_s: float
+) -> bool:
+    """Run a command under a keeper, and return whether it ended in time. Raises StartError."""
+    logged = log.stat().st_size if log.exists() else 0
+    with subprocess.Popen(  # noqa: S603 - the user's own command
+        [*interception_prefix(log), *keeper.command_for(str(log), (), *words)],
+        stdin=subprocess.PIPE,
+        env={**inherited_environment(), **variables},
+        start_new_session=True,
+    ) as process:
+        try:
+            process.wait(timeout_s)
+        except subprocess.TimeoutExpired:
+            return False
+    if process.returncode:
+        raise StartError(
+            f"the migration `{script}` exited with status {process.returncode}: "
+            f"{excerpt(log, logged)}"
+        )
+    return True
+
+
+def store(temporary_files: Sequence[Path]) -> None:
+    """Create the archive, once the dependencies have stopped."""
+    _ENDED.write_text(str(time.monotonic()))
+    _tar("--create", "--sort=name", _DATA, MOUNT_POINT / LOG, WRITTEN, *temporary_files)
+
+
+def restore() -> float:
+    """Unpack and remove the archive. Return the time at which the migrations had ended."""
+    _tar("--extract", "--touch", "--preserve-permissions")
+    ARCHIVE.unlink()
+    return float(_ENDED.read_text())
+
+
+def _tar(*arguments: object) -> None:
+    options = (
+        f"--file={ARCHIVE}",
+        "--absolute-names",
+        "--xattrs",
+        "--xattrs-include=*.overlay.opaque",
+    )
+    command = ["tar", "--numeric-owner", *options, *map(str, arguments)]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
+    if done.returncode:
+        raise StartError(f"gong cannot reuse the migrated data: {done.stderr.strip()}")

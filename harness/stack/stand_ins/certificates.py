@@ -1,0 +1,51 @@
+"""A certificate authority that exists for one run in virtual time, and that only that run trusts."""
+
+import os
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Final
+
+from gong.harness.stack.commands import path_of_services
+from gong.harness.stack.private_files import STORAGE, PrivateFiles
+
+SERVER: Final = STORAGE / "server.pem"
+"""The key and the certificate of all stand-ins."""
+_AUTHORITY: Final = STORAGE / "authority.pem"
+TRUSTING: Final = dict.fromkeys(
+    (
+        "SSL_CERT_FILE",
+        "REQUESTS_CA_BUNDLE",
+        "CURL_CA_BUNDLE",
+        "NODE_EXTRA_CA_CERTS",
+        "AWS_CA_BUNDLE",
+    ),
+    str(_AUTHORITY),
+)
+_OF_THE_SYSTEM: Final = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt")
+_OF_PACKAGES: Final = (
+    "certifi/cacert.pem",
+    "stripe/data/ca-certificates.crt",
+    "httplib2/cacerts.txt",
+)
+"""These Python packages ignore the variables."""
+
+
+def install(hosts: Sequence[str], bundles: Sequence[Path], files: PrivateFiles) -> None:
+    """Issue a certificate for the hosts, and make the run's programs trust it. Raises StartError."""
+    import trustme  # noqa: PLC0415 - an optional dependency
+
+    authority = trustme.CA()
+    issued = authority.issue_cert(
+        *(name for name in hosts if "_" not in name), "localhost", "127.0.0.1"
+    )
+    files.create(SERVER.name, issued.private_key_and_cert_chain_pem.bytes())
+    files.create(_AUTHORITY.name, authority.cert_pem.bytes())
+    for bundle in dict.fromkeys((*filter(os.path.exists, _usual_bundles()), *bundles)):
+        files.cover(bundle, _AUTHORITY)
+
+
+def _usual_bundles() -> Iterator[Path]:
+    yield from map(Path, _OF_THE_SYSTEM)
+    for programs in map(Path, dict.fromkeys(path_of_services().split(os.pathsep))):
+        for packages in sorted(programs.parent.glob("lib/python3*/*-packages")):
+            yield from (packages / name for name in _OF_PACKAGES)

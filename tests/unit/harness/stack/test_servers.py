@@ -1,0 +1,53 @@
+"""Servers of the user's own, stand-ins, forms with files, and the names of AMQP's calls."""
+
+from email import message_from_bytes
+
+import gong
+from gong.harness.cluster.network.call_names import Namer
+from gong.harness.stack.handles import _multipart
+from gong.harness.stack.stand_ins.provider_server import Ledger
+
+
+def test_a_server_starts_before_the_migrations_and_may_lose_their_data():
+    stack = gong.Stack(
+        api=gong.Service("serve {port}", env={"STORE": "{store.admin_address}"}),
+        store=gong.Server("store {port} {port.admin}", ports=["admin"]),
+        migrate="create",
+    )
+    assert (stack.layout.stages, stack._wiring.first_migrated) == ((("store",), ("api",)), 1)
+    assert (stack.layout.dependencies, stack.migration_sources()) == ({"store"}, [])
+
+
+def test_a_fixed_address_is_a_link():
+    api = gong.Service("serve", port=80, env={"CACHE": "redis://cache:6379/1"})
+    stack = gong.Stack(api=api, job=gong.Service("work http://localhost:80"), cache=gong.Redis())
+    assert stack.layout.calls == (("api", "cache"), ("job", "api"), ("clients", "api"))
+
+
+def test_a_provider_remembers_its_keys_after_a_kill_during_a_write(tmp_path):
+    def ledger():
+        return Ledger(file, "key", [("POST /c*", 201, {"id": "c{serial}", "for": "{m.order}"})])
+
+    file, first = tmp_path / "calls", (201, {"id": "c1", "for": "7"})
+    assert ledger().answer("POST", "/charges", {"key": "a"}, "m[order]=7") == first
+    file.write_bytes(file.read_bytes() + b'{"torn')
+    assert ledger().answer("POST", "/charges", {"key": "a"}, "m[order]=7") == first
+    assert ledger().answer("POST", "/charges", {}, '{"m": {"order": 7}}')[1] == {
+        "id": "c2",
+        "for": 7,
+    }
+    assert ledger().answer("GET", "/charges/c1", {}, "") == (200, first[1])
+
+
+def test_a_form_with_files_can_be_parsed():
+    body, headers = _multipart({"tag": [1, 2]}, {"photo": ("a.png", b"\0\r\n--")})
+    form = message_from_bytes(f"Content-Type: {headers['Content-Type']}\r\n\r\n".encode() + body)
+    parts = [(each.get_filename(), each.get_payload(decode=True)) for each in form.get_payload()]
+    assert parts == [(None, b"1"), (None, b"2"), ("a.png", b"\0\r\n--")]
+
+
+def test_amqp_calls_have_the_names_of_their_methods():
+    namer, heartbeat = Namer(), b"\x08\0\0\0\0\0\0\xce"
+    publish = b"\1\0\1\0\0\0\x0f\0\x3c\0\x28\0\0\0\6orders\0\xce"
+    names = [namer.name(each).words for each in (b"AMQP\0\0\x09\1", heartbeat, heartbeat + publish)]
+    assert names == ["connection.start", "connection.heartbeat", "basic.publish orders"]
