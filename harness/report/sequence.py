@@ -135,13 +135,21 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
         return None
     ids = attribution.ids_of(subjects, load)
     causes = attribution.causes_of(stored.calls, history.operations)
-    if not (calls := attribution.concerning(stored.calls, causes, subjects, ids)):
-        return None
     tags = {o.index: chr(ord("A") + n) * (len(subjects) > 1) for n, o in enumerate(subjects)}
+    origin, everything, remarks = origin_of(history), faults_of(history), []
+    if not stored.is_complete:
+        end_s = (max((each.start for each in stored.calls), default=origin) - origin) / NS_PER_S
+        remarks.append(
+            f"gong stopped recording calls at {end_s:,.1f} s, so later ones are missing."
+        )
+    if not (calls := attribution.concerning(stored.calls, causes, subjects, ids)):
+        remarks.append("No recorded call concerns it.")
+        return RequestStory(
+            title=_title(subjects, tags), rows=(), ids=ids, faults=(), remarks=remarks
+        )
     tag_of = {
         c: tags.get(causes[c][0].index, "") if len(causes.get(c, ())) == 1 else "" for c in calls
     }
-    origin, everything = origin_of(history), faults_of(history)
     faults = sorted(_faults_at(calls, everything, history), key=lambda each: each[1])
     if not faults:  # a fault elsewhere may have kept a call from being made
         end = max(each.end or each.start for each in calls) + _SOON
@@ -149,14 +157,9 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
         faults = [(each, _Rank.CALL) for each in active[:_NEARBY_MAX]]
     rows = [*_call_rows(calls, tag_of, origin), *_log_rows(run, calls, ids, origin)]
     rows += (_fault_row(fault, rank, tag_of, origin) for fault, rank in faults)
-    remarks = []
     if everything and all(rank is _Rank.CALL for _, rank in faults):
         remarks.append(
             "gong saw no fault hit these calls. `gong shrink` finds the faults that matter."
-        )
-    if not stored.is_complete:
-        remarks.append(
-            f"gong recorded only the first {count_of(len(stored.calls), 'call')} of the run."
         )
     return RequestStory(
         title=_title(subjects, tags),

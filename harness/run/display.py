@@ -143,7 +143,8 @@ def _explanation(result: RunResult, *, is_verbose: bool) -> list[str]:
     texts = [result.counterexample.explanation] if result.counterexample else []
     is_brief = bool(texts) and not is_verbose
     texts += (each for each in result.summary if not (is_brief and each.startswith(_COUNTS)))
-    if story := result.details.get("story"):  # it has the faults that concern the request
+    if story := result.details.get("story"):
+        is_brief &= any(" FAULT " in line for line in story)  # then the list of faults adds little
         texts = [without_faults(texts[0]) if is_brief else texts[0], *texts[1:], "", *story]
     return [indent(each, "  ") for each in texts]
 

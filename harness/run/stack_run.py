@@ -20,6 +20,7 @@ from gong.harness.stack.stack import Stack
 from gong.harness.workloads import Load, Request, Worker, play
 from gong.history import Response, load
 
+_LAST_CALLS, _COUNT_EVERY_S = 600, 2.3
 _PATIENCE_MAX_S: Final = 300.0
 """Failing requests cost CPU time, so gong sends them for less time than it waits for lost work."""
 
@@ -51,10 +52,21 @@ class StackRun(ApplicationRun):
 
     async def read_finally(self, *, has_faults: bool = False) -> str | None:
         """Also report a node that has not come back from a repeated outage."""
-        if isinstance(network := self.cluster.network, Proxies):
-            network.stop_following_calls()
-        problem = await super().read_finally(has_faults=has_faults)
+        async with trio.open_nursery() as following:
+            following.start_soon(self._follow_last_calls)
+            problem = await super().read_finally(has_faults=has_faults)
+            following.cancel_scope.cancel()
         return self._stuck or problem
+
+    async def _follow_last_calls(self) -> None:
+        """Record the work after healing, such as a retry, but not all the polls of a long wait."""
+        if isinstance(network := self.cluster.network, Proxies) and (calls := network.calls):
+            limit = calls.seen.total() + _LAST_CALLS
+            while calls.seen.total() < limit:  # noqa: ASYNC110 - at a call, its connection is busy
+                await trio.sleep(_COUNT_EVERY_S)
+            network.stop_following_calls()
+            if calls.journal:
+                calls.journal.is_complete = False
 
     async def _check_recovery(self) -> bool:
         context, recovery, system = self._context, self._recovery, self._system

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 import gong
+from gong.harness.cluster.network.call_journal import read_calls
 from gong.harness.virtual.supervisor import why_not
 from tests.support.needed import is_missing
 
@@ -117,14 +118,13 @@ def test_refused_requests_and_an_unused_dependency_are_no_pass(run):
     assert ("unused role", "queue") not in kinds_of(finished)
 
 
-def test_followed_calls_do_not_make_the_wait_more_expensive(run):
-    def steps(fault):
-        finished = run(shop(settle_s=150), [fault], time_limit_s=4)
-        finished.assert_passed()
-        assert "exited by itself" not in str(finished)  # the connections have survived
-        return finished.result["virtual_time"]["steps"]
-
-    assert steps("lose-response:clients-api") < 1.25 * steps("slow:clients-api")
+def test_calls_are_followed_after_healing_but_not_throughout_a_long_wait(run):
+    finished = run(shop(settle_s=400), ["lose-response:clients-api"], time_limit_s=4)
+    finished.assert_passed()
+    assert "exited by itself" not in str(finished.result["notes"])  # the connections have survived
+    stored = read_calls(finished.path)
+    assert not stored.is_complete
+    assert 600 < len(stored.calls) < 800
 
 
 def kinds_of(finished):

@@ -71,10 +71,13 @@ class Journal:
 
     def __init__(self) -> None:
         self._entries: list[Entry] = []
+        self.is_complete = True
+        """Once this is false, no further calls are kept."""
 
     def add(self, entry: Entry) -> None:
         """Keep an entry, which the caller goes on to complete."""
-        if len(self._entries) < EXCHANGES_MAX:
+        self.is_complete &= len(self._entries) < EXCHANGES_MAX
+        if self.is_complete:
             self._entries.append(entry)
 
     def write(self, run: Path, names: Sequence[str]) -> None:
@@ -103,7 +106,7 @@ class Journal:
             if (size := size + len(msgspec.json.encode(exchange))) > _FILE_BYTES_MAX:
                 break
             calls.append(exchange)
-        is_complete = len(calls) == len(self._entries) < EXCHANGES_MAX
+        is_complete = self.is_complete and len(calls) == len(self._entries)
         (run / CALLS_FILE).write_bytes(msgspec.json.encode(StoredCalls(calls, is_complete)))
 
 

@@ -81,6 +81,10 @@ def test_a_story_has_no_calls_that_only_happen_to_contain_the_number(tmp_path, c
     assert all(line.isprintable() for line in story.lines())
 
 
+def test_a_request_without_recorded_calls_says_so(tmp_path):
+    assert told(tmp_path, ORDERS, CALLS, [3]).lines()[1:] == ["No recorded call concerns it."]
+
+
 def test_no_request_is_guessed_from_an_amount(tmp_path):
     assert told(tmp_path, ORDERS, CALLS, [4], "50 items are missing") is None
 
