@@ -356,4 +356,7 @@ def headline(result: RunResult) -> str:
         return f"NOT {guarantee.upper()}"
     if result.verdict == "undecided":
         return f"FAILED: {result.reason}\n  the check of the history itself is undecided"
-    return f"FAILED: {result.reason}\n  the history itself is {guarantee}"
+    kept = (
+        f'keeps the guarantee "{guarantee}"' if guarantee.endswith(" once") else f"is {guarantee}"
+    )
+    return f"FAILED: {result.reason}\n  the history itself {kept}"

@@ -19,13 +19,13 @@ from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.plan import Moment
 from gong.harness.run.options import OPTIONS, RUNS, SERVERS, STORE, TYPES, VERDICT, validate
 from gong.harness.search.scenario import Scenario
+from gong.harness.secret_values import secrets_among
 from gong.harness.stored_json import read_json
 
 _NOT_STORED: Final = {
     *(name for name, each in OPTIONS.items() if each.section in {RUNS, SERVERS, STORE, VERDICT}),
     *("system", "network", "workload_file", "fault_files", "already_tried", "choices"),
 } - {"settings"}
-_SECRET_NAME: Final = re.compile("KEY|TOKEN|SECRET|PASS|CREDENTIAL|AUTH|DSN|URL", re.IGNORECASE)
 _SECRET_MIN: Final = 6
 _PASSWORD_IN_URL: Final = r"(?<=://)[^/\s@]+(?=@)"  # noqa: S105 - it is a pattern
 
@@ -110,7 +110,7 @@ def _private(origin: Origin) -> re.Pattern[str]:
 
     def patterns() -> Iterator[str]:
         values = [*os.environ.items(), *origin.settings.items()]
-        secrets = [v for name, v in values if _SECRET_NAME.search(name) and len(v) >= _SECRET_MIN]
+        secrets = secrets_among(values)
         places = [each for each in (str(Path.cwd()), os.environ.get("HOME", "")) if len(each) > 1]
         for text in (*secrets, *places):
             yield re.escape(text)

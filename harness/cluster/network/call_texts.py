@@ -17,6 +17,7 @@ _HTTP_REQUEST: Final = re.compile(rb"([A-Z]+ \S+) HTTP/1\.\d\r\n")
 _HTTP_RESPONSE: Final = re.compile(rb"HTTP/1\.\d (\d{3}[ -~]*)\r\n")
 _CHUNK_SIZE: Final = re.compile(rb"(?:\A|\r\n)[\da-fA-F]+\r\n")
 _REDIS_REQUEST: Final = re.compile(rb"\*\d+\r\n\$")
+_REDIS_RESPONSE: Final = re.compile(rb"(?:[:$*]-?\d+|\+\w+)\r\n")
 _REDIS_NULL: Final = re.compile(rb"(?m)^(?:[*$]-1|_)\r\n")
 _REDIS_FRAMING: Final = re.compile(rb"(?m)^[*$%~>]\d+\r\n|^[+:]")
 _POSTGRES_START: Final = re.compile(rb"\0\0..\0\x03\0.", re.DOTALL)
@@ -60,7 +61,7 @@ class Reader:
             if method.startswith("connection."):
                 return method, "", ""
             return f"{method.split()[0]} {_strings(request)}", "", _strings(response)
-        if _REDIS_REQUEST.match(request):
+        if _REDIS_REQUEST.match(request) or _REDIS_RESPONSE.match(response):
             return _redis(request), "", _redis(response)
         line, reply = _HTTP_REQUEST.match(request), _HTTP_RESPONSE.match(response)
         asked = f"{_text(line[1])} {_body(request)}" if line else _strings(request)

@@ -8,6 +8,8 @@ pause. Its response is whatever comes back next. Held bytes keep their place in 
 either arrive late or the connection is reset.
 """
 
+import os
+import re
 import time
 from collections import Counter, defaultdict
 from collections.abc import Callable
@@ -20,12 +22,14 @@ import trio
 
 from gong.harness.cluster.network.call_journal import Entry, Journal
 from gong.harness.cluster.network.call_names import CUT, Name, Namer, Vocabulary
+from gong.harness.secret_values import secrets_among
 from gong.harness.waiting import notify, until
 
 CALLS_MAX: Final = 300
 _PAUSE_S: Final = 0.02
 """Bytes that follow others sooner than this continue the same request."""
 _SENT_BYTES_MAX: Final = 2048
+_REDIS_LOGIN: Final = re.compile(rb"(?is)(?<=\$4\r\nAUTH\r\n).*|(?<=\AAUTH ).*")
 _OTHER: Final = Name(CUT)
 """The name of all further calls, once there are `CALLS_MAX`."""
 
@@ -88,6 +92,7 @@ class Calls:
         """The number of responses from each role."""
         self.journal: Journal | None = None
         self.connection_numbers = count()
+        self._secrets = [*map(os.fsencode, secrets_among(os.environ.items()))]
         self._role_of = role_of
         self._vocabularies: dict[tuple[str, str], Vocabulary] = defaultdict(Vocabulary)
         self.holders: list[Callable[[Stop], bool]] = []
@@ -119,6 +124,12 @@ class Calls:
             self.holders.remove(holds)
         return stops[0]
 
+    def masked(self, data: bytes) -> bytes:
+        """Return the bytes to name and to record. Secrets keep their lengths, as framing needs."""
+        for secret in self._secrets:
+            data = data.replace(secret, b"*" * len(secret))
+        return _REDIS_LOGIN.sub(b"", data[:_SENT_BYTES_MAX])
+
     def count(self, source: int, target: int, name: Name) -> Request:
         """Count a request."""
         roles = self._role_of(source), self._role_of(target)
@@ -143,18 +154,19 @@ class Conversation:
 
     async def from_caller(self, data: bytes) -> None:
         """Wait until these bytes may go to the callee. No bytes mean that the caller has closed."""
+        shown = self._calls.masked(data)
         if not data:
             self._unanswered = None
         elif self._unanswered is None or trio.current_time() - self._sent_at > _PAUSE_S:
-            request = self._calls.count(*self._link, self._namer.name(data))
-            request.sent.extend(data[:_SENT_BYTES_MAX])
+            request = self._calls.count(*self._link, self._namer.name(shown))
+            request.sent.extend(shown)
             self._entry = Entry(self._link, self._number, request.full_name, request.sent)
             if self._calls.journal is not None:
                 self._calls.journal.add(self._entry)
             await self._let_pass(request, "request", data, self._entry)
             self._unanswered = request
         else:
-            self._unanswered.sent.extend(data[: _SENT_BYTES_MAX - len(self._unanswered.sent)])
+            self._unanswered.sent.extend(shown[: _SENT_BYTES_MAX - len(self._unanswered.sent)])
         self._sent_at = trio.current_time()
 
     async def from_callee(self, data: bytes) -> None:
@@ -171,7 +183,7 @@ class Conversation:
             if self._calls.journal is not None:
                 self._calls.journal.add(entry)
         entry.end = entry.end or now
-        entry.received.extend(data[: _SENT_BYTES_MAX - len(entry.received)])
+        entry.received.extend(self._calls.masked(data)[: _SENT_BYTES_MAX - len(entry.received)])
         if request is not None:
             entry.is_lost = True  # a reset cancels the wait
             await self._let_pass(request, "response", data, entry)

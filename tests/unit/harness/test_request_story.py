@@ -4,8 +4,9 @@ import msgspec
 import pytest
 from hypothesis import given, strategies as st
 
-from gong.harness.cluster.network.call_journal import CALLS_FILE, Exchange, StoredCalls
+from gong.harness.cluster.network.call_journal import CALLS_FILE, Exchange, Journal, StoredCalls
 from gong.harness.cluster.network.call_texts import Reader
+from gong.harness.cluster.network.calls import Calls, Conversation
 from gong.harness.report.attribution import pattern_for, set_up_of
 from gong.harness.report.sequence import request_story
 from gong.history import load
@@ -152,6 +153,21 @@ def test_a_prepared_statement_is_shown_with_its_binary_parameters():
 )
 def test_credentials_are_not_stored(sent):
     assert "hunter2" not in str(Reader().read(sent, b""))
+
+
+async def test_a_secret_of_the_shell_is_in_no_name_and_no_record(monkeypatch, tmp_path):
+    monkeypatch.setenv("MY_SECRET", "hunter")
+    calls = Calls(str)
+    calls.journal = Journal()
+    conversation = Conversation(calls, (0, 1), None)
+    for sent, received in (b"GET hunter\r\n", b"+hunter\r\n"), (b"AUTH other\r\n", b":1\r\n"):
+        await conversation.from_caller(sent)
+        await conversation.from_callee(received)
+    calls.journal.write(tmp_path, "ab")
+    stored = f"{calls.seen} {(tmp_path / CALLS_FILE).read_text()}"
+    assert "hunter" not in stored
+    assert "other" not in stored
+    assert '"response":"1"' in stored
 
 
 @given(st.sampled_from([b"B", b"P", b"D", b"E"]), st.binary(max_size=30), st.integers(0, 35))
