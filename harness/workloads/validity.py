@@ -56,6 +56,6 @@ def too_slow_before(
     if reached < rate:
         return (
             f"too quiet: {reached:.1f} operations per second succeeded before the first "
-            f"fault, but at least {rate:g} are required"
+            f"fault, but the minimum is {rate:g}"
         )
     return None
