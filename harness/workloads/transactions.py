@@ -58,7 +58,7 @@ class TransactionsLoad(Load):
     number: int = 0
     """Loads that differ in this number write different values."""
     skew_share: float = 0.0
-    """The share of transactions that read a few keys and then write one, as in write skew."""
+    """The share of transactions that read a few keys and write one, as in write skew."""
 
     def next(self, context: Context) -> Step:
         """Return a transaction for any free client."""
@@ -84,8 +84,10 @@ class TransactionsLoad(Load):
         random, place = context.random, self.keys.draw(context)
         if self.skew_share and random.random() < self.skew_share:
             reads = min(self.keys.count, random.randint(1, self.steps_max - 1))
-            yield from ((each, True) for each in random.sample(range(self.keys.count), reads))
-            yield place, False
+            steps = [(each, True) for each in random.sample(range(self.keys.count), reads)]
+            # An early read may lock a whole page, which hides a conflict that a later read misses.
+            steps.insert(random.choice((0, 0, reads)), (place, False))
+            yield from steps
             return
         for _ in range(random.randint(1, self.steps_max)):
             if random.random() >= SAME_KEY_SHARE:
