@@ -32,7 +32,7 @@ _SEARCHES: Final = {
     "raft": ["run", *CORRECT["raft"]],
     "paxos": ["run", *CORRECT["paxos"]],
     "lmdb": ["run", f"--system={_EXAMPLES}/lmdb_power_cuts.py:Lmdb"],
-    "etcd": ["run", "--system=etcd"],
+    "etcd": ["run", "--system=etcd:system"],
     "shop": ["run", *CORRECT["shop"]],
 }
 _EMPTY: Final = (
