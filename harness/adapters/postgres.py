@@ -124,6 +124,10 @@ class _Servers(Configurable):
 
     def command(self, node: Node) -> Sequence[str]:
         """Start one server, under another account if gong runs as root."""
+        # A kill during the start can leave the lock file empty, which an operator would remove.
+        lock = node.data / "postgres" / "postmaster.pid"
+        if lock.exists() and not lock.stat().st_size:
+            lock.unlink()
         settings = [f"--{name}={value}" for name, value in (self.settings or {}).items()]
         return _on_data(node.data, "postgres", *settings)
 

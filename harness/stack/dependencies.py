@@ -89,13 +89,6 @@ class _PostgresServer(postgres.System):
         if not postgres_template.copy_to(directory):
             super()._create_data(directory)
 
-    def command(self, node: Node) -> Sequence[str]:
-        # A kill during the start can leave the lock file empty, which an operator would remove.
-        lock = node.data / "postgres" / "postmaster.pid"
-        if lock.exists() and not lock.stat().st_size:
-            lock.unlink()
-        return super().command(node)
-
 
 class Postgres(_Database):
     """A PostgreSQL server. `user` is a superuser that owns `database`, and any password is accepted.
