@@ -86,6 +86,8 @@ def _measure(
         out=out,
         is_done=is_done,
     )
+    if is_done(record):  # a later command may ask for other bugs of this release
+        record.budget_s = record.cpu_s
     (partial := out.with_suffix(".part")).write_bytes(msgspec.json.encode(record))
     partial.replace(file)
     return record.cpu_s
