@@ -204,11 +204,14 @@ class Supervisor(ABC):
         """End all processes of the node, as a crash would."""
         self._mark_down(node).kill()
 
-    async def terminate(self, node: int) -> None:
+    async def terminate(self, node: int, timeout_s: float | None = None) -> None:
         """Stop the node with SIGTERM if it is running, and kill it if it takes too long."""
         if self.is_up(node):
             with trio.CancelScope(shield=True):  # a server's close is bounded
-                await self._mark_down(node).close()
+                server = self._mark_down(node)
+                await (
+                    server.close(timeout_s) if isinstance(server, LocalServer) else server.close()
+                )
 
     def _mark_down(self, node: int) -> Server:
         """Return the server of a node that is about to be ended, after noting an earlier crash."""

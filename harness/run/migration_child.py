@@ -56,4 +56,7 @@ async def _migrate(stack: System, temporary_files: set[Path]) -> None:
         ) as cluster:
             with suppress(migrations.Migrated):
                 await cluster.start_all()
+            # A kill would empty unlogged tables, and make each run begin with a recovery.
+            for node in cluster.nodes:
+                await cluster.terminate(node, stack.start_timeout_s)
         migrations.store(sorted({*_TEMPORARY.iterdir()} - temporary_files))

@@ -65,7 +65,9 @@ class _Weed(OnlyServer):
     def is_healthy(self, node: Node) -> bool:
         if not listens(node.host, node.port()):
             return False
-        return bool(_api(node, "master").get("/dir/status").json()["Topology"]["Max"])
+        # Once it has a volume, the server holds writes back for some seconds after each start.
+        filer = _api(node, "filer")
+        return all(filer.put("/health", data="ok", timeout_s=1) for _ in range(2))
 
     def missing(self) -> str:
         advice = "SeaweedFS is missing: conda install -c conda-forge seaweedfs"
@@ -106,8 +108,6 @@ class S3(Dependency):
         """Create the buckets."""
         for bucket in self._buckets:
             _api(node, "filer").post(f"/buckets/{bucket}/")
-            # A new volume can take 10 s after a start, for which a request would otherwise wait.
-            _api(node, "master").get(f"/vol/grow?count=1&collection={bucket}", timeout_s=30)
         return ()
 
     def version(self) -> str:

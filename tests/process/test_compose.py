@@ -99,6 +99,7 @@ def test_migrated_data_is_reused_until_a_file_changes(tmp_path, monkeypatch):
         monkeypatch.setattr(shared_cache, "_joined", cache)
         first, second = (gong.run(test, out=tmp_path / "runs") for _ in range(2))
         assert (first.outcome, (tmp_path / "count").read_text()) == ("passed", "x"), first.result
+        assert "recovery" not in (tmp_path / "runs/latest/logs/db.log").read_text()
         assert first.result["digest"] == second.result["digest"]
         schema.write_text("CREATE TABLE;")
         assert "syntax error" in gong.run(test, out=tmp_path / "runs").result["reason"]
