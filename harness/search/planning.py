@@ -113,7 +113,7 @@ def _other_variables(run: Path) -> list[str]:
     more = f" and {len(names) - _VARIABLES_SHOWN} more" if names[_VARIABLES_SHOWN:] else ""
     listed = ", ".join(names[:_VARIABLES_SHOWN]) + more
     return [
-        f"this shell differs from the run's in {listed}; if the bug needs those, a pass shows no fix"
+        f"this shell differs from the run's in {listed}; if the bug needs those, this is no fix"
     ]
 
 
