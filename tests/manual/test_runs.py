@@ -34,6 +34,7 @@ NOT_RUN = {
     ): "It needs other machines. See tests/support/remote_hosts.py.",
     ("scoreboard.md", "benchmarks.scoreboard"): "It is a benchmark with many long runs.",
     ("scoreboard.md", "npm install"): "It prepares that benchmark.",
+    ("scoreboard.md", "benchmarks.real_bugs"): "It is a benchmark that takes hours.",
     ("running/writing-tests.md", "FILE.py"): "It has placeholders.",
     ("running/writing-tests.md", " RUN"): "It has a placeholder.",
 }
