@@ -22,16 +22,22 @@ from gong.harness.errors import InputError
 from gong.harness.json_values import as_json_value
 from gong.harness.stack import postgres_template
 from gong.harness.stack.dependency import Dependency, credentials, version_of
-from gong.harness.stack.handles import Handle
+from gong.harness.stack.handles import Handle, OperationState
 from gong.harness.stack.references import FromFile
 from gong.harness.stack.service import Service, require_variables
 
 _USER: Final = "gong"
 
 
+class _DatabaseHandle(Handle):
+    account: Mapping[str, str]
+
+
 class _Database(Dependency):
-    scheme: ClassVar[str]
-    default_database: ClassVar[str]
+    """A subclass may override `url` and `fields`, which changes only what the application gets."""
+
+    _default_url: ClassVar[str]
+    _default_account: ClassVar[Mapping[str, str]]
     variable, keeps_data = "DATABASE_URL", True
 
     def __init__(
@@ -44,14 +50,18 @@ class _Database(Dependency):
         env: Mapping[str, object] | None = None,
         **options: Any,  # noqa: ANN401 - as for every dependency
     ) -> None:
-        database = self.default_database if database is None else database
-        self.fields = {"user": user, "database": database, "password": password}
-        for name, value in dict[str, object](self.fields).items():
+        database = self._default_account["database"] if database is None else database
+        self._account = {"user": user, "database": database, "password": password}
+        for name, value in dict[str, object](self._account).items():
             if not (
                 isinstance(value, str) and value.isprintable() and (value or name == "password")
             ):
                 raise InputError(f"{type(self).__name__}: expected one line of text for {name}")
-        self.url = f"{self.scheme}://{credentials(user, password)}{{}}/{quote(database, safe='')}"
+        if self._account != self._default_account:
+            self.fields = {**self.fields, **self._account}
+            if self.url == self._default_url:
+                scheme, path = urlsplit(self.url).scheme, quote(database, safe="")
+                self.url = f"{scheme}://{credentials(user, password)}{{}}/{path}"
         self.init = [*map(str, init if isinstance(init, list | tuple) else [init])]
         require_variables(env or {})
         self._env = env or {}
@@ -70,16 +80,21 @@ class _Database(Dependency):
         words = (["bash", "-o", "pipefail", "-c", FromFile(script)] for script in scripts)
         return [Service(each, env=env) for each in words]
 
+    def handle_for(self, node: Node, url: str, state: OperationState) -> Handle:
+        """Give the handle the account, because the URL may have any driver's syntax."""
+        if isinstance(handle := super().handle_for(node, url, state), _DatabaseHandle):
+            handle.account = self._account
+        return handle
+
     @abstractmethod
     def _client(self, node: Node) -> tuple[list[str], dict[str, object]]:
         """Return the command that executes its input as SQL, and its environment."""
 
 
-class _PostgresHandle(Handle):
+class _PostgresHandle(_DatabaseHandle):
     def query(self, statement: str, *parameters: object, database: str = "") -> list[list[Any]]:
         """Run one SQL statement, whose parameters are `$1`, `$2` and so on. Return its rows."""
-        url = urlsplit(self.url)
-        user, database = unquote(url.username or _USER), database or unquote(url.path[1:])
+        user, database = self.account["user"], database or self.account["database"]
         with closing(Session(self.address, user, database)) as session:
             return session.query(statement, *map(str, parameters))
 
@@ -96,7 +111,13 @@ class Postgres(_Database):
     The `.sql`, `.sql.gz` and `.sh` files of `init` run before the migrations, with `env`.
     """
 
-    scheme, default_database = "postgresql", "postgres"
+    url = _default_url = f"postgresql://{_USER}@{{}}/postgres"
+    _default_account: ClassVar[Mapping[str, str]] = {
+        "user": _USER,
+        "database": "postgres",
+        "password": "",
+    }
+    fields = _default_account
     usual_ports: ClassVar[tuple[int, ...]] = (5432,)
     handle: ClassVar[type[Handle]] = _PostgresHandle
     # Otherwise they would be those of the machine at the time when the template was created.
@@ -108,11 +129,11 @@ class Postgres(_Database):
 
     def provision(self, node: Node) -> Sequence[Service]:
         """Create the user and the database."""
-        user, database = (self.fields[name].replace('"', '""') for name in ("user", "database"))
+        user, database = (self._account[name].replace('"', '""') for name in ("user", "database"))
         with closing(Session(node.address(), _USER)) as session:
             if user != _USER:
                 session.run(f'CREATE ROLE "{user}" LOGIN SUPERUSER')
-            if database != self.default_database:
+            if database != self._default_account["database"]:
                 session.run(f'CREATE DATABASE "{database}" OWNER "{user}"')
         return super().provision(node)
 
@@ -123,8 +144,8 @@ class Postgres(_Database):
     def _client(self, node: Node) -> tuple[list[str], dict[str, object]]:
         return [postgres.find("psql") or "psql", "-Xq", "-v", "ON_ERROR_STOP=1"], {
             **dict.fromkeys(("PGHOST", "PGHOSTADDR"), node.host),
-            **dict.fromkeys(("PGUSER", "POSTGRES_USER"), self.fields["user"]),
-            **dict.fromkeys(("PGDATABASE", "POSTGRES_DB"), self.fields["database"]),
+            **dict.fromkeys(("PGUSER", "POSTGRES_USER"), self._account["user"]),
+            **dict.fromkeys(("PGDATABASE", "POSTGRES_DB"), self._account["database"]),
             "PGPORT": node.port(),
         }
 
@@ -132,18 +153,18 @@ class Postgres(_Database):
         return _PostgresServer()
 
 
-class _MariaDBHandle(Handle):
+class _MariaDBHandle(_DatabaseHandle):
     def query(self, statement: str, *parameters: object, database: str = "") -> list[list[Any]]:
         """Run one SQL statement, whose parameters are `%s`, and return its rows."""
         import pymysql  # noqa: PLC0415 - an optional dependency
 
-        url = urlsplit(self.url)
+        self.note_sent()
         with pymysql.connect(
             host=self.node.host,
             port=self.node.port(),
-            user=unquote(url.username or _USER),
-            password=unquote(url.password or ""),
-            database=database or unquote(url.path[1:]),
+            user=self.account["user"],
+            password=self.account["password"],
+            database=database or self.account["database"],
             autocommit=True,
             ssl_disabled=True,
             connect_timeout=int(TIMEOUT_S),
@@ -169,7 +190,13 @@ class MariaDB(_Database):
     With a `root_password`, the application and the files of `init` can also connect as root.
     """
 
-    scheme, default_database = "mysql", "gong"
+    url = _default_url = f"mysql://{_USER}@{{}}/gong"
+    _default_account: ClassVar[Mapping[str, str]] = {
+        "user": _USER,
+        "database": "gong",
+        "password": "",
+    }
+    fields = _default_account
     usual_ports: ClassVar[tuple[int, ...]] = (3306,)
     handle: ClassVar[type[Handle]] = _MariaDBHandle
     defaults: Mapping[str, str] = {"innodb_lock_wait_timeout": "50"}  # the server's own default
@@ -177,7 +204,7 @@ class MariaDB(_Database):
     def __init__(self, *, root_password: str | None = None, **options: Any) -> None:  # noqa: ANN401
         self._root = {} if root_password is None else {"root": str(root_password)}
         super().__init__(**options)
-        if self.fields["user"] == _USER and self.fields["password"]:
+        if self._account["user"] == _USER and self._account["password"]:
             raise InputError("MariaDB: the user gong has no password; also pass `user`")
 
     def version(self) -> str:
@@ -185,11 +212,11 @@ class MariaDB(_Database):
         return version_of("MariaDB", find_program("mariadbd"))
 
     def _passwords(self) -> dict[str, str]:
-        return self._root | {self.fields["user"]: self.fields["password"]}
+        return self._root | {self._account["user"]: self._account["password"]}
 
     def _client(self, node: Node) -> tuple[list[str], dict[str, object]]:
         user, password = next(iter(self._passwords().items()))
-        words = ["mariadb", "--no-defaults", f"--user={user}", self.fields["database"]]
+        words = ["mariadb", "--no-defaults", f"--user={user}", self._account["database"]]
         return words, {
             "MYSQL_HOST": node.host,
             "MYSQL_TCP_PORT": node.port(),
@@ -197,7 +224,7 @@ class MariaDB(_Database):
         }
 
     def _adapter(self) -> Configurable:
-        server, database = _MariaDBServer(), self.fields["database"].replace("`", "``")
+        server, database = _MariaDBServer(), self._account["database"].replace("`", "``")
         server.accounts = f"CREATE DATABASE IF NOT EXISTS `{database}`;\n"
         for account in self._passwords().items():
             user, password = (each.replace("\\", "\\\\").replace("'", "''") for each in account)
@@ -236,7 +263,9 @@ class Redis(Dependency):
     def url_with(self, overrides: Mapping[str, str]) -> str:
         """Add the password of the setting `requirepass`."""
         password = {**self.settings, **overrides}.get("requirepass")
-        return f"redis://:{quote(password, safe='')}@{{}}/0" if password else self.url
+        return (
+            self.url.replace("//{}", f"//{credentials('', password)}{{}}") if password else self.url
+        )
 
     def version(self) -> str:
         """Return the name and the version of the server."""
