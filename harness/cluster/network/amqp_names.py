@@ -32,7 +32,7 @@ def amqp_words(request: bytes) -> str:
             return "connection.heartbeat"
     payload = request[_FRAME.size :]
     group, methods = _CLASSES.get(int.from_bytes(payload[:2]), ("", {}))
-    if request[0] != _METHOD or not (method := methods.get(int.from_bytes(payload[2:4]))):
+    if not (method := methods.get(int.from_bytes(payload[2:4]))) or request[0] != _METHOD:
         return ""
     words, rest = [f"{group}.{method}"], payload[6:]
     for _ in range(words[0].startswith(_WITH_NAME) + (method == "publish")):

@@ -4,6 +4,7 @@ from email import message_from_bytes
 
 import gong
 from gong.harness.cluster.network.call_names import Namer
+from gong.harness.cluster.network.call_texts import Reader
 from gong.harness.stack.handles import _multipart
 from gong.harness.stack.stand_ins.provider_server import Ledger
 
@@ -44,6 +45,13 @@ def test_a_form_with_files_can_be_parsed():
     form = message_from_bytes(f"Content-Type: {headers['Content-Type']}\r\n\r\n".encode() + body)
     parts = [(each.get_filename(), each.get_payload(decode=True)) for each in form.get_payload()]
     assert parts == [(None, b"1"), (None, b"2"), ("a.png", b"\0\r\n--")]
+
+
+def test_an_amqp_call_can_be_read_if_its_request_is_cut_off_or_absent():
+    (reader := Reader()).read(b"AMQP\0\0\x09\1", b"")
+    request = b"\1\0\1\0\0\0\x0f\0\x3c\0\x28\0\0\0\6orders\0\xce"
+    for length in range(len(request)):
+        assert reader.read(request[:length], b"\1order 7\xce")[2] == "order 7"
 
 
 def test_amqp_calls_have_the_names_of_their_methods():
