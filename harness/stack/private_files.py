@@ -6,6 +6,8 @@ Only a process in the supervisor's mount namespace may use this, so the machine 
 import ctypes
 import os
 import shutil
+import subprocess
+import sys
 from collections.abc import Iterable, Mapping
 from contextlib import ExitStack
 from pathlib import Path
@@ -51,12 +53,13 @@ class PrivateFiles(ExitStack):
             upper, work = WRITTEN / f"layer-{number}", STORAGE / f"work-{number}"
             upper.mkdir(exist_ok=True)
             work.mkdir()
+            if os.geteuid():
+                self._overlay_without_root(directory, upper, work)
+                continue
             lower = os.open(directory, os.O_PATH)  # its name may contain the options' separators
             self.callback(os.close, lower)
             layers = f"lowerdir=/proc/self/fd/{lower},upperdir={upper},workdir={work}"
-            self._mount(
-                "overlay", directory, "overlay", 0, layers + ",userxattr" * bool(os.geteuid())
-            )
+            self._mount("overlay", directory, "overlay", 0, layers)
 
     def add_secrets(self, secrets: Mapping[str, bytes]) -> None:
         """Provide the files of `/run/secrets`, where programs often expect them."""
@@ -72,6 +75,15 @@ class PrivateFiles(ExitStack):
                 (run / entry.name).mkdir()
                 self.cover(run / entry.name, entry)
         self.cover(_SECRETS.parent, run)
+
+    def _overlay_without_root(self, directory: Path, upper: Path, work: Path) -> None:
+        program = Path(__file__).with_name("overlay_program.py")
+        command = (sys.executable, "-ISB", program, directory, upper, work)
+        done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
+        if done.returncode:
+            why = done.stderr.strip()
+            raise StartError(f"gong cannot give the run its own view of {directory}: {why}")
+        self.callback(self._libc.umount2, bytes(directory), _DETACH)
 
     def _mount(
         self, source: Path | str, target: Path, kind: str, flags: int, options: str = ""

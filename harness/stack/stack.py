@@ -142,7 +142,7 @@ class Stack(WithRoles, Configurable):
         file = _callers_directory() / path
         commands, counts = read_procfile(file), counts or {}
         defaults: dict[str, Any] = {"directory": file.parent, MIGRATE: commands.pop("release", ())}
-        if (file.parent / ".env").exists():
+        if (file.parent / ".env").is_file():
             defaults["env_file"] = file.parent / ".env"
         if unknown := [role for role in counts if role not in commands]:
             raise InputError(f"counts: {file} has no {unknown[0]}; it has {', '.join(commands)}")

@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -47,5 +48,6 @@ def install(hosts: Sequence[str], bundles: Sequence[Path], files: PrivateFiles) 
 def _usual_bundles() -> Iterator[Path]:
     yield from map(Path, _OF_THE_SYSTEM)
     for programs in map(Path, dict.fromkeys(path_of_services().split(os.pathsep))):
-        for packages in sorted(programs.parent.glob("lib/python3*/*-packages")):
-            yield from (packages / name for name in _OF_PACKAGES)
+        with suppress(PermissionError):  # after `su`, PATH may name another user's directories
+            for packages in sorted(programs.parent.glob("lib/python3*/*-packages")):
+                yield from (packages / name for name in _OF_PACKAGES)

@@ -3,6 +3,7 @@
 import asyncio  # noqa: TID251 - aiosmtpd needs it
 import json
 import logging
+import os
 import ssl
 import sys
 from email import message_from_bytes, policy
@@ -18,6 +19,9 @@ class _Mailbox:
         self._file.seek(0)
         *lines, torn = self._file.read().split(b"\n")
         self._file.truncate(self._file.tell() - len(torn))
+        os.fsync(self._file)
+        os.fsync(directory := os.open(".", os.O_RDONLY))
+        os.close(directory)
         self._key, self._keys = key, {json.loads(line)["headers"].get(key) for line in lines}
 
     async def handle_DATA(self, _server: SMTP, _session: object, envelope: Envelope) -> str:  # noqa: N802
@@ -34,6 +38,7 @@ class _Mailbox:
         if key is None or key not in self._keys:
             self._keys.add(key)
             self._file.write(json.dumps(record).encode() + b"\n")
+            os.fsync(self._file)
         sys.stderr.write(f"received {record['subject']!r} for {envelope.rcpt_tos}\n")
         return "250 OK"
 

@@ -1,6 +1,7 @@
 """The program of `gong.Provider`. Its one port accepts HTTP with and without TLS."""
 
 import json
+import os
 import re
 import socket
 import ssl
@@ -31,6 +32,9 @@ class Ledger:
             stored.seek(0)
             *lines, torn = stored.read().split(b"\n")
             stored.truncate(stored.tell() - len(torn))
+            os.fsync(stored)
+        os.fsync(directory := os.open(file.parent, os.O_RDONLY))
+        os.close(directory)
         self._calls = [*map(json.loads, lines)]
 
     def answer(
@@ -63,6 +67,7 @@ class Ledger:
             self._calls.append(call | {"fields": fields, "status": status, "response": response})
             with self._file.open("ab", buffering=0) as stored:
                 stored.write(json.dumps(self._calls[-1]).encode() + b"\n")
+                os.fsync(stored)
         return status, response
 
     def _look_up(self, path: str, query: dict[str, Any]) -> tuple[int, Any]:
