@@ -86,6 +86,8 @@ class Client:
         self.converts: Final = converts
         self.last_error: BaseException | None = None
         """What the latest operation has raised."""
+        self.last_failure: Response | None = None
+        """The latest response that was an error or a timeout."""
         self.refusals = 0
         """The number of operations that the node promptly answered with an error."""
         self.keys: Final = keys_of(system, node)
@@ -121,6 +123,7 @@ class Client:
             self.process += self._concurrency
             await self.close()
         if not isinstance(response, Ok) and response.error != MISMATCH:
+            self.last_failure = response
             await trio.sleep(PAUSE_S)
         return response
 

@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable, Sequence
 import trio
 
 from gong.harness.cluster.clients import Client
+from gong.harness.cluster.roles import WithRoles
 from gong.harness.workloads import Played
 
 
@@ -33,15 +34,28 @@ async def read_each_node(
         for client in clients:
             has_served = await _read(client, read_all, limit_s, may_refuse=has_secondaries)
             if has_served is None:
-                return f"{client.node.name} did not answer the final reads"
+                return _problem(f"{_node_of(client)} did not serve", client)
             if has_served:
                 served.append(client)
         if not served and trio.current_time() > deadline:
-            return "every node refused the final reads"
+            return _problem("every node refused", clients[-1])
     for client in served[: len(served) > 1]:
         if await _read(client, read_all, limit_s, may_refuse=has_secondaries) is None:
-            return f"{client.node.name} did not answer the final reads"
+            return _problem(f"{_node_of(client)} did not serve", client)
     return None
+
+
+def _node_of(client: Client) -> str:
+    """Return the node to blame. A client of a stack calls every role, and not only its own node."""
+    failure = client.last_failure if isinstance(client.system, WithRoles) else None
+    return (failure and failure.node) or client.node.name
+
+
+def _problem(beginning: str, client: Client) -> str:
+    said = f"{beginning} the final reads after the cluster was healed"
+    if (failure := client.last_failure) is None:
+        return f"{said}; they did not end in time"
+    return f"{said}; the last error of {failure.f} was: {' '.join(str(failure.error).split()):.300}"
 
 
 async def _read(

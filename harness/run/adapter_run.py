@@ -327,7 +327,7 @@ class AdapterRun(Loading):
                 return None  # the verdict names the bug, and the nodes are not to blame
             if problem and self._early_error:
                 observed.add_problems([f"even before any fault, {self._early_error}"])
-            return problem and f"{problem} after the cluster was healed"
+            return problem
         return self._node_down()
 
     async def _check_recovery(self) -> bool:

@@ -150,7 +150,7 @@ class RunningSystem(ManualFaults):
         Raises:
             NotJudged: the load is inconclusive, because some kind of operation was never answered
                 or too few transactions conflicted; or the workload cannot run with this adapter.
-            NoAnswer: a node did not answer the final reads, although no fault was active.
+            NoAnswer: a node did not serve the final reads, although no fault was active.
             ServerEnded: a server exited unexpectedly.
         """
         tested, observed = await self._prepare(
@@ -175,7 +175,7 @@ class RunningSystem(ManualFaults):
         self._observed.quiet = observed.quiet
         self._refuse_ends(tested, observed)
         if stuck is not None:
-            raise NoAnswer(f"{stuck}{self._last_error()}")
+            raise NoAnswer(stuck)
         self._refuse_silence(observed.asked)
 
     async def _prepare(

@@ -154,7 +154,7 @@ async def test_a_run_ends_even_if_no_node_responds_to_the_final_reads(
     run = prepared(options, System(f"{NODES} busy"))
     with trio.fail_after(TIMEOUT_S):
         observed = await run_cluster(run, directory, Progress())
-    assert observed.stuck == "every node refused the final reads after the cluster was healed"
+    assert observed.stuck.startswith("every node refused the final reads after")
 
 
 async def test_a_run_that_is_killed_takes_the_nodes_with_it(tmp_path: Path) -> None:

@@ -265,7 +265,7 @@ def test_a_server_that_never_works_again_fails_the_test(suite: pytest.Pytester) 
     )
     done = suite.runpytest_subprocess(*PLUGIN, "--tb=short", timeout=TIMEOUT_S)
     done.stdout.fnmatch_lines(
-        ["*NoAnswer: n1 did not answer the final reads *; *: the database is locked*"]
+        ["*NoAnswer: n1 did not serve the final reads *; *: the database is locked*"]
     )
     done.assert_outcomes(passed=1, failed=1)
 

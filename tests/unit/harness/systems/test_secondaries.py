@@ -1,5 +1,6 @@
 """The final reads accept a secondary that refuses them, but not a node that is silent."""
 
+from fnmatch import fnmatchcase
 from random import Random
 
 import pytest
@@ -47,11 +48,11 @@ class Nodes(System):
 @pytest.mark.parametrize(
     ("gets", "has_secondaries", "problem"),
     [
-        ((refuses, serves), True, None),
-        ((refuses, refuses), True, "every node refused the final reads"),
-        ((serves, is_down), True, "n2 did not answer the final reads"),
-        ((serves, times_out), True, "n2 did not answer the final reads"),
-        ((serves, refuses), False, "n2 did not answer the final reads"),
+        ((refuses, serves), True, ""),
+        ((refuses, refuses), True, "every node refused the final reads *: NotPrimary*"),
+        ((serves, is_down), True, "n2 did not serve the final reads *: ConnectionRefusedError*"),
+        ((serves, times_out), True, "n2 did not serve the final reads *: the driver gave up"),
+        ((serves, refuses), False, "n2 did not serve the final reads *: NotPrimary*"),
     ],
 )
 async def test_final_reads_identify_the_stuck_nodes(
@@ -64,9 +65,10 @@ async def test_final_reads_identify_the_stuck_nodes(
             Client(system, node, recorder, number=node.number, concurrency=5)
             for node in cluster.places
         ]
-        assert problem == await read_each_node(
+        said = await read_each_node(
             clients,
             lambda client: play(final, [client.perform], random=Random(0)),
             limit_s=11,
             has_secondaries=has_secondaries,
         )
+    assert fnmatchcase(said or "", problem)

@@ -112,7 +112,7 @@ async def test_a_node_that_stops_redirecting_is_stuck(tmp_path, mock_clock):
     async with open_system(Adapter(make), directory=tmp_path, nodes=2, random=Random()) as cluster:
         await cluster.start_all()
         mock_clock.autojump_threshold = 0  # not earlier, because starting waits for threads
-        with pytest.raises(NoAnswer, match="n2 did not answer the final reads"):  # noqa: PT012
+        with pytest.raises(NoAnswer, match="n2 did not serve the final reads"):  # noqa: PT012
             async with running_system(cluster, tmp_path).load("register", clients=2):
                 await trio.sleep(1)
                 refusing.add("n2")
