@@ -27,7 +27,7 @@ from gong.history.event import Event, Fail, Info, Invocation, Ok, Response, Stam
 from gong.history.formats.jsonl import Writer, header_line
 from gong.history.pairing import NEMESIS, who
 from gong.history.rich_values import kept
-from gong.history.values import check_value
+from gong.history.values import PLAIN, check_value
 
 ResponseT = TypeVar("ResponseT", bound=Response)
 
@@ -290,6 +290,8 @@ class Recorder:
             return UNSET
         if self._is_cbor:
             return kept(value)
+        if type(value) is list and PLAIN.issuperset(map(type, value)):
+            return value.copy()
         check_value(value)
         return deepcopy(value) if isinstance(value, list | tuple | dict) else value
 

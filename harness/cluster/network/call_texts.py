@@ -6,6 +6,7 @@ The texts are stored, so they leave out headers, logins and values whose names s
 
 import re
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import Final
 from uuid import UUID
 
@@ -159,5 +160,6 @@ def _text(data: bytes) -> str:
     return data.decode(errors="replace")
 
 
+@lru_cache(maxsize=256)  # most calls are those of workers that poll
 def _masked(text: str) -> str:
     return _SECRET.sub(r"\1\2***", _LOGIN.sub(r"\1 ***", " ".join(text.split())))

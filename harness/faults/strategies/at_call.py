@@ -131,14 +131,11 @@ class AtCall(Strategy):
         self._coverage.learn(self._calls.seen, self._possible())
 
     def _possible(self) -> dict[Call, list[Action]]:
-        return {
-            call: [
-                each
-                for each in ACTIONS
-                if any(each in self._actions_on(call, *link) for link in links)
-            ]
-            for call, links in self._calls.links.items()
-        }
+        possible = {}
+        for call, links in self._calls.links.items():
+            allowed = {each for link in links for each in self._actions_on(call, *link)}
+            possible[call] = [each for each in ACTIONS if each in allowed]
+        return possible
 
     def _actions_on(self, call: Call, source: int, target: int) -> Sequence[Action]:
         """Return the actions that may hit a link. A role that makes calls spares its own callers."""
