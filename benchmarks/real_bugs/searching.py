@@ -1,7 +1,6 @@
 """Perform one search with a budget of CPU time, and note when each of its failures appeared."""
 
 import json
-import os
 import shutil
 import signal
 import subprocess
@@ -13,7 +12,9 @@ from typing import Final
 
 from msgspec import Struct
 
-_POLL_S: Final = 0.5
+from benchmarks.real_bugs import logged_search
+
+_POLL_S: Final = 1.0
 _WALL_FACTOR: Final = 20
 """A search in real time may be almost idle, so it also ends after this multiple of its budget."""
 
@@ -37,11 +38,9 @@ class Record(Struct):
     failures: list[Failure] = []
 
 
-def describe(run: Path) -> str | None:
-    """Describe the conditions and the findings of a run, if it failed."""
+def describe(run: Path) -> str:
+    """Describe the conditions and the findings of a run that has failed."""
     result = json.loads((run / "result.json").read_text())
-    if result["outcome"] != "failed":
-        return None
     options = json.loads((run / "run.json").read_text())["options"]
     lines = [
         f"run: {run.name}",
@@ -56,17 +55,6 @@ def describe(run: Path) -> str | None:
     return "\n".join(lines)
 
 
-def cpu_seconds(pid: int) -> float:
-    """Return the CPU time of a process and its descendants, including those that have ended."""
-    total = 0.0
-    with suppress(FileNotFoundError, ProcessLookupError):  # its parent has its time by now
-        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-        total = sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
-        for task in Path(f"/proc/{pid}/task").iterdir():
-            total += sum(cpu_seconds(int(each)) for each in (task / "children").read_text().split())
-    return total
-
-
 def search(
     record: Record,
     arguments: Sequence[str],
@@ -78,31 +66,30 @@ def search(
 ) -> None:
     """Fill in the record, until its budget is spent or `is_done`. Raises RuntimeError."""
     shutil.rmtree(out, ignore_errors=True)
-    command = [sys.executable, "-m", "gong", "run", *arguments, f"--seed={seed}", f"--out={out}"]
-    command += [f"--search={_WALL_FACTOR * record.budget_s}", "--keep-going", "--jobs=1", "--json"]
-    seen: set[str] = set()
-
-    def note_failures() -> None:
-        # The search deletes most runs, and may be writing the result of another.
-        with suppress(FileNotFoundError, json.JSONDecodeError):
-            for file in (*out.glob("*-*/result.json"), *out.glob(".*/*-*/result.json")):
-                if (name := file.parent.name) not in seen and (text := describe(file.parent)):
-                    runs = int(name.rpartition("-")[2]) - seed + 1
-                    record.failures.append(Failure(text, runs, record.cpu_s))
-                seen.add(name)
-
-    with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE) as process:  # noqa: S603
+    out.mkdir(parents=True)
+    (log := out / "runs.jsonl").touch()
+    command = [sys.executable, "-P", logged_search.__file__, str(log), "run", *arguments]
+    command += [f"--seed={seed}", f"--out={out}", f"--search={_WALL_FACTOR * record.budget_s}"]
+    command += ["--keep-going", "--jobs=1"]
+    with (
+        (summary := out / "summary.txt").open("w") as output,
+        subprocess.Popen(command, env=environment, stdout=output) as process,  # noqa: S603
+    ):
         try:
             while process.poll() is None and record.cpu_s < record.budget_s and not is_done(record):
                 with suppress(subprocess.TimeoutExpired):
-                    process.communicate(timeout=_POLL_S)
-                record.cpu_s = max(record.cpu_s, cpu_seconds(process.pid))
-                note_failures()
+                    process.wait(_POLL_S)
+                record.cpu_s = max(record.cpu_s, logged_search.cpu_seconds(process.pid))
+                _add_new_runs(record, log)
         finally:
             process.send_signal(signal.SIGTERM)
-            output = process.communicate()[0]
-    if not output:
+    if not summary.stat().st_size:
         raise RuntimeError(f"gong exited with status {process.returncode}")
-    note_failures()
-    searched = json.loads(output)["search"]
-    record.runs, record.undecided = searched["runs"], searched["undecided"]
+
+
+def _add_new_runs(record: Record, log: Path) -> None:
+    for run in map(json.loads, log.read_bytes().split(b"\n")[record.runs : -1]):
+        record.runs += 1
+        record.undecided += run["outcome"] == "undecided"
+        if run["outcome"] == "failed":
+            record.failures.append(Failure(describe(Path(run["run"])), record.runs, run["cpu_s"]))
