@@ -7,18 +7,16 @@ measurement. docs/scoreboard.md has the method and the results.
 """
 
 import argparse
-import re
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 from statistics import median
 from typing import Final
 
-import msgspec
-
 from benchmarks.real_bugs.catalogue import BUGS, TESTS, Bug
 from benchmarks.real_bugs.releases import NotInstalled, Release
 from benchmarks.real_bugs.searching import Failure, Record, search
+from benchmarks.tables import add_write_option, write_table
 
 _SEEDS_APART: Final = 10_000
 HEADING: Final = (
@@ -26,12 +24,8 @@ HEADING: Final = (
 )
 
 
-def _read(file: Path) -> Record:
-    return msgspec.json.decode(file.read_bytes(), type=Record)
-
-
 def _records(out: Path, release: Release) -> list[Record]:
-    return [*map(_read, sorted((out / str(release)).glob("*.json")))]
+    return Record.all_in(out / str(release))
 
 
 def _finds(bug: Bug, records: Sequence[Record]) -> list[Failure]:
@@ -72,7 +66,7 @@ def _measure(
     def is_done(record: Record) -> bool:
         return not is_fixed and all(_finds(bug, [record]) for bug in bugs)
 
-    if file.exists() and (is_done(old := _read(file)) or old.budget_s >= options.cpu):
+    if file.exists() and (is_done(old := Record.read(file)) or old.budget_s >= options.cpu):
         return 0.0
     if is_fixed and not any(_finds(bug, _records(options.out, bug.buggy)) for bug in bugs):
         return 0.0  # there is nothing to confirm
@@ -80,7 +74,7 @@ def _measure(
     record = Record(release.install(options.releases), options.cpu)
     search(
         record,
-        TESTS[bugs[0].test],
+        [*TESTS[bugs[0].test], "--keep-going"],
         environment=release.environment(options.releases),
         seed=number * _SEEDS_APART,
         out=out,
@@ -88,8 +82,7 @@ def _measure(
     )
     if is_done(record):  # a later command may ask for other bugs of this release
         record.budget_s = record.cpu_s
-    (partial := out.with_suffix(".part")).write_bytes(msgspec.json.encode(record))
-    partial.replace(file)
+    record.write(file)
     return record.cpu_s
 
 
@@ -106,14 +99,12 @@ def _options() -> argparse.Namespace:
     parser.add_argument(
         "--releases", type=Path, default=Path("build/releases"), help="where to install"
     )
-    parser.add_argument("--write", type=Path, metavar="PAGE", help="replace the table in this page")
+    add_write_option(parser, "Real bug")
     options = parser.parse_args()
     if unknown := [name for name in options.names if name not in names]:
         parser.error(f"there is no system or bug {unknown[0]!r}; expected {', '.join(names)}")
     if not options.cpu > 0:
         parser.error("--cpu must be greater than 0")
-    if options.write and not (options.write.is_file() and HEADING in options.write.read_text()):
-        parser.error(f"--write: expected a page with the line {HEADING}")
     options.releases = options.releases.resolve()
     return options
 
@@ -139,8 +130,7 @@ def main() -> int:
     rows = (row(b, _records(options.out, b.buggy), _records(options.out, b.fixed)) for b in BUGS)
     print(table := "\n".join((HEADING, "|---" * 7 + "|", *rows)))
     if options.write:
-        old = re.compile(re.escape(HEADING) + r"(\n\|.*)*")
-        options.write.write_text(old.sub(lambda _: table, options.write.read_text()))
+        write_table(options.write, table)
     return 2 if broken else 0
 
 

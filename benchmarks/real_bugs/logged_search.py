@@ -9,6 +9,7 @@ import json
 import os
 import shutil
 import sys
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -16,7 +17,6 @@ from unittest.mock import patch
 
 from gong.harness.cli import main
 from gong.harness.run.result import RunResult
-from gong.harness.search.retries import Retry
 from gong.harness.search.tally import Tally
 
 _LOGGED: Final = ("outcome", "anomaly", "reason", "ok", "operations", "faults", "warnings")
@@ -34,18 +34,19 @@ def cpu_seconds(pid: int) -> float:
 
 
 def _search(log: Path) -> None:
-    add = Tally.add
+    add: Callable[..., object] = Tally.add
 
-    def log_and_add(tally: Tally, seed: int, result: RunResult, retry: Retry | None) -> object:
+    def log_and_add(tally: Tally, seed: int, result: RunResult, *more: object) -> object:
         entry = {name: getattr(result, name) for name in _LOGGED}
         entry |= {"seed": seed, "cpu_s": cpu_seconds(os.getpid())}
-        entry["choices"] = [name for name, was_made in result.choices.items() if was_made]
+        choices = getattr(result, "choices", {})  # the scoreboard also measures older gongs
+        entry["choices"] = [name for name, was_made in choices.items() if was_made]
         if result.run and result.outcome != "passed":
             entry["run"] = str(log.parent / result.outcome / str(seed))
             shutil.copytree(result.run, entry["run"], symlinks=True, copy_function=os.link)
         with log.open("a") as lines:
             print(json.dumps(entry), file=lines)
-        return add(tally, seed, result, retry)
+        return add(tally, seed, result, *more)
 
     with patch.object(Tally, "add", log_and_add):
         main()

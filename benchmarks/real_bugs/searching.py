@@ -8,8 +8,9 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import Final, Self
 
+import msgspec
 from msgspec import Struct
 
 from benchmarks.real_bugs import logged_search
@@ -37,6 +38,21 @@ class Record(Struct):
     undecided: int = 0
     failures: list[Failure] = []
 
+    @classmethod
+    def read(cls, file: Path) -> Self:
+        """Return the record that `write` has stored."""
+        return msgspec.json.decode(file.read_bytes(), type=cls)
+
+    @classmethod
+    def all_in(cls, folder: Path) -> list[Self]:
+        """Return the records in a directory."""
+        return [*map(cls.read, sorted(folder.glob("*.json")))]
+
+    def write(self, file: Path) -> None:
+        """Store the record atomically."""
+        (partial := file.with_suffix(".part")).write_bytes(msgspec.json.encode(self))
+        partial.replace(file)
+
 
 def describe(run: Path) -> str:
     """Describe the conditions and the findings of a run that has failed."""
@@ -46,7 +62,7 @@ def describe(run: Path) -> str:
         f"run: {run.name}",
         f"nodes: {options['replicas']}",
         f"workload: {options['workload']}",
-        f"maintenance: {' '.join(options['maintenance'])}",
+        f"maintenance: {' '.join(options.get('maintenance', ()))}",
         f"faults: {' '.join(result['faults'])}",
         *result["failures"],
     ]
@@ -63,14 +79,15 @@ def search(
     seed: int,
     out: Path,
     is_done: Callable[[Record], bool],
+    python: str = sys.executable,
 ) -> None:
     """Fill in the record, until its budget is spent or `is_done`. Raises RuntimeError."""
     shutil.rmtree(out, ignore_errors=True)
     out.mkdir(parents=True)
     (log := out / "runs.jsonl").touch()
-    command = [sys.executable, "-P", logged_search.__file__, str(log), "run", *arguments]
+    command = [python, "-P", logged_search.__file__, str(log), "run", *arguments]
     command += [f"--seed={seed}", f"--out={out}", f"--search={_WALL_FACTOR * record.budget_s}"]
-    command += ["--keep-going", "--jobs=1"]
+    command += ["--jobs=1"]
     with (
         (summary := out / "summary.txt").open("w") as output,
         subprocess.Popen(command, env=environment, stdout=output) as process,  # noqa: S603
