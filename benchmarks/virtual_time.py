@@ -1,8 +1,8 @@
 """Measure the speed of runs in virtual time, and whether they repeat exactly.
 
-    python benchmarks/virtual_time.py speed [--faults all] [SYSTEM…]
-    python benchmarks/virtual_time.py repeat DIRECTORY [--seeds FIRST LAST] [SYSTEM…]
-    python benchmarks/virtual_time.py replay DIRECTORY [--seeds FIRST LAST] [SYSTEM…]
+    python -m benchmarks.virtual_time speed [--faults all] [--write PAGE] [SYSTEM…]
+    python -m benchmarks.virtual_time repeat DIRECTORY [--seeds FIRST LAST] [SYSTEM…]
+    python -m benchmarks.virtual_time replay DIRECTORY [--seeds FIRST LAST] [SYSTEM…]
 
 `speed` prints the virtual seconds that a run covers for each second of CPU time. That includes
 starting the processes, but not checking the history. `repeat` performs short runs with faults, stores
@@ -20,6 +20,7 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
+from benchmarks.tables import add_write_option, table_head, write_table
 from gong.harness.run.launch import perform
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun, prepare, prepare_replay
@@ -54,13 +55,14 @@ def system_options(name: str, out: Path) -> dict[str, Any]:
     return {"system": f"maelstrom:{start}", "workload": "broadcast", "settings": settings}
 
 
-def speed(names: list[str], faults: str | None) -> None:
-    """Perform one run of each system, and print a table in Markdown."""
+def speed(names: list[str], faults: str | None) -> str:
+    """Perform one run of each system, and print and return a table in Markdown."""
     load: dict[str, Any] = {"time_limit_s": 60.0, "rate": 5.0, "nemesis": ()}
     if faults:
         load = {"time_limit_s": 20.0, "rate": 20.0, "nemesis": tuple(faults.split(","))}
-    print("| System | Virtual seconds per CPU second | Steps per virtual second | In the kernel |")
-    print("|---|---|---|---|")
+    rates = ["Virtual seconds per CPU second", "Steps per virtual second"]
+    lines = [table_head(["System", *rates, "CPU time in the kernel"])]
+    print(*lines)
     with tempfile.TemporaryDirectory() as scratch:
         (out := Path(scratch)).chmod(0o755)  # PostgreSQL may run as another user
         for name in names:
@@ -72,11 +74,12 @@ def speed(names: list[str], faults: str | None) -> None:
                 sys.exit(f"{name}: {observed.problem}")
             kernel_s = after.ru_stime - before.ru_stime
             cpu_s = after.ru_utime - before.ru_utime + kernel_s
-            print(
-                f"| {name} | {virtual.seconds / cpu_s:.1f} "
-                f"| {virtual.steps / virtual.seconds:,.0f} | {kernel_s / cpu_s:.0%} |",
-                flush=True,
+            lines.append(
+                f"| `{name}` | {virtual.seconds / cpu_s:.1f} "
+                f"| {virtual.steps / virtual.seconds:,.0f} | {kernel_s / cpu_s:.0%} |"
             )
+            print(lines[-1], flush=True)
+    return "\n".join(lines)
 
 
 def perform_without_data(run: PreparedRun) -> tuple[Path, Observed]:
@@ -119,6 +122,7 @@ def main() -> int:
     parser.add_argument("words", nargs="*")
     parser.add_argument("--seeds", nargs=2, type=int, default=(1, 10))
     parser.add_argument("--faults")
+    add_write_option(parser, "System")
     options = parser.parse_intermixed_args()
     if options.command != "speed" and not options.words:
         parser.error("name the directory of the runs")
@@ -126,7 +130,9 @@ def main() -> int:
     if unknown := set(names) - {*LANGUAGES, *SERVERS}:
         parser.error(f"{unknown.pop()} is not one of {', '.join((*LANGUAGES, *SERVERS))}")
     if options.command == "speed":
-        speed(names or ["python", *SERVERS], options.faults)
+        table = speed(names or ["python", *SERVERS], options.faults)
+        if options.write:
+            write_table(options.write, table)
         return 0
     names, out = names or [*LANGUAGES, *SERVERS], Path(options.words[0]).resolve()
     seeds, identical = range(options.seeds[0], options.seeds[1] + 1), Counter[str]()

@@ -1,22 +1,28 @@
 """Print how often and how soon `gong run --search` finds each injected bug.
 
-    python -m benchmarks.scoreboard [--compare OTHER/bin/python] [NAME…] [OPTIONS OF gong run]
+    python -m benchmarks.scoreboard [NAME…] [--cpu SECONDS] [--write PAGE] [OPTIONS OF gong run]
+
+Each search that has ended is kept in `--out`, so the same command continues an interrupted
+measurement. Delete that directory after a change to gong.
 
 The exit status is 1 if this gong finds a bug in fewer than 9 of 10 searches, or if a correct
-version does not pass every search. docs/scoreboard.md has the method and the results.
+version does not pass every search, and 2 if a search could not be performed. docs/scoreboard.md
+has the method and the results.
 """
 
 import argparse
-import json
 import os
-import subprocess
 import sys
+import zlib
 from collections.abc import Sequence
+from itertools import product
 from pathlib import Path
 from statistics import median
-from typing import Final, NamedTuple
+from typing import Final
 
+from benchmarks.real_bugs.searching import Record, search
 from benchmarks.scoreboard import adapter
+from benchmarks.tables import add_write_option, table_head, table_row, write_table
 
 _SERVERS: Final = (adapter.Raft, adapter.Paxos)
 _HERE: Final = Path(__file__).parent
@@ -44,54 +50,83 @@ BUGS: Final = {
     },
 }
 """The arguments of `gong run` that select each bug."""
+_TABLES: Final = {
+    ("Injected bug", "Found", "Runs", "CPU seconds"): BUGS,
+    ("Without a bug", "Failed searches", "Runs with a verdict", "CPU seconds"): CORRECT,
+}
+"""The columns and the rows of each table."""
 FOUND_SHARE_MIN: Final = 0.9
 _SEEDS_APART: Final = 10_000
 """Search n starts with n times this seed, so that no two searches share a run."""
 
 
-class Score(NamedTuple):
-    """The outcome of a search, and what it took."""
+def _folder(python: str, name: str, options: argparse.Namespace) -> Path:
+    """Return where the searches of one row are kept. Another gong or other options get their own."""
+    unusual = [python] * (python != sys.executable) + options.passed_on
+    variant = f"{zlib.crc32(repr(unusual).encode()):08x}" if unusual else "default"
+    return Path(options.out, variant, name)
 
-    outcome: str
-    runs: int = 0
-    seconds: float = 0.0
 
-
-def search(python: str, name: str, number: int, options: argparse.Namespace) -> Score:
-    """Search once, with the gong that this interpreter has installed."""
-    out = options.out / ("this" if python == sys.executable else "other") / name
-    command = [python, "-m", "gong.harness", "run", *(CORRECT | BUGS)[name], *options.passed_on]
-    command += [f"--search={options.search}", f"--seed={number * _SEEDS_APART}", f"--out={out}"]
+def _measure(python: str, name: str, number: int, options: argparse.Namespace) -> None:
+    """Search once with the gong of this interpreter, unless that search is on record."""
+    out = _folder(python, name, options) / str(number)
+    file = out.with_suffix(".json")
+    if file.exists() and ((old := Record.read(file)).failures or old.budget_s >= options.cpu):
+        return
     # The applications' packages are installed next to this interpreter.
-    env = {**os.environ, "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
-    done = subprocess.run(  # noqa: S603
-        [*command, "--json"], env=env, capture_output=True, text=True, check=False
+    path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+    search(
+        record := Record(name, options.cpu),
+        [*(CORRECT | BUGS)[name], *options.passed_on],
+        environment={**os.environ, "PATH": path},
+        seed=number * _SEEDS_APART,
+        out=out,
+        is_done=lambda so_far: bool(so_far.failures),
+        python=python,
     )
-    if done.returncode not in {0, 1, 2} or not done.stdout:
-        raise RuntimeError(f"gong exited with status {done.returncode}:\n{done.stderr}")
-    result = json.loads(done.stdout)
-    score = Score(result["outcome"], result["runs"], result["search"]["seconds"])
-    reason = (result["reason"] or result["verdict"]).splitlines()[0]
-    print(f"{name}, search {number}: {score}, {reason} ({result['run']})", file=sys.stderr)
-    return score
+    record.write(file)
+    print(f"{name}, search {number}: {_outcome(record)} ({out})", file=sys.stderr)
 
 
-def meets_target(name: str, scores: Sequence[Score]) -> bool:
-    """Return whether the searches of one row reach its target."""
+def _outcome(record: Record) -> str:
+    if record.failures:
+        return "failed"
+    return "passed" if record.runs and 2 * record.undecided <= record.runs else "undecided"
+
+
+def _meets_target(name: str, records: Sequence[Record]) -> bool:
+    outcomes = [*map(_outcome, records)]
     if name in CORRECT:
-        return all(each.outcome == "passed" for each in scores)
-    return sum(each.outcome == "failed" for each in scores) >= FOUND_SHARE_MIN * len(scores)
+        return all(each == "passed" for each in outcomes)
+    return outcomes.count("failed") >= FOUND_SHARE_MIN * len(outcomes)
 
 
-def cells(scores: Sequence[Score]) -> str:
-    """Return the cells for the number of searches that failed, and for what they took."""
-    failed = [each for each in scores if each.outcome == "failed"]
-    undecided = sum(each.outcome == "undecided" for each in scores)
-    count = f"{len(failed)} of {len(scores)}" + (f", {undecided} undecided" if undecided else "")
-    if not failed:
-        return f"{count} | - | -"
-    runs, seconds = median(each.runs for each in failed), median(each.seconds for each in failed)
-    return f"{count} | {runs:g} | {seconds:.0f} s"
+def _cells(name: str, records: Sequence[Record]) -> list[str]:
+    """Return how many searches failed, and their medians, or the totals of a correct version."""
+    if not records:
+        return ["not measured", "-", "-"]
+    found = [each.failures[0] for each in records if each.failures]
+    undecided = [*map(_outcome, records)].count("undecided")
+    count = f"{len(found)} of {len(records)}" + f", {undecided} undecided" * bool(undecided)
+    if name in CORRECT:
+        runs = sum(each.runs - each.undecided for each in records)
+        return [count, str(runs), f"{sum(each.cpu_s for each in records):.0f}"]
+    if not found:
+        return [count, "-", f"over {min(each.cpu_s for each in records):.0f}"]
+    return [count, f"{median(f.runs for f in found):g}", f"{median(f.cpu_s for f in found):.0f}"]
+
+
+def _table(
+    columns: Sequence[str],
+    names: Sequence[str],
+    pythons: Sequence[str],
+    options: argparse.Namespace,
+) -> str:
+    lines = [table_head([*columns, *[f"{c} (other)" for c in columns[1:] if pythons[1:]]])]
+    for name in names:
+        records = [Record.all_in(_folder(python, name, options)) for python in pythons]
+        lines.append(table_row([f"`{name}`", *(c for each in records for c in _cells(name, each))]))
+    return "\n".join(lines)
 
 
 def _options() -> argparse.Namespace:
@@ -104,39 +139,47 @@ def _options() -> argparse.Namespace:
     parser.add_argument("names", nargs="*", default=names, metavar="NAME", help=", ".join(names))
     parser.add_argument("--compare", metavar="PYTHON", help="the interpreter of another gong")
     parser.add_argument("--searches", type=int, default=10, help="searches for each name")
-    parser.add_argument("--search", type=float, default=120, help="seconds for each search")
+    parser.add_argument("--cpu", type=float, default=240, help="CPU seconds for each search")
     parser.add_argument("--out", type=Path, default=Path("runs/scoreboard"))
+    add_write_option(parser, *(columns[0] for columns in _TABLES))
     options, passed_on = parser.parse_known_args()
     options.passed_on = passed_on
     if unknown := [name for name in options.names if name not in names]:
         parser.error(
             f"there is no server, application or bug {unknown[0]!r}; expected {', '.join(names)}"
         )
-    if options.searches < 1:
+    if options.searches < (0 if options.write else 1):  # with 0, it writes what is on record
         parser.error("--searches must be at least 1")
+    if not options.cpu > 0:
+        parser.error("--cpu must be greater than 0")
+    if {each.partition("=")[0] for each in passed_on} & {"--search", "--seed", "--jobs"}:
+        parser.error("the scoreboard sets --search, --seed and --jobs itself; pass --cpu instead")
+    if options.write and passed_on:
+        parser.error(f"--write is for searches with the default options; remove {passed_on[0]}")
     return options
 
 
 def main() -> int:
-    """Perform the searches, print the table, and return the exit status."""
-    options = _options()
+    """Perform the missing searches, print the tables, and return the exit status."""
+    options, broken = _options(), set[tuple[str, str]]()
     pythons = [sys.executable, *([options.compare] if options.compare else [])]
-    scores: dict[tuple[str, str], list[Score]] = {
-        (python, name): [] for name in options.names for python in pythons
-    }
     # The installations alternate, so that they meet the same load on the machine.
-    for number in range(1, options.searches + 1):
-        for (python, name), row in scores.items():
-            row.append(search(python, name, number, options))
-    met = {name: meets_target(name, scores[sys.executable, name]) for name in options.names}
-    columns = ["Failed searches", "Median runs", "Median time"]
-    columns += [f"{each} (other)" for each in columns if options.compare]
-    print(f"| Name | {' | '.join(columns)} | Target |")
-    print("|---" * (2 + len(columns)) + "|")
-    for name in options.names:
-        figures = " | ".join(cells(scores[python, name]) for python in pythons)
-        print(f"| `{name}` | {figures} | {'met' if met[name] else 'missed'} |")
-    return 0 if all(met.values()) else 1
+    for number, name, python in product(range(1, options.searches + 1), options.names, pythons):
+        try:
+            if (name, python) not in broken:
+                _measure(python, name, number, options)
+        except RuntimeError as why:
+            print(f"{name} was not measured: {why}", file=sys.stderr)
+            broken.add((name, python))
+    for columns, names in _TABLES.items():
+        if chosen := [name for name in names if name in options.names]:
+            print(_table(columns, chosen, pythons, options), end="\n\n")
+        if options.write:
+            write_table(options.write, _table(columns, [*names], pythons[:1], options))
+    own = {name: Record.all_in(_folder(sys.executable, name, options)) for name in options.names}
+    if missed := [name for name, records in own.items() if not _meets_target(name, records)]:
+        print(f"These missed their target: {', '.join(missed)}")
+    return 2 if broken else 1 if missed else 0
 
 
 if __name__ == "__main__":
