@@ -75,6 +75,7 @@ nav:
   - Running tests:
       - running/writing-tests.md
       - running/run-results.md
+      - running/json.md
       - running/virtual-time.md
       - running/search.md
       - running/fixes.md
@@ -91,6 +92,7 @@ nav:
       - faults/clock-faults.md
       - faults/steps.md
       - faults/custom-faults.md
+      - faults/fault-reference.md
   - Bugs found:
       - findings.md
       - findings/duckdb-torn-checkpoint.md
@@ -160,6 +162,9 @@ nav:
           - internals/fault-plans.md
           - internals/network-faults.md
           - internals/virtual-time.md
+          - internals/disks-and-clocks.md
+          - internals/shrinking.md
+          - internals/maelstrom.md
           - internals/simulation.md
       - Replicas:
           - internals/multipaxos.md

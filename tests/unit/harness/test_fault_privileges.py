@@ -24,9 +24,10 @@ from gong.harness.report.declared import FAMILIES, declared_by, is_crash, is_pau
 from gong.harness.report.faults import read_faults
 from gong.history import Recorder, load
 from tests.support.fault_schedule import Cluster, Run, fault
+from tests.support.pages import read
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs/faults/custom-faults.md").read_text()
+PAGE = read("faults/custom-faults.md") + read("faults/fault-reference.md")
 DOCUMENTED = {word for code in re.findall(r"`(.+?)`", PAGE) for word in re.findall(r"\w+", code)}
 OF_FAULTS = {inspect.getmodule(kind) for kind in KINDS.values()}
 TRAITS = [name for name in Traits.__annotations__ if name != "name"]

@@ -40,7 +40,7 @@ def test_a_result_without_findings_still_has_its_kind(reason, kind):
 
 
 def test_the_manual_lists_every_kind():
-    page = (Path(__file__).parents[3] / "docs/running/run-results.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/running/json.md").read_text()
     assert [kind for kind in FindingKind if f"`{kind}`" not in page] == []
 
 
