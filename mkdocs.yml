@@ -52,6 +52,7 @@ nav:
           - databases/embedded-stores.md
           - databases/client-protocol.md
           - databases/remote-hosts.md
+          - databases/running-servers.md
           - databases/maelstrom.md
           - databases/simulating-your-own-program.md
       - Reference:
