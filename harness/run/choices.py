@@ -15,6 +15,12 @@ _Value = TypeVar("_Value")
 
 FAULT: Final = "fault"
 FOCUS: Final = "focus"
+DRAWN: Final = "drawn"
+"""The kinds of fault that a run has drawn. One that never finds its moment has still had its turn."""
+_FATIGUE: Final = 1 / 30
+"""The factor by which a value becomes less likely for each round that it is ahead. A strict rotation
+would give the same value to all runs that start at the same time."""
+_ROUNDS_MAX: Final = 10
 _REDEFINING: Final = frozenset({"client", "command", "connect", "recommended"})
 """A subclass that overrides one of these may not support what its base class has declared."""
 
@@ -79,12 +85,22 @@ class Choices:
         self.note(subject, values, chosen)
         return chosen
 
-    def some(self, subject: str, groups: Iterable[Sequence[str]]) -> list[str]:
-        """Choose one value from each of about half of the groups."""
+    def in_rotation(self, subject: str, weights: Mapping[str, float]) -> dict[str, float]:
+        """Lower the weights of the values that have had more than their shares of the runs."""
+        tries = tries_of(subject, self.already_tried)
+        rounds = {value: tries[value] / weight for value, weight in weights.items()}
+        least = min(rounds.values())
+        return {
+            value: weight * _FATIGUE ** min(rounds[value] - least, _ROUNDS_MAX)
+            for value, weight in weights.items()
+        }
+
+    def some(self, subject: str, groups: Iterable[Sequence[str]], share: float = 0.5) -> list[str]:
+        """Choose one value from each of about this share of the groups."""
         chosen = []
         for values in groups:
             self.note(subject, values)
-            if self.random.random() < 0.5:
+            if self.random.random() < share:
                 chosen.append(self.pick(subject, values))
         return chosen
 

@@ -15,7 +15,7 @@ from gong.harness.cluster.network.opening import Kind as NetworkKind
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.faults.selection import ALL, SWARM, requested
 from gong.harness.faults.strategies.planning import is_basic, log_uniform
-from gong.harness.run.choices import FAULT, FOCUS, Choices, Declared, tries_of
+from gong.harness.run.choices import DRAWN, FAULT, FOCUS, Choices, Declared, tries_of
 from gong.harness.run.fault_selection import available_kinds, registry_for
 from gong.harness.run.options import OPTIONS, RunOptions, validate
 from gong.harness.run.system_under_test import SystemFactory
@@ -77,6 +77,14 @@ _PROGRESS: Final = _Focus(
     length_s=(25, 30),
 )
 """It lets a node fall far behind, and leaves the time to confirm a stall."""
+_MAINTENANCE: Final = replace(
+    _STORAGE,
+    name="maintenance",
+    weight=1.5,
+    has=lambda kind: _STORAGE.has(kind) and Placement.EVERY_ROUND in kind.placement,
+    rate=(10, 60),
+)
+"""It calls all of the adapter's maintenance, and crashes the nodes in the middle of it."""
 _BASICS: Final = replace(_OTHERS, name="basics", has=is_basic, length_s=(10, 15))
 _CONTENTION: Final = _Focus(
     name="contention",
@@ -177,7 +185,7 @@ def _for_replicas(
     pool = _pool(options, system, given.get("network"), choices)
     is_free = declared and _is_free(options, given if "nemesis" in given else {**advice, **given})
     rare = _draw_rare(options, pool, choices) if is_free else None
-    focus, kinds = rare or _draw_faults(options, system, given.get("network"), random)
+    focus, kinds = rare or _draw_faults(options, system, given.get("network"), random, choices)
     choices.note(FOCUS, [focus.name], focus.name)
     chosen = _with_load(given, focus, options, advice, random) | {"drawn_faults": tuple(kinds)}
     if rare and not kinds:
@@ -190,7 +198,8 @@ def _for_replicas(
     may_crash = any(registry[name].excuses_crashes for name in (*kinds, *options.named_faults))
     if declared and not (may_crash or options.max_unavailable_s):
         groups = [[name] for name in declared.maintenance]
-        chosen["maintenance"] = tuple(choices.some("maintenance", groups))
+        share = 1.0 if focus is _MAINTENANCE else 0.5
+        chosen["maintenance"] = tuple(choices.some("maintenance", groups, share))
     return chosen
 
 
@@ -222,6 +231,7 @@ def _with_load(
 ) -> dict[str, Any]:
     if _has_transactions(options) and focus.name in {
         _OTHERS.name,
+        _MAINTENANCE.name,
         _BASICS.name,
         _STARVATION.name,
         _LONG_OUTAGE.name,
@@ -301,7 +311,9 @@ def _rare_focus(foci: Sequence[_Focus], pool: Sequence[Kind], choices: Choices) 
     """Draw one of the foci, whose weights are their shares of all runs, or none."""
     foci = [each for each in foci if each.name == _CONTENTION.name or any(map(each.has, pool))]
     choices.note(FOCUS, [each.name for each in foci])
-    runs = tries_of(FOCUS, choices.already_tried).total()
+    runs = (tries := tries_of(FOCUS, choices.already_tried)).total()
+    if overdue := [each for each in foci if each.weight * runs >= tries[each.name] + 1]:
+        return choices.random.choice(overdue)
     shares = [each.weight * (runs >= each.after_runs) for each in foci]
     return choices.random.choices([*foci, None], [*shares, 1 - sum(shares)])[0]
 
@@ -316,6 +328,7 @@ def _draw_faults(
     system: SystemFactory,
     network: NetworkKind | None,
     random: Random,
+    choices: Choices,
 ) -> tuple[_Focus, list[str]]:
     """Return the focus of the run, and the kinds that it injects in addition to the named ones."""
     registry = registry_for(options, system.test.own_faults, system.topology)
@@ -338,21 +351,25 @@ def _draw_faults(
     foci = [_ELECTIONS, _STORAGE, _OTHERS]
     if options.progress_within_s and options.replicas > 2:
         foci.append(_PROGRESS)
-    (first,) = random.choices(foci, [each.weight for each in foci])
-    for focus in dict.fromkeys([first, *foci]):
-        # Finding out whether this machine has a file system or clocks for gong takes time.
-        if kinds := available_kinds([*filter(focus.has, pool)], options, system, network):
-            return focus, _some(kinds, focus.kinds_max, random)
-    return _OTHERS, []
+    if (declared := system.declared()) and declared.maintenance and not options.max_unavailable_s:
+        foci.append(_MAINTENANCE)
+    pool = available_kinds(pool, options, system, network)
+    if not (usable := [each for each in foci if any(map(each.has, pool))]):
+        return _OTHERS, []
+    weights = {each.name: each.weight for each in usable}
+    weights[usable[0].name] += sum(each.weight for each in foci if each not in usable)
+    (focus,) = random.choices(usable, [*choices.in_rotation(FOCUS, weights).values()])
+    return focus, _some([*filter(focus.has, pool)], focus.kinds_max, random, choices)
 
 
-def _some(kinds: Sequence[Kind], most: int, random: Random) -> list[str]:
+def _some(kinds: Sequence[Kind], most: int, random: Random, choices: Choices) -> list[str]:
     """Draw a few kinds. Those that get several turns in a round of `all` are drawn more often."""
-
-    def rank(kind: Kind) -> float:
-        return random.expovariate(5 if Placement.EVERY_ROUND in kind.placement else 1)
-
-    return [kind.name for kind in sorted(kinds, key=rank)[: random.randint((most + 1) // 2, most)]]
+    turns = {kind.name: 5 if Placement.EVERY_ROUND in kind.placement else 1 for kind in kinds}
+    weights = choices.in_rotation(DRAWN, turns)
+    ranked = sorted(weights, key=lambda name: random.expovariate(weights[name]))
+    drawn = ranked[: random.randint((most + 1) // 2, most)]
+    choices.note(DRAWN, drawn, *drawn)
+    return drawn
 
 
 def _between(bounds: tuple[float, float], random: Random) -> float:

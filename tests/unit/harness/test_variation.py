@@ -1,6 +1,7 @@
 """What a run with `--vary` draws from its seed."""
 
 import sys
+from collections import Counter
 from dataclasses import asdict
 
 import pytest
@@ -176,6 +177,26 @@ def test_a_search_tries_what_an_adapter_declares_and_names_the_rest():
     assert values(prepared, "settings") == {(), ("limit=1",), ("limit=2",)}
     assert values(prepared, "maintenance") == {(), ("leads",)}
     assert values(prepared, "replicas") == {1, 3}
+
+
+@pytest.mark.slow
+def test_a_search_rotates_through_its_foci_and_their_faults():
+    prepared, _ = searched(Server, 40, progress_within_s=10.0, time_limit_s=20.0)
+    for count in range(5, 41, 5):
+        made = Counter(name for run in prepared[:count] for name, was in run.options.choices if was)
+        for focus in "storage", "others", "progress":
+            assert abs(made[f"focus: {focus}"] - count / 5) <= 1
+        assert abs(made["drawn: kill-new-leaders"] - made["drawn: partition-new-leaders"]) <= 2
+
+
+def test_a_rare_focus_comes_up_when_it_is_overdue():
+    for run in runs(already_tried=("focus: basics",) * 13):
+        assert ("focus: contention", True) in run.options.choices
+
+
+def test_some_runs_crash_the_nodes_during_all_of_the_maintenance():
+    aimed = [run for run in runs(Declaring) if ("focus: maintenance", True) in run.options.choices]
+    assert {(*run.kinds, *run.options.maintenance) for run in aimed} == {("crash-points", "leads")}
 
 
 def test_declarations_give_way_to_the_test():
