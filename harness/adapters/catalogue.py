@@ -18,7 +18,7 @@ from typing import Final
 from gong.checker.user_code import module_from_file
 from gong.harness.adapters import System
 
-_DEFAULTS: Final = {"etcd": "Varied"}
+_DEFAULTS: Final = dict.fromkeys(("etcd", "redis-sentinel", "zookeeper"), "Varied")
 """The class that a bare name stands for, where that is not `System`."""
 SYSTEMS: Final = {
     "etcd": "etcd",

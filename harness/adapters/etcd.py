@@ -49,6 +49,8 @@ _LOOKED_AT: Final = [f"looked at/{number:05}" for number in range(10_000)]
 """The keys that every transaction compares, which takes a few hundredths of a second."""
 _AT_ONCE: Final = 128
 """The number of keys created per transaction, which is etcd's default limit."""
+_COMPACTION_BATCH: Final = "experimental-compaction-batch-limit"
+"""Not every release has this flag."""
 _WATCH_S: Final = 0.25
 """How long a watch stays open. It first catches up with the past, and then follows new writes."""
 
@@ -379,13 +381,21 @@ class Varied(Configurable, System):
     varied_settings: ClassVar[Mapping[str, Sequence[object]]] = {
         "snapshot-count": (10, 100),
         "backend-batch-limit": (1, 10),
+        _COMPACTION_BATCH: (1, 10),
     }
     varied_maintenance: ClassVar[Sequence[str]] = ("compact", "defragment")
 
     def command(self, node: Node) -> Sequence[str]:
         """Start one member with the settings."""
-        flags = (f"--{name}={value}" for name, value in (self.settings or {}).items())
+        settings = (self.settings or {}).items()
+        flags = (f"--{name}={value}" for name, value in settings if name != _COMPACTION_BATCH)
         return [*super().command(node), *flags]
+
+    def environment(self, node: Node) -> Mapping[str, str]:
+        """Pass the limit on compactions. Unlike an unknown flag, an unknown variable is no error."""
+        del node
+        limit = (self.settings or {}).get(_COMPACTION_BATCH)
+        return {"ETCD_EXPERIMENTAL_COMPACTION_BATCH_LIMIT": limit} if limit else {}
 
     def compact(self, node: Node) -> None:
         """Discard all earlier revisions."""

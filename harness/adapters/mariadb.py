@@ -3,12 +3,13 @@
 import os
 import subprocess
 from collections.abc import Mapping, Sequence
+from contextlib import closing
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
 from gong.harness.adapters import Node, StartError
 from gong.harness.adapters.connection import TIMEOUT_S
-from gong.harness.adapters.database import Database, missing_driver
+from gong.harness.adapters.database import TXN_WORKLOADS, Database, missing_driver
 from gong.harness.adapters.programs import find_program
 
 _PLACES: Final = ("/usr/sbin", "/usr/libexec")
@@ -32,6 +33,14 @@ class System(Database):
     runs_remotely = False  # `set_up` runs mariadb-install-db
     isolation = "repeatable-read"
     settings: Mapping[str, str] | None = {"innodb_lock_wait_timeout": "2"}
+    varied_workloads: ClassVar[Sequence[str]] = TXN_WORKLOADS
+    varied_settings: ClassVar[Mapping[str, Sequence[object]]] = {
+        "innodb_adaptive_hash_index": ("ON",),
+        "innodb_default_row_format": ("compact", "redundant"),
+        "innodb_max_dirty_pages_pct": (0,),
+        "innodb_purge_batch_size": (1,),
+    }
+    varied_maintenance: ClassVar[Sequence[str]] = ("rebuild",)
 
     create = f"{Database.create} ENGINE=InnoDB"
     write = "INSERT INTO gong_txn VALUES ({key}, {value}) ON DUPLICATE KEY UPDATE val = {value}"
@@ -86,6 +95,13 @@ class System(Database):
             connect_timeout=int(TIMEOUT_S),
             read_timeout=int(TIMEOUT_S),
         )
+
+    def rebuild(self, node: Node) -> None:
+        """Rewrite each table while transactions go on, as OPTIMIZE TABLE does."""
+        with closing(self.connect(node)) as connection, connection.cursor() as cursor:
+            cursor.execute("SHOW FULL TABLES WHERE table_type = 'BASE TABLE'")
+            for table, _ in cursor.fetchall():
+                cursor.execute(f"ALTER TABLE `{table}` FORCE")
 
     def is_refusal(self, error: Exception) -> bool:
         """Return whether the error is a conflict. PyMySQL puts the error number first."""

@@ -7,6 +7,7 @@ it accepts and acknowledges writes, which it discards when it learns that it has
 """
 
 from collections.abc import Mapping, Sequence
+from contextlib import closing
 from functools import partial
 from typing import Any, ClassVar, Final
 
@@ -14,10 +15,13 @@ from gong.harness import adapters
 from gong.harness.adapters import Node
 from gong.harness.adapters.connection import Connection, Declined, Unreachable
 from gong.harness.adapters.programs import find_program
+from gong.harness.adapters.settings import Configurable
 from gong.harness.adapters.waiting import wait_until
 
 _MASTER: Final = "gong"
 _SENTINEL: Final = "sentinel"
+AOF_SETTINGS: Final = {"auto-aof-rewrite-min-size": ("4kb",), "aof-use-rdb-preamble": ("no",)}
+"""The settings of the append-only file that a search varies."""
 _CAS: Final = """
 if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
 redis.call('SET', KEYS[1], ARGV[2])
@@ -233,6 +237,30 @@ class System(adapters.System):
         if find_server():
             return ""
         return "Redis is missing: apt install redis-server, or any package with valkey-server"
+
+
+class Varied(Configurable, System):
+    """A server and a sentinel on each node. The settings are those of the servers."""
+
+    settings: Mapping[str, str] | None = {}
+    varied_settings: ClassVar[Mapping[str, Sequence[object]]] = {
+        **AOF_SETTINGS,
+        "repl-backlog-size": ("16kb",),
+        "repl-diskless-sync": ("no",),
+    }
+    varied_maintenance: ClassVar[Sequence[str]] = ("rewrite_log",)
+
+    def set_up(self, node: Node) -> None:
+        """Add the settings to the server's configuration."""
+        super().set_up(node)
+        with (node.data / "server.conf").open("a") as file:
+            for name, value in (self.settings or {}).items():
+                print(name, value or '""', file=file)
+
+    def rewrite_log(self, node: Node) -> None:
+        """Have the server compact its append-only file."""
+        with closing(Connection(node.address())) as connection:
+            ask(connection, "BGREWRITEAOF")
 
 
 def _discovery_problem(sentinel: Connection, count: int) -> str:

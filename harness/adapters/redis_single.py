@@ -5,6 +5,7 @@ With the default `appendfsync everysec`, a power cut loses the writes of the las
 """
 
 from collections.abc import Mapping, Sequence
+from contextlib import closing
 from typing import ClassVar
 
 from gong.harness.adapters import Node, redis_sentinel
@@ -20,6 +21,8 @@ class System(Configurable):
     interruptible = True
     settings: Mapping[str, str] | None = {"appendonly": "yes", "save": "", "protected-mode": "no"}
     recommended: ClassVar[Mapping[str, object]] = {"clients": 10, "nemesis": ("kill",)}
+    varied_settings: ClassVar[Mapping[str, Sequence[object]]] = redis_sentinel.AOF_SETTINGS
+    varied_maintenance: ClassVar[Sequence[str]] = ("rewrite_log",)
 
     def command(self, node: Node) -> Sequence[str]:
         """Start the server with the settings as arguments."""
@@ -33,13 +36,17 @@ class System(Configurable):
 
     def is_healthy(self, node: Node) -> bool:
         """Return whether the server has loaded its data."""
-        connection = Connection(node.address())
-        try:
+        return self._ask(node, "PING") == "PONG"
+
+    def rewrite_log(self, node: Node) -> None:
+        """Have the server compact its append-only file."""
+        self._ask(node, "BGREWRITEAOF")
+
+    def _ask(self, node: Node, command: str) -> object:
+        with closing(Connection(node.address())) as connection:
             if password := (self.settings or {}).get("requirepass"):
                 redis_sentinel.ask(connection, "AUTH", password)
-            return bool(redis_sentinel.ask(connection, "PING") == "PONG")
-        finally:
-            connection.close()
+            return redis_sentinel.ask(connection, command)
 
     def missing(self) -> str:
         """Say how to install the server if neither Redis nor Valkey is found."""

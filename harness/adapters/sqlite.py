@@ -34,6 +34,7 @@ class System(Database, Embedded):
     varied_settings: ClassVar[Mapping[str, Sequence[object]]] = {
         "wal_autocheckpoint": (2, 20),
         "cache_size": (2,),
+        "mmap_size": (1 << 28,),
     }
     varied_maintenance: ClassVar[Sequence[str]] = ("checkpoint", "truncate_log")
 

@@ -18,6 +18,7 @@ from gong.harness import adapters
 from gong.harness.adapters import Node
 from gong.harness.adapters.connection import Declined, Unreachable
 from gong.harness.adapters.programs import find_program
+from gong.harness.adapters.settings import Configurable
 from gong.harness.adapters.zookeeper_client import (
     BadVersion,
     NodeExists,
@@ -154,7 +155,25 @@ class System(adapters.System):
         return "ZooKeeper is missing: apt install zookeeper, or put its zkServer.sh on PATH"
 
 
-class Sync(System):
+class Varied(Configurable, System):
+    """An ensemble in which every server serves reads. The settings are lines of `zoo.cfg`."""
+
+    settings: Mapping[str, str] | None = {}
+    # No request starts a snapshot or a purge, so these settings take the place of maintenance.
+    varied_settings: ClassVar[Mapping[str, Sequence[object]]] = {
+        "snapCount": (10, 100),
+        "preAllocSize": (8,),
+        "autopurge.purgeInterval": (1,),  # the server also purges at each start
+    }
+
+    def set_up(self, node: Node) -> None:
+        """Add the settings to the configuration."""
+        super().set_up(node)
+        with (node.data / "zoo.cfg").open("a") as file:
+            file.writelines(f"{name}={value}\n" for name, value in (self.settings or {}).items())
+
+
+class Sync(Varied):
     """Reads follow a `sync`, and are fresh unless the leader has unknowingly been replaced."""
 
     is_syncing = True
