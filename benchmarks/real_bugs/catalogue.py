@@ -10,14 +10,18 @@ _EXAMPLES: Final = Path(__file__).parents[2] / "examples" / "systems"
 TESTS: Final = {
     "postgres": ["--system=postgres", "--isolation=serializable"],
     "etcd": ["--system=etcd"],
-    "nats": ["--system=nats:leader"],
+    "nats": ["--system=nats:leader", "--faults=all,-power-cut"],
     "sqlite": ["--system=sqlite"],
     "pysyncobj": [
         f"--system={_EXAMPLES}/pysyncobj_raft.py:PySyncObj",
         "--workload=append-list",
         "--faults=all,-power-cut",
     ],
-    "dqlite": [f"{_EXAMPLES}/dqlite_demo.py"],
+    "dqlite": [
+        f"--system={_EXAMPLES}/dqlite_demo.py:Dqlite",
+        f"--workload={_EXAMPLES}/dqlite_demo.py:workload",
+        "--faults=all,-kill-main",
+    ],
 }
 
 

@@ -66,7 +66,6 @@ test = gong.Test(
     system=Dqlite,
     workload=workload,
     faults=["all", "-kill-main"],
-    network="namespaces",
     clients=3,
     rate=10,
     time_limit_s=120,

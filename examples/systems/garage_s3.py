@@ -118,7 +118,6 @@ test = gong.Test(
     Garage,
     workload,
     ["partition", "kill", "lag", "pause", "kill-all"],
-    network="namespaces",
     clients=3,
     rate=6,
     time_limit_s=120,

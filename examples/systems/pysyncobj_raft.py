@@ -79,6 +79,10 @@ def serve(host, port, own_address, *peers):
         store.doTick(0.05)
 
 
+if __name__ == "__main__":  # the server starts sooner without the rest of this file
+    serve(*sys.argv[1:])
+
+
 class Client:
     def __init__(self, node):
         with socket.create_connection((node.host, node.port()), 6) as connection:
@@ -133,6 +137,3 @@ test = gong.Test(
 )
 with_kills = replace(test, faults=["crash-points", "-power-cut"])
 large_state = replace(test, system=WithLargeState)
-
-if __name__ == "__main__":
-    serve(*sys.argv[1:])
