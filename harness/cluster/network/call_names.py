@@ -49,6 +49,13 @@ _IDENTIFIER: Final = re.compile(
     """,
     re.VERBOSE,
 )
+SENSITIVE: Final = (
+    r"pass(?:w|phrase|\b)|secret|token|api[_-]?key|authorization|credential|signature"
+)
+_SECRET: Final = re.compile(
+    rf'((?i:{SENSITIVE})\w*(?:=|": ?"))[^\s&,"]*[A-Za-z][^\s&,"]*|(\bAUTH ).*[A-Za-z].*|\*{{4,}}'
+)
+"""Names are stored, and must stay the same if a secret, or the length of a masked one, changes."""
 _REPEATED: Final = re.compile(r"#(?:[-_.:+/ ]#)+")
 _WORD: Final = re.compile(r"[A-Za-z][A-Za-z_]+")
 _PLAIN_WORD: Final = re.compile(r"[A-Z]{3}|[A-Za-z][a-z]{2}")
@@ -138,6 +145,7 @@ def _first_words(texts: list[str]) -> str:
             joined = _REPEATED.sub("#", " ".join(f"{joined} {general}".split()))
             if len(_WORD.findall(joined)) > 1:
                 break
+    joined = _SECRET.sub(r"\1\2#", joined)
     ends = [word.end() for word in _WORD.finditer(joined)]
     end = min([_LENGTH_MAX, *ends[_WORDS_MAX - 1 :]])
     return joined if end >= len(joined) else joined[:end] + CUT

@@ -11,7 +11,7 @@ from typing import Final
 from uuid import UUID
 
 from gong.harness.cluster.network.amqp_names import GREETING, amqp_words
-from gong.harness.cluster.network.call_names import BINARY
+from gong.harness.cluster.network.call_names import BINARY, SENSITIVE, ids_in, is_http
 
 _STATEMENTS_MAX: Final = 512
 _HTTP_REQUEST: Final = re.compile(rb"([A-Z]+ \S+) HTTP/1\.\d\r\n")
@@ -24,15 +24,12 @@ _REDIS_FRAMING: Final = re.compile(rb"(?m)^[*$%~>]\d+\r\n|^[+:]")
 _POSTGRES_START: Final = re.compile(rb"\0\0..\0\x03\0.", re.DOTALL)
 _PRINTABLE: Final = re.compile(rb"[ -~]{3,}")
 _LOGIN: Final = re.compile(r"(?i)(?<![\w/:\"-])(AUTH|(?:AMQ)?PLAIN|sasl\w+|IDENTIFIED) .*")
-_SENSITIVE: Final = (
-    r"pass(?:w|phrase|\b)|secret|token|api[_-]?key|authorization|credential|signature"
-)
 _SECRET: Final = re.compile(
-    rf"""(?ix) ( (?:{_SENSITIVE}) \w{{0,20}} (?:\\?["'])? (?:\s?[:=]\s?|\s(?=')) )
+    rf"""(?ix) ( (?:{SENSITIVE}) \w{{0,20}} (?:\\?["'])? (?:\s?[:=]\s?|\s(?=')) )
     (?: "(?:\\.|[^"\\])*"? | '[^']*'? | [^\s&,}}]+ )
     | ( ://[^\s:/@]*: ) [^\s/@]+ (?=@)"""
 )
-_SECRET_COLUMN: Final = re.compile(_SENSITIVE, re.IGNORECASE)
+_SECRET_COLUMN: Final = re.compile(SENSITIVE, re.IGNORECASE)
 _STRING: Final = re.compile(r"'[^']*'?")
 
 
@@ -85,6 +82,17 @@ class Reader:
                 values = _values(rest[2 + 2 * int.from_bytes(rest[:2]) :])
                 executed.append(_bound(self._statements.get(second), values))
         return "; ".join(executed) or prepared
+
+
+def public_ids(request: bytes, name: str) -> list[str]:
+    """Return the IDs in a request that may be stored. `name` stands for a prepared statement."""
+    text = Reader().read(request, b"")[0]
+    if is_http(request):
+        return [each for each in ids_in(request) if each in text]
+    if _LOGIN.search(text) or request.startswith(b"p\0"):  # a login to PostgreSQL
+        return []
+    has_secret = "***" in text or _SECRET_COLUMN.search(f"{name} {text}")
+    return [each for each in ids_in(request) if not has_secret or (each.isdigit() and each in text)]
 
 
 def _bound(sql: str | None, values: list[str]) -> str:

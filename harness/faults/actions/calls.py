@@ -8,7 +8,8 @@ from typing import Final
 
 import trio
 
-from gong.harness.cluster.network.call_names import ids_in, is_http
+from gong.harness.cluster.network.call_names import is_http
+from gong.harness.cluster.network.call_texts import public_ids
 from gong.harness.cluster.network.calls import Stop
 from gong.harness.cluster.network.interface import CLIENTS
 from gong.harness.cluster.network.relay import RelayedConnection
@@ -39,7 +40,8 @@ class _HeldCall:
     def begin(self, description: str, *, counted_as: str = "", effects: int = 1) -> None:
         cluster, request = self._cluster, self.stop.request
         cluster.stats.calls.tried[point_of(counted_as or self._action, request.call)] += 1
-        details = {"event": description, "ids": ids_in(bytes(request.sent))}
+        ids = public_ids(bytes(request.sent), request.full_name.words)
+        details = {"event": description, "ids": ids}
         cluster.begin(self.node, step=self._action, details=details)
         cluster.count_effect(effects)
 

@@ -5,7 +5,8 @@ import pytest
 from hypothesis import given, strategies as st
 
 from gong.harness.cluster.network.call_journal import CALLS_FILE, Exchange, Journal, StoredCalls
-from gong.harness.cluster.network.call_texts import Reader
+from gong.harness.cluster.network.call_names import Namer
+from gong.harness.cluster.network.call_texts import Reader, public_ids
 from gong.harness.cluster.network.calls import Calls, Conversation
 from gong.harness.report.attribution import pattern_for, set_up_of
 from gong.harness.report.sequence import request_story
@@ -175,3 +176,21 @@ def test_damaged_messages_are_read_without_an_error(kind, body, length):
     reader, data = Reader(), message(kind, body)[:length]
     reader.read(STARTUP, b"")
     assert reader.read(data, data)[0]
+
+
+@pytest.mark.parametrize(
+    ("sent", "ids"),
+    [
+        (b'POST /a?token=%s HTTP/1.1\r\n\r\n{"id": "o-7"}', ["o-7"]),
+        (b'POST /a HTTP/1.1\r\n\r\n{"id": "o-7", "password": "%s"}', ["o-7"]),
+        (b"*2\r\n$4\r\nAUTH\r\n$7\r\n%s\r\n", []),
+        (b"Q\0\0\0\x40INSERT INTO users (id, password) VALUES (7, '%s')\0", ["7"]),
+    ],
+)
+def test_a_fault_at_a_call_stores_no_secret(sent, ids):
+    assert public_ids(sent % b"hunter2", "") == ids
+    assert len({Namer().name(sent % each) for each in (b"hunter2", b"swordfish")}) == 1
+
+
+def test_the_name_of_a_call_does_not_depend_on_the_length_of_a_masked_value():
+    assert len({Namer().name(b"GET /a?k=%s HTTP/1.1\r\n" % (b"*" * n)) for n in (6, 9)}) == 1
