@@ -163,6 +163,12 @@ class PlannedFault(Step, frozen=True, kw_only=True, omit_defaults=False):
         """Return the fault with times that a run does not adapt to the system."""
         return replace(self, awaits_failover=False, awaits_recovery=UNSET, ends_early=UNSET)
 
+    def at_first_call(self) -> "PlannedFault":
+        """Return the fault without the recorded time for which it lets matching calls pass."""
+        if not (self.steps and self.steps[0].at in self.points):
+            return self
+        return replace(self, steps=(replace(self.steps[0], start_s=0.0), *self.steps[1:]))
+
     @property
     def end_s(self) -> float:
         """The planned end of the fault."""

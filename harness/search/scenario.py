@@ -72,14 +72,16 @@ class Attempt(Struct, frozen=True):
         scenario, seed = self.scenario, given["seed"]
         stored = {n: tuple(v) if isinstance(v, list) else v for n, v in scenario.options.items()}
         options = {**given, **stored}
-        branches = []
+        branches, steps = [], scenario.steps
         if self.number % 2:
             options["seed"] = seed
+            if self.number % 4 == 1:  # a rare call may now come before its recorded time
+                steps = tuple(each.at_first_call() for each in steps)
             if limit_s := options.get("time_limit_s"):
                 options["time_limit_s"] = limit_s * _SLACK
         elif self.number:
             branches.append(Branch(at=0, seed=seed % 2**62, is_only_schedule=True))
-        run = prepare(options, plan=scenario.steps, test=test)
+        run = prepare(options, plan=steps, test=test)
         load_s = scenario.seen_s and scenario.seen_s * _SLACK + _SLACK_S
         changes = Changes(branches=tuple(branches), load_s=load_s)
         return replace(run, changes=changes, faults_skipped={})

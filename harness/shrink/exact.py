@@ -221,7 +221,7 @@ def read_parts(run: Path, result: RunResult, standing: Collection[str] = ()) -> 
 
 
 def _at_call(actual: FaultTimes, calls_hit: Sequence[Fault], began: int) -> FaultTimes:
-    """Let a fault start just before its call. Its recorded step would otherwise hit an earlier one."""
+    """Let a fault start just before its call, which may come sooner without other requests."""
     moments = ((each.start - began) / NS_PER_S for each in calls_hit if each.name == actual.kind)
     hit_s = next((each for each in moments if actual.start_s <= each <= actual.end_s), 0)
     return replace(actual, start_s=max(actual.start_s, round(hit_s - 2 * _LATE_S, 3)))
@@ -271,5 +271,5 @@ def _injected(plan: Plan, result: RunResult, standing: Collection[str]) -> Plan:
         )
         if fault.kind not in standing and (actual := actuals.pop((kind, fault.start_s), None)):
             start_s = actual.start_s if actual.start_s > fault.start_s + _LATE_S else fault.start_s
-            faults.append(replace(fault, start_s=start_s, awaits_failover=False))
+            faults.append(replace(fault.at_first_call(), start_s=start_s, awaits_failover=False))
     return tuple(faults)

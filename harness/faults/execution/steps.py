@@ -101,7 +101,7 @@ class Executor:
                 if watch and watch.event:
                     events.append(watch.event)
                     if isinstance(proposal, Choice):
-                        step = self._record(_decided(proposal, watch.event))
+                        step = self._record(_decided(proposal, watch.event, watch.spared_s))
                     if step and step.at:
                         cluster.stats.reached.add(step.at.place)
                 if step and self._is_due(step):
@@ -276,7 +276,7 @@ async def _at_once() -> None:
     """Take the place of a fault's `wait`, because the step has chosen the moment."""
 
 
-def _decided(choice: Choice, event: Event) -> Step:
+def _decided(choice: Choice, event: Event, start_s: float) -> Step:
     """Return the step for an event, with a moment that waits for the same point again."""
     within_s = choice.at.within_s and max(choice.at.within_s, REPLAY_WAIT_S)
     at = replace(
@@ -287,4 +287,4 @@ def _decided(choice: Choice, event: Event) -> Step:
         within_s=within_s,
         idle_s=None,
     )
-    return replace(choice.step(event), at=at)
+    return replace(choice.step(event), at=at, start_s=start_s)

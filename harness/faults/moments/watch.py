@@ -108,7 +108,10 @@ class Watch:
         """Set when an event has been accepted, or when none is to be expected any more."""
         self.sources = trio.CancelScope()
         """Cancel this to let a node go on that is held at the event."""
+        self.spared_s = 0.0
+        """For a call, a time of the wait that lies between it and the previous one of its name."""
         self._delay_s = delay_s
+        self._calls_passed: dict[str, float] = {}
 
     def accepts_from(self, event: Event) -> float:
         """Return the time from which an event like this one is accepted."""
@@ -119,11 +122,16 @@ class Watch:
         is_watched = self.run.host_of(event.node) in self.hosts
         if self.is_over.is_set() or not (is_watched and self.run.cluster.is_up(event.node)):
             return False
+        now = trio.current_time()
         if self.to_skip:
             self.to_skip -= 1
-        elif self.accepts_from(event) <= trio.current_time():
+        elif self.accepts_from(event) <= now:
             self.event = event
             self.is_over.set()
+            if (passed := self._calls_passed.get(event.signature)) is not None:
+                self.spared_s = round((passed + now) / 2 - self.began, 4)
+        elif event.stop:
+            self._calls_passed[event.signature] = now
         return self.event is not None
 
     async def wait(self, deadline: float = inf) -> Event | None:
