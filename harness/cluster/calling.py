@@ -14,7 +14,7 @@ import trio
 
 from gong.harness.cluster.async_library import needs_asyncio, uses_asyncio
 from gong.harness.cluster.interface import System
-from gong.harness.cluster.roles import WithRoles
+from gong.harness.cluster.roles import family_of
 
 T = TypeVar("T")
 
@@ -66,8 +66,7 @@ async def on_loop(owner: object, call: Callable[[], Awaitable[T]], method: objec
         return await call()
     except Exception as error:
         if needs_asyncio(error):
-            is_adapter = isinstance(owner, System) and not isinstance(owner, WithRoles)
-            place = "adapter" if is_adapter else "class"
+            place = family_of(owner).class_noun if isinstance(owner, System) else "class"
             raise WrongLibrary(
                 f'asyncio code ran on Trio ({error}): set async_library = "asyncio" in the {place}'
             ) from error

@@ -5,9 +5,7 @@ from collections.abc import Collection, Sequence
 from gong.harness.cluster.network.socket_tables import EVERY_ADDRESS, address_text, receivers_of
 
 
-def wrong_address(
-    processes: Sequence[int], host: str, ports: Collection[int], *, is_service: bool = False
-) -> str:
+def wrong_address(processes: Sequence[int], host: str, ports: Collection[int], advice: str) -> str:
     """Say where a server listens in place of `ports` on `host`, or return "" if it does not."""
     found = sorted({(at, port) for at, port, _ in receivers_of(processes, "tcp")})
     right = [(at, port) for at, port in found if port in ports and at in (host, *EVERY_ADDRESS)]
@@ -16,9 +14,4 @@ def wrong_address(
     if not used or not missing:
         return ""
     expected = ", ".join(f"{host}:{port}" for port in missing)
-    advice = (
-        "pass {host} and {port} to it in its command or in `env`"
-        if is_service
-        else "the adapter must make it listen on node.host and node.port()"
-    )
     return f"it listens on {used}, but gong expected {expected}; {advice}"

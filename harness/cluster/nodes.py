@@ -34,7 +34,7 @@ from gong.harness.cluster.network.ports import free_ports
 from gong.harness.cluster.network.routed import RoutedProxies
 from gong.harness.cluster.network.traffic import traffic_of
 from gong.harness.cluster.polling import polling
-from gong.harness.cluster.roles import WithRoles, layout_of, noun_for
+from gong.harness.cluster.roles import family_of, layout_of, noun_for
 from gong.harness.cluster.run_keys import new_run_id
 from gong.harness.cluster.servers import Launch, LocalServer, Server, launch_of, prepare
 from gong.harness.cluster.session import Session
@@ -431,8 +431,8 @@ class SystemCluster(Supervisor):
 
     async def _why_not_ready(self, node: int) -> str:
         place, server = self.places[node - 1], self._members[node].server
-        ports, is_service = self._ports_of(place), isinstance(self.system, WithRoles)
-        why = wrong_address(server.processes(), place.host, ports, is_service=is_service)
+        ports, advice = self._ports_of(place), family_of(self.system).address_advice
+        why = wrong_address(server.processes(), place.host, ports, advice)
         if isinstance(server, RemoteServer) and not await ask(listens, place.host, place.port()):
             why = await server.why_unreachable()
         is_probed = self.layout.calls or not self.system.implements("is_healthy")

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from itertools import permutations
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, cast
 
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import CLIENTS
@@ -110,24 +110,54 @@ def layout_of_replicas(count: int, *, start_in_order: bool = False) -> Layout:
     )
 
 
+class Family:
+    """What the shared code needs to know about one way to define a system. The default is an adapter."""
+
+    noun = "adapter"
+    """What its author calls the system. This and the next three attributes are for messages."""
+    class_noun = "adapter"
+    begin_noun = "begin()"
+    address_advice = "the adapter must make it listen on node.host and node.port()"
+    factory: tuple[str, str] | None = None
+    """The module and the class that prepare its runs, if it has its own."""
+
+    def layout(self, system: System, nodes: int) -> Layout:
+        """Return the layout of a system with so many nodes."""
+        return layout_of_replicas(nodes, start_in_order=system.start_in_order)
+
+
+class _Stacks(Family):
+    noun, class_noun, begin_noun = "stack", "class", "set-up step"
+    address_advice = "pass {host} and {port} to it in its command or in `env`"
+    factory = ("gong.harness.run.stacked", "Stacked")
+
+    def layout(self, system: System, nodes: int) -> Layout:
+        del nodes
+        return cast("WithRoles", system).layout
+
+
 class WithRoles(System):
     """The base class of systems that declare their `Layout`."""
 
+    _gong_family = _Stacks()
     layout: Layout
     drain_limit_s: float | None = None
     """The time after healing for which the results of the final reads may keep changing."""
 
 
+def family_of(system: object) -> Family:
+    """Return the family that a system declares. Users' adapters own all names without the prefix."""
+    return getattr(system if isinstance(system, type) else type(system), "_gong_family", Family())
+
+
 def noun_for(system: System) -> str:
     """Return what its author calls a system, for messages."""
-    return "stack" if isinstance(system, WithRoles) else "adapter"
+    return family_of(system).noun
 
 
 def layout_of(system: System, nodes: int) -> Layout:
     """Return the layout that a system declares, or else that of so many replicas."""
-    if isinstance(system, WithRoles):
-        return system.layout
-    return layout_of_replicas(nodes, start_in_order=system.start_in_order)
+    return family_of(system).layout(system, nodes)
 
 
 def stated_settle_s(system: System) -> float | None:

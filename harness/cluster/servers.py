@@ -27,7 +27,7 @@ from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.interface import DEFECTS, Node, System, search_path
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interception import interception_prefix
-from gong.harness.cluster.roles import noun_for
+from gong.harness.cluster.roles import family_of, noun_for
 from gong.harness.errors import StartError
 from gong.harness.user_code import with_place
 from gong.harness.virtual.supervisor import is_supervised
@@ -89,7 +89,7 @@ async def prepare(system: System, method: Callable[..., Any], *arguments: object
             if isinstance(error, (LookupError, *DEFECTS)):
                 said = with_place(error, method)
             raise StartError(f"the {noun_for(system)}'s {name}() raised {said}") from error
-    step = "set-up step" if (noun_for(system), name) == ("stack", "begin") else f"{name}()"
+    step = family_of(system).begin_noun if name == "begin" else f"{name}()"
     raise StartError(
         f"the {noun_for(system)}'s {step} took more than {limit_s:.0f} s, its `start_timeout_s`"
     )

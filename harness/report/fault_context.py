@@ -11,6 +11,7 @@ from gong.checker import Counterexample, Model, Verdict
 from gong.checker.lost_writes import Recovery, with_lost_write
 from gong.harness.plurals import count_of, duration
 from gong.harness.report.coverage import Fault, faults_of
+from gong.harness.report.declared import defers_work
 from gong.history import History, Operation
 from gong.history.analysis import NS_PER_S
 
@@ -85,7 +86,7 @@ def faults_in_words(
         ]
     if not active:
         return [f"No fault was active at that time. {_nearest(faults, begin, history)}"]
-    if "roles" in history.header:
+    if defers_work(history.header):
         only_looks = is_of_state and all(each.value is None for each in involved)
         return [*[_UNKNOWN_TIME] * only_looks, *_of_application(active, steps)]
     # If the list is cut short, it keeps the faults during a step, and then the latest.

@@ -20,6 +20,7 @@ class Application(Topology):
     """Services with different roles, each of which is needed."""
 
     has_majority, errors_spread, advances_clocks = False, True, True
+    client_noun = "client"
 
     def __init__(self, system: WithRoles) -> None:
         self._system = system

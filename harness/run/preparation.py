@@ -15,7 +15,7 @@ from msgspec import structs
 from gong.checker import Model
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST, OWN
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS as MAELSTROM_WORKLOADS
-from gong.harness.cluster.roles import WithRoles
+from gong.harness.cluster.roles import family_of
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Fault, Kind
 from gong.harness.faults.plan import Plan
@@ -38,7 +38,6 @@ _FACTORIES: Final = {
     MAELSTROM_TEST: ("gong.harness.run.maelstrom.exercise", "Exercise"),
 }
 """The systems that are not adapters, by the part of their names before any colon."""
-_STACKED: Final = ("gong.harness.run.stacked", "Stacked")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -229,8 +228,6 @@ def _variant(given: Mapping[str, Any]) -> str:
 
 
 def _factory_of(system: str, test: Test) -> type[SystemFactory]:
-    place = (
-        _STACKED if isinstance(test.system, WithRoles) else _FACTORIES.get(system.partition(":")[0])
-    )
+    place = family_of(test.system).factory or _FACTORIES.get(system.partition(":")[0])
     factory: type[SystemFactory] = getattr(import_module(place[0]), place[1]) if place else Adapted
     return factory

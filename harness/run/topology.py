@@ -24,6 +24,8 @@ class Topology:
     """Whether a fault may cause errors in the logs of any node, and much later."""
     advances_clocks = False
     """Whether in virtual time the wait for unfinished work may advance the nodes' clocks."""
+    client_noun = "adapter"
+    """What messages call the user's code that sends the requests."""
     drain_limit_s: float | None = None
     """How long after healing the results of the final reads may change, if the system says so."""
 

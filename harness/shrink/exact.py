@@ -19,6 +19,7 @@ from gong.harness.plurals import times
 from gong.harness.report import write_run_report
 from gong.harness.report.attribution import set_up_of
 from gong.harness.report.coverage import Fault, faults_of
+from gong.harness.report.declared import defers_work
 from gong.harness.report.failure import locate_failure
 from gong.harness.report.sequence import request_story
 from gong.harness.run.changes import CHANGES, Changes, read_changes, read_requests
@@ -212,7 +213,7 @@ def read_parts(run: Path, result: RunResult, standing: Collection[str] = ()) -> 
         began=began,
         failed_at_s=None if failure.time is None else (failure.time - began) / NS_PER_S,
         cause_after_s=(calls[-2] - began) / NS_PER_S if len(calls) > 1 else inf,
-        is_application="roles" in history.header,
+        is_application=defers_work(history.header),
         suspects=_planned(story.faults if story else (), faults, began),
         set_up=names_of(_set_up(history, keys)),
         evidence=evidence,
@@ -240,7 +241,7 @@ def _planned(faults: Sequence[Fault], plan: Plan, began: int) -> Plan:
 def _set_up(history: History, keys: Sequence[Any]) -> list[Operation]:
     """Return a first phase of the load and, for an application, the first success of each kind."""
     first: dict[tuple[str, int], Operation] = {}
-    for each in history.operations if "roles" in history.header else ():
+    for each in history.operations if defers_work(history.header) else ():
         if each.outcome is Outcome.OK:
             first.setdefault((each.f, keys.index(each.key) if each.key in keys else -1), each)
     return [*set_up_of(history), *first.values()]

@@ -11,10 +11,9 @@ def check_completion(run: EndedRun) -> Iterator[Finding]:
     kind = FindingKind.NEEDS_REAL_TIME if run.observed.needs_real_time else FindingKind.CUT_SHORT
     yield from findings(Level.INCOMPLETE, [run.observed.problem], kind=kind)
     if defects := run.observed.defects:
-        part = "client" if "roles" in run.history.header else "adapter"
         yield Finding(
             Level.INCOMPLETE,
-            f"the {part} has a bug: {'; '.join(defects)}",
+            f"the {run.topology.client_noun} has a bug: {'; '.join(defects)}",
             kind=FindingKind.MISTAKE,
         )
 
