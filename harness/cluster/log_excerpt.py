@@ -41,12 +41,20 @@ class LastWords:
     exits: list[Exit] = field(default_factory=list)
     lines: dict[str, set[str]] = field(default_factory=dict)
     """The stripped lines of the excerpts, by the name of their log."""
+    excerpts: list[tuple[str, str]] = field(default_factory=list)
+    """The name of a log and a whole excerpt, as a message has it."""
 
     def quote(self, node: str, words: str) -> str:
         """Note that a message has this excerpt of a node's log, and return it."""
-        lines = self.lines.setdefault(f"{node.replace(' ', '-')}.log", set())
-        lines.update(map(str.strip, words.splitlines()))
+        log = f"{node.replace(' ', '-')}.log"
+        self.lines.setdefault(log, set()).update(map(str.strip, words.splitlines()))
+        if (log, words) not in self.excerpts:
+            self.excerpts.append((log, words))
         return words
+
+    def quoted_in(self, message: str) -> dict[str, str]:
+        """Return the excerpts that a message has, by the name of their log."""
+        return {log: words for log, words in self.excerpts if words in message}
 
 
 def excerpt(log: Path, since: int = 0) -> str:

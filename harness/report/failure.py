@@ -41,7 +41,7 @@ def locate_failure(run: Path, history: History, judged: Mapping[str, Any]) -> Fa
         for index in (indexes if isinstance(indexes, list) else ())
         if isinstance(index, int) and 0 <= index < len(everything)
     ]
-    quoted = [] if found else _quoted(run / "logs", str(judged.get("reason") or ""))
+    quoted = [] if found else _quoted(run / "logs", _quotes(run / "logs", judged))
     times = [int(o.call_time) if o.outcome is Outcome.UNKNOWN else end_of(o) for o in operations]
     times += [line.time for line in quoted if line.time is not None]
     return Failure(
@@ -52,12 +52,23 @@ def locate_failure(run: Path, history: History, judged: Mapping[str, Any]) -> Fa
     )
 
 
-def _quoted(logs: Path, reason: str) -> list[LogLine]:
-    """Return the first occurrence of each quoted line, in the logs that the reason names."""
+def _quotes(logs: Path, judged: Mapping[str, Any]) -> dict[str, str]:
+    """Return what the findings of the deciding kind quote from each log."""
+    found = judged.get("findings")
+    if found and "quotes" in found[0] and found[0]["kind"] != "broken assertion":
+        deciding = [each for each in reversed(found) if each["kind"] == found[0]["kind"]]
+        return {log: words for each in deciding for log, words in each["quotes"].items()}
+    # Earlier versions stored no quotes, and a node may have logged the message of its assertion.
+    reason = str(judged.get("reason") or "")
+    return {log.name: reason for log in logs.glob("*.log") if log.stem in reason}
+
+
+def _quoted(logs: Path, quotes: Mapping[str, str]) -> list[LogLine]:
+    """Return the first occurrence of each quoted line."""
     first: dict[tuple[str, str], LogLine] = {}
     for line in timed_lines(logs):
         text = line.text.strip()
-        if len(text) >= _QUOTE_MIN and text in reason and line.log in reason:
+        if len(text) >= _QUOTE_MIN and text in quotes.get(f"{line.log}.log", ""):
             first.setdefault((line.log, text), line)
     return list(first.values())
 

@@ -52,11 +52,11 @@ def _by_kind(faults: Sequence[str]) -> str:
 
 def _other_failures(result: Mapping[str, Any]) -> Iterator[str]:
     """Yield the failures that the headline lacks, without quoting the same log lines twice."""
-    shown = [reason := result.get("reason") or ""]
+    found, reason = result.get("findings", ()), result.get("reason") or ""
+    quotes = {each["text"]: each.get("quotes", {}).items() for each in found}
+    shown = {quote for text in quotes if text in reason for quote in quotes[text]}
     for failure in result.get("failures", ()):
         if failure not in reason:
-            summary, _, quote = failure.rpartition(" says:\n")
-            event, _, log = summary.rpartition(": ")
-            is_quoted = event and any(each.endswith(f" {log} says:\n{quote}") for each in shown)
-            yield event if is_quoted else failure
-            shown.append(failure)
+            repeated = [words for log, words in quotes.get(failure, ()) if (log, words) in shown]
+            yield failure.removesuffix(f": {repeated[0]}") if repeated else failure
+            shown.update(quotes.get(failure, ()))

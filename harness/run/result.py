@@ -5,7 +5,7 @@ from enum import StrEnum
 from typing import Any, Final, Literal, Self, TypeAlias
 
 import msgspec
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 
 from gong.harness.client_errors import ErrorGroup
 from gong.harness.exit_codes import ExitCode
@@ -60,6 +60,8 @@ class Found(Struct, frozen=True, kw_only=True):
     subject: str = ""
     """What distinguishes findings of one kind. It is the same in all runs that show the same bug."""
     text: str = ""
+    quotes: dict[str, str] | UnsetType = UNSET
+    """The parts of the text that are from a log, by the name of that log."""
 
 
 def same_subject(first: str, second: str) -> bool:

@@ -72,7 +72,7 @@ def judge(
     errors = error_groups(history.operations)
     tracebacks = write_tracebacks(directory.path, errors, observed.tracebacks)
     result = replace(
-        _with_figures(_conclusion(verdict, found), ended),
+        _with_figures(_conclusion(verdict, found, observed), ended),
         consistency=guarantee,
         run=str(directory.path),
         program=observed.program or None,
@@ -95,7 +95,7 @@ def judge(
     return run.system.complete(ended, result)
 
 
-def _conclusion(verdict: Verdict, found: list[Finding]) -> RunResult:
+def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> RunResult:
     """Return the part of the result that the findings determine."""
     found = sorted(found, key=lambda finding: finding.level)
     worst = found[0] if found else Finding(Level.NOTE, "")
@@ -110,7 +110,7 @@ def _conclusion(verdict: Verdict, found: list[Finding]) -> RunResult:
         outcome=outcome,
         verdict="undecided" if outcome == "undecided" else verdict.kind.value,
         reason=reason,
-        findings=[each.stored() for each in found if outcome in each.outcomes],
+        findings=[each.stored(observed.last_words) for each in found if outcome in each.outcomes],
         failures=shown(Level.FAILURE),
         warnings=[text for text in shown(Level.WARNING) if text != reason],
         notes=shown(Level.NOTE),

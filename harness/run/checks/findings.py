@@ -1,12 +1,13 @@
 """What a check receives and returns. A check is a function from an ended run to its findings."""
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import KW_ONLY, dataclass
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, field
 from enum import IntEnum, auto
 from typing import Final, TypeAlias
 
 from gong.checker import Invalid, NotLinearizable, Verdict
 from gong.harness.cluster.assertions import Assertion
+from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.report.coverage import Coverage
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
@@ -82,15 +83,22 @@ class Finding:
     kind: FindingKind = FindingKind.REMARK
     subject: str = ""
     """See `Found`. It contains no node, time or count, because those differ between runs."""
+    quotes: Mapping[str, str] = field(default_factory=dict, compare=False)
 
     def __post_init__(self) -> None:
         is_remark = self.kind is FindingKind.REMARK
         assert self.level >= Level.WARNING or not is_remark, "what decides a run needs a kind"
 
-    def stored(self) -> Found:
+    def stored(self, last_words: LastWords) -> Found:
         """Return the form that a result has."""
         level = self.level.name.lower()
-        return Found(level=level, kind=self.kind.value, subject=self.subject, text=self.text)
+        return Found(
+            level=level,
+            kind=self.kind.value,
+            subject=self.subject,
+            text=self.text,
+            quotes={**last_words.quoted_in(self.text), **self.quotes},
+        )
 
 
 Check: TypeAlias = Callable[[EndedRun], Iterable[Finding]]

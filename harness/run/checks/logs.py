@@ -32,9 +32,12 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
         errors_spread=run.topology.errors_spread,
     )
     for found in sorted(logged, key=lambda each: not each.fails):
+        quotes = {found.log: "\n    ".join(found.quote)}
         if found.fails:
             kind, pattern = FindingKind.LOG_PATTERN, found.what[1:-1]
-            yield Finding(Level.FAILURE, f"log pattern: {found}", kind=kind, subject=pattern)
+            yield Finding(
+                Level.FAILURE, f"log pattern: {found}", kind=kind, subject=pattern, quotes=quotes
+            )
         elif found.during:
             if not run.topology.errors_spread:
                 yield Finding(Level.NOTE, str(found), kind=FindingKind.LOGGED_ERROR)
@@ -42,7 +45,7 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
             continue
         elif found.is_dead_thread and run.options.vary:
             text, kind = f"dead thread: {found}", FindingKind.DEAD_THREAD
-            yield Finding(Level.FAILURE, text, kind=kind, subject=found.exception)
+            yield Finding(Level.FAILURE, text, kind=kind, subject=found.exception, quotes=quotes)
         else:
             kind = FindingKind.LOGGED_ERROR
             yield Finding(Level.WARNING, str(found), kind=kind, subject=found.exception)

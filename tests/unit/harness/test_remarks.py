@@ -14,6 +14,7 @@ from gong.harness.faults import KINDS
 from gong.harness.faults.interface import FaultStats
 from gong.harness.report import write_run_report
 from gong.harness.report.coverage import coverage
+from gong.harness.report.failure import locate_failure
 from gong.harness.run.checks.logs import log_findings
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import show_progress, showing_phase
@@ -90,10 +91,25 @@ async def test_no_other_finding_hides_a_crash(tmp_path, other):
 
 @pytest.mark.parametrize(("node", "quotes"), [("n1", 1), ("n2", 2)])
 def test_the_log_of_a_node_that_did_not_start_is_quoted_once(tmp_path, node, quotes):
-    problem = f"{node} did not start: {node}.log says:\n    panic: bad page"
-    shown = summary_of(judged(tmp_path, problem=problem, unexpected_ends=[CRASH]))
+    words = LastWords()
+    first, second = (words.quote(n, f"from {n}\n    panic: bad page") for n in (node, "n1"))
+    problem, crash = (
+        f"{node} did not start: {first}",
+        f"n1 exited unexpectedly with status 2: {second}",
+    )
+    shown = summary_of(judged(tmp_path, problem=problem, unexpected_ends=[crash], last_words=words))
     assert shown.count("panic: bad page") == quotes
     assert "n1 exited unexpectedly with status 2" in shown
+
+
+@pytest.mark.parametrize("has_exited", [True, False])
+def test_a_failure_is_located_by_its_quotes_whatever_its_wording(tmp_path, has_exited):
+    words, run = LastWords(), tmp_path / "latest"
+    exits = {"unexpected_ends": [words.quote("n1", "panic: bad page")], "last_words": words}
+    seen = exits if has_exited else {"log_patterns": ["bad p"]}
+    result = judged(tmp_path, log="panic: bad page\n", **seen) | {"reason": "reworded"}
+    (run / "log-times.jsonl").write_text('{"log": "n1.log", "time": 15, "size": 99}\n')
+    assert locate_failure(run, load(run / "history.jsonl"), result).time == 15
 
 
 async def test_a_suite_counts_the_runs_with_similar_warnings(tmp_path):
