@@ -95,6 +95,15 @@ def ids_of(subjects: Sequence[Operation], load: Sequence[Operation]) -> list[str
     return list(dict.fromkeys(ids))
 
 
+def by_id(load: Sequence[Operation]) -> dict[str, Operation]:
+    """Return the requests by the arguments and the results that only one of them has."""
+    found = defaultdict[str, list[Operation]](list)
+    for each in load:
+        for word in dict.fromkeys([*_arguments(each), *_chosen_ids(each)]):
+            found[word].append(each)
+    return {word: requests[0] for word, requests in found.items() if len(requests) == 1}
+
+
 def _arguments(operation: Operation) -> list[str]:
     return [*_words(operation.key), *_words(operation.value)]
 

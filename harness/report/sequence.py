@@ -16,6 +16,7 @@ from gong.harness.report.coverage import Fault, faults_of
 from gong.harness.report.failure import end_of, locate_failure
 from gong.harness.report.logs import timed_lines
 from gong.harness.report.story import origin_of
+from gong.harness.report.surplus import suspect_for
 from gong.harness.report.text import log_text, name_text, visible
 from gong.history import History, Operation
 from gong.history.analysis import NS_PER_S
@@ -131,12 +132,18 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
     load, cited = attribution.load_of(history), locate_failure(run, history, judged).operations
     message = str(found.get("explanation")).partition("\n")[0]
     subjects = attribution.subjects_of(load, cited, message) or attribution.last_few(history)
+    causes, ids, remarks = attribution.causes_of(stored.calls, history.operations), [], []
+    if found.get("surplus") and (
+        suspect := suspect_for(found["surplus"], stored.calls, causes, load)
+    ):
+        subjects, remarks = suspect.requests, [visible(suspect.remark)]
+        # A number may equally be the argument of another request.
+        ids = [suspect.effect] if suspect.effect and not suspect.effect.isdigit() else []
     if not subjects:
         return None
-    ids = attribution.ids_of(subjects, load)
-    causes = attribution.causes_of(stored.calls, history.operations)
+    ids += attribution.ids_of(subjects, load)
     tags = {o.index: chr(ord("A") + n) * (len(subjects) > 1) for n, o in enumerate(subjects)}
-    origin, everything, remarks = origin_of(history), faults_of(history), []
+    origin, everything = origin_of(history), faults_of(history)
     if not stored.is_complete:
         end_s = (max((each.start for each in stored.calls), default=origin) - origin) / NS_PER_S
         remarks.append(

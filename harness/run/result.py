@@ -86,6 +86,8 @@ class Violation(Struct, frozen=True, kw_only=True):
     anomaly: str | None = None
     steps: list[dict[str, Any]] = []
     explanation: str = ""
+    surplus: list[str] | UnsetType = UNSET
+    """The first IDs of effects that match no request."""
 
 
 class FailFast(Struct, frozen=True, kw_only=True):

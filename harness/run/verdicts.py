@@ -8,6 +8,7 @@ import shlex
 import time
 from dataclasses import asdict
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.checker import Invalid, NotLinearizable, Verdict
@@ -22,6 +23,7 @@ from gong.harness.run.checks import CHECKS
 from gong.harness.run.checks.assertions import satisfaction
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.checks.history import check_run
+from gong.harness.run.checks.invariants import SurplusExample
 from gong.harness.run.choices import with_injected
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed
@@ -128,6 +130,7 @@ def _violation(verdict: Verdict) -> Violation:
         operations=list(found.operations),
         operation=found.operation,
         key=found.key,
+        surplus=[*found.surplus] if isinstance(found, SurplusExample) else UNSET,
         **explanation_json(found),
     )
 

@@ -28,6 +28,7 @@ from gong.history.analysis import NS_PER_S
 
 _ATTEMPTS_SHOWN: Final = 6
 _IDS_SHOWN: Final = 8
+_SURPLUS_MAX: Final = 50
 _INITIAL: Final = "effects-before-load"
 """The annotation that has the IDs which a method listed before the load."""
 _SILENT_REQUESTS: Final = 10
@@ -47,6 +48,8 @@ class Violation:
     count: int
     is_permanent: bool
     """Whether waiting cannot undo it."""
+    surplus: Sequence[str] = ()
+    """The IDs of effects that match no request."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -253,6 +256,7 @@ class Effects:
             + "If the server chooses the IDs, work that is repeated gets a new one. If anything "
             f"else adds to this list, pass other_sources=True to {self.__name__}.",
             count=extra,
+            surplus=[*counts.unmatched][:_SURPLUS_MAX],
             is_permanent=True,
         )
 

@@ -5,6 +5,7 @@ import time
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
+from dataclasses import dataclass, fields
 from threading import Thread  # noqa: TID251 - checks run outside Trio
 from typing import Any, Final, Literal
 
@@ -25,6 +26,13 @@ GUARANTEE: Final = "valid"
 _CITED_MAX: Final = 20
 _LOOK_TIME_LIMIT_S: Final = 60.0
 _Finding = tuple[Sequence[Any], str] | Violation | Summary
+
+
+@dataclass(frozen=True, slots=True)
+class SurplusExample(Counterexample):
+    """A counterexample that cites no request, but has IDs by which a report can find one."""
+
+    surplus: Sequence[str] = ()
 
 
 def guarantee_of(invariants: Sequence[Invariant]) -> str:
@@ -94,7 +102,11 @@ def _example(found: Violation, quiet: Quiet | None) -> Counterexample:
     if quiet is not None and not found.is_permanent:
         summary += f" {quiet.waited_s:,.0f} s after healing"
         reason += f"\n{_waited(quiet)}"
-    return counterexample_of(found.anomaly, None, summary, found.lines, reason)
+    example = counterexample_of(found.anomaly, None, summary, found.lines, reason)
+    if not found.surplus:
+        return example
+    parts = {each.name: getattr(example, each.name) for each in fields(example)}
+    return SurplusExample(**parts, surplus=found.surplus)
 
 
 def _waited(quiet: Quiet | None) -> str:

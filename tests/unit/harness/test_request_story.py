@@ -44,9 +44,9 @@ def call(link, start, end, request, response=""):
     )
 
 
-def told(run, operations, calls, cited, message=""):
+def told(run, operations, calls, cited, message="", **more):
     (run / CALLS_FILE).write_bytes(msgspec.json.encode(StoredCalls(calls)))
-    judged = {"counterexample": {"operations": cited, "explanation": message}}
+    judged = {"counterexample": {"operations": cited, "explanation": message, **more}}
     return request_story(run, history_of(run, operations), judged)
 
 
@@ -104,6 +104,23 @@ def test_a_race_without_ids_shows_whose_calls_interleaved(tmp_path):
     story = told(tmp_path, [("buy", None, 0, 100), ("buy", None, 20, 30)], calls, [0, 1])
     assert story.title == "What happened to buy (A) and buy (B), which overlapped"
     assert "".join(row.tag for row in story.rows) == "AABBBA"
+
+
+@pytest.mark.parametrize(("caller", "start"), [("api", 122), ("worker", 200)])
+@pytest.mark.parametrize("result", ["50", "ch_9", ""])
+def test_a_surplus_effect_leads_to_the_request_that_caused_it(tmp_path, caller, start, result):
+    calls = [
+        call("client api", 101, 109, "POST /orders/50", "50"),
+        call("client api", 121, 129, "POST /orders/51"),
+        call(f"{caller} bank", start, start + 1, "CHARGE 51", result),
+        call(f"{caller} bank", start + 2, start + 3, "CHARGE 51", "other"),
+        call("client api", 951, 959, "GET /all", "[50, ch_9]"),
+    ]
+    calls[2].is_lost = True
+    story = told(tmp_path, ORDERS, calls, [4], surplus=[result or "50"])
+    assert [row.text for row in story.rows] == ["POST /orders/51", "CHARGE 51", "CHARGE 51"]
+    assert (f"ID {result}." if result else "No call shows") in story.remarks[0]
+    assert told(tmp_path, ORDERS, calls[:2], [4], surplus=["50"]) is None
 
 
 def test_endless_retries_stay_a_few_lines(tmp_path):
