@@ -26,6 +26,17 @@ from gong.harness.run.maelstrom.planning import FAULTS
 from gong.harness.run.options import OPTIONS, flags_of
 from gong.harness.run.preparation import as_replay, prepare
 
+_OF_A_CHECK = (
+    "program",
+    "arguments",
+    "workload",
+    "search",
+    "jobs",
+    "scheduler",
+    "send",
+    "keep_going",
+)
+"""With --replay and --search, the run supplies all other options of Maelstrom."""
 _EPILOG = """\b
 Example:
   gong maelstrom test -w broadcast --bin ./node.py --node-count 5 --time-limit 20 --rate 10
@@ -233,10 +244,9 @@ def test(
     plan = None if replay is None else _stored_plan(replay)
     shared = {name: value for name, value in given_in(context).items() if name in _OF_ANY_RUN}
     if searches and replay is not None:
-        program = {"system": chosen["system"], "seed": seed}
-        if program["system"] == RunDirectory(replay).read_options().system:
-            del program["system"]
-        return perform_search(context, shared | program, replay)
+        ignored = [flag for name, flag in given.items() if name not in {*_OF_ANY_RUN, *_OF_A_CHECK}]
+        program = _program_to_check(replay, chosen, ignored)
+        return perform_search(context, {**shared, **program, "seed": seed}, replay)
     if searches:
         if any(each.startswith("nodes=") for each in chosen["settings"]):
             del chosen["replicas"]  # the names give it, and it may exceed the range of `gong run`
@@ -267,6 +277,16 @@ def test(
         if code is not ExitCode.VALID:
             return code
     return ExitCode.VALID
+
+
+def _program_to_check(run: Path, chosen: dict[str, Any], ignored: list[str]) -> dict[str, Any]:
+    """Return the option that names the program, unless the run has the same. Raises InputError."""
+    stored = RunDirectory(run).read_options()
+    if chosen["workload"] != stored.workload:
+        raise InputError(f"--replay: {run} has another workload; pass -w {stored.workload}")
+    if ignored:
+        click.echo(f"note: the runs keep the stored values of {', '.join(ignored)}", err=True)
+    return {} if chosen["system"] == stored.system else {"system": chosen["system"]}
 
 
 def _stored_plan(run: Path) -> Plan:

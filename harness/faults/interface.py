@@ -92,7 +92,9 @@ class FaultStats:
         if crashes:
             warning = f"the replay did not reach {crashes[0].place}{advice}"
             self.missed[crashes[0].place] = warning
-            self.not_injected.setdefault(fault, warning)
+            # If a whole wait was in vain, more time for the later steps would not help.
+            if not advice or fault not in self.not_injected:
+                self.not_injected[fault] = warning
 
 
 class Cluster(Protocol):

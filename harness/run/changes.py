@@ -73,6 +73,8 @@ class Changes(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unkn
     """The faults to inject instead. The nodes keep the disks and clocks of the original plan."""
     load_s: Seconds | None = None
     """The time from the first response at which the load and the faults end early."""
+    overtime_s: Seconds = 0.0
+    """How much longer the load may go on if the faults are not over at its end."""
     kept: tuple[Sent, ...] | None = None
     """The requests of the original that are sent. By default, every request of the load is."""
     removed: tuple[Sent, ...] = ()

@@ -228,9 +228,13 @@ class _Run:
                 with self._watch.until_alarm():
                     end = await self._time_to_end()
                     async with trio.open_nursery() as injecting:
-                        injecting.start_soon(self._inject_faults, end)
+                        overtime_s, injected = self.changes.overtime_s, trio.Event()
+                        injecting.start_soon(self._inject_faults, end + overtime_s, injected)
                         early = end - self._options.time_limit_s + (self.changes.load_s or inf)
                         await trio.sleep_until(min(end, early))
+                        if overtime_s:
+                            with trio.move_on_after(overtime_s):
+                                await injected.wait()
                         self._stop_loading()  # undoing the last fault counts as healing
                         if early < end:
                             await self.schedule.end_early()
@@ -271,13 +275,14 @@ class _Run:
             return trio.current_time() + limit_s
         return trio.current_time()
 
-    async def _inject_faults(self, end: float) -> None:
+    async def _inject_faults(self, end: float, done: trio.Event) -> None:
         """Carry out the plan. A node that cannot be restarted ends it."""
         try:
             with bare_errors(StartError):
                 await self.schedule.run(end, startup_s=self._startup_s)
         except StartError as error:
             self._observed.unexpected_ends.append(str(error))
+        done.set()
 
     async def _heal_and_read(self) -> str | None:
         """Heal, wait until the system serves, and do the final reads. Return any problem."""

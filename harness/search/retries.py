@@ -67,7 +67,11 @@ class Retry:
         if not (missed := [goal for goal in self.scenario.goals if goal not in self._seen]):
             return f"the steps were not all reached with a verdict in {runs}"
         # The wait for the first may have left no time for the others, so they are not named.
-        more = f", nor {count_of(len(missed) - 1, 'later step')}" if missed[1:] else ""
+        own = {
+            f"the fault {each.kind}" for each in self.scenario.steps if each.steps or each.points
+        }
+        later = [goal for goal in missed[1:] if goal not in own]
+        more = f", nor {count_of(len(later), 'later step')}" if later else ""
         return f"the code no longer reaches the steps: {runs} did not reach {missed[0]}{more}"
 
     def evidence(self) -> str:

@@ -9,7 +9,7 @@ from typing import Any, Final
 from msgspec import Struct, structs
 
 from gong.harness.errors import InputError
-from gong.harness.faults.plan import Plan, Seconds
+from gong.harness.faults.plan import REPLAY_WAIT_S, Moment, Plan, PlannedFault, Seconds, Step
 from gong.harness.run.changes import Branch, Changes
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
@@ -75,16 +75,35 @@ class Attempt(Struct, frozen=True):
         branches, steps = [], scenario.steps
         if self.number % 2:
             options["seed"] = seed
-            if self.number % 4 == 1:  # a rare call may now come before its recorded time
-                steps = tuple(each.at_first_call() for each in steps)
+            if self.number % 4 == 1:
+                steps = tuple(map(_hurried, steps))
             if limit_s := options.get("time_limit_s"):
                 options["time_limit_s"] = limit_s * _SLACK
         elif self.number:
             branches.append(Branch(at=0, seed=seed % 2**62, is_only_schedule=True))
         run = prepare(options, plan=steps, test=test)
         load_s = scenario.seen_s and scenario.seen_s * _SLACK + _SLACK_S
-        changes = Changes(branches=tuple(branches), load_s=load_s)
+        changes = Changes(branches=tuple(branches), load_s=load_s, overtime_s=_overtime_s(steps))
         return replace(run, changes=changes, faults_skipped={})
+
+
+def _hurried(entry: PlannedFault) -> PlannedFault:
+    """Take the first matching call. To get to a recovery, take any crash point, and not a rare one."""
+    match (entry := entry.at_first_call()).steps:
+        case (
+            Step(at=Moment("file") as at) as first,
+            Step(at=Moment(recovery="during")) as second,
+            *rest,
+        ):
+            first = structs.replace(first, at=structs.replace(at, point=""))
+            return structs.replace(entry, steps=(first, second, *rest))
+    return entry
+
+
+def _overtime_s(steps: Plan) -> float:
+    """A rare point, such as one in a compaction, may now come up only after the time limit."""
+    has_own = any(s.at and s.at.outlasts_load for entry in steps for s in entry.steps or ())
+    return REPLAY_WAIT_S if any(entry.points for entry in steps) and not has_own else 0.0
 
 
 def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:

@@ -167,7 +167,7 @@ class Parts:
         """
         changes, names = self.changes, removal.parts
         if removal.end_s < inf:
-            changes = replace(changes, load_s=removal.end_s)
+            changes = replace(changes, load_s=removal.end_s, overtime_s=0.0)
         if not names:
             return changes
         removed = tuple(each for each in self.requests if each.name in names)

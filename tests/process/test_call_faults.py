@@ -7,8 +7,11 @@ import pytest
 
 import gong
 from gong.harness.faults.plan import CallFault, PlannedFault
+from gong.harness.report.coverage import faults_of
 from gong.harness.run.launch import launch
 from gong.harness.run.preparation import prepare, prepare_replay
+from gong.harness.search.scenario import Attempt, scenario_of
+from gong.history import load
 from tests.support import ledger
 
 pytestmark = pytest.mark.process
@@ -94,6 +97,18 @@ def test_a_correct_shop_passes_and_its_replay_has_the_calls_that_were_tried(tmp_
         *finished.result["tried"]
     }
     assert "UPSERT #" in (finished.path / "report.html").read_text()
+
+
+def test_the_recorded_steps_hit_the_same_calls_even_after_the_time_limit(tmp_path):
+    def hit(finished):
+        faults = faults_of(load(finished.path / "history.jsonl"))
+        return [(each.event, each.value["ids"]) for each in faults]
+
+    options = {"nemesis": "lose-response:clients-store", "virtual_time": True, "seed": 1}
+    first = run("idempotent", tmp_path, time_limit_s=8, **options)
+    attempt = Attempt(scenario_of(first.path, {"time_limit_s": 3.0}), 0)
+    assert len(hit(first)) > 1
+    assert hit(launch(attempt.prepare({"seed": 1, "out": tmp_path}, None))) == hit(first)
 
 
 def test_a_run_avoids_the_calls_that_its_search_has_tried(tmp_path):

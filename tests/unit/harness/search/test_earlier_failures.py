@@ -15,7 +15,8 @@ from gong.harness.faults.plan import Moment, PlannedFault, Step
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.preparation import prepare
 from gong.harness.run.result import RunResult
-from gong.harness.search.scenario import Attempt
+from gong.harness.search.retries import Retry
+from gong.harness.search.scenario import Attempt, Scenario, _hurried, _overtime_s
 from tests.support import small_store
 from tests.support.command_line import caller
 from tests.support.pages import blocks, read
@@ -175,3 +176,19 @@ def test_the_file_of_the_manual_works_and_a_damaged_one_is_refused(search, old, 
 def test_a_search_from_python_needs_a_time(seconds):
     with pytest.raises(package.InputError, match="seconds"):
         package.search(package.Test(), seconds)
+
+
+def test_a_rare_crash_point_gets_more_time_and_some_runs_do_without_it():
+    moments = Moment("file", point="rare"), Moment("file", point="fatal", recovery="during")
+    steps = tuple(Step(kind="crash", at=at, options={"how": "kill"}) for at in moments)
+    entry = PlannedFault(kind="crash-points", start_s=1, length_s=1, steps=steps)
+    scenario = Scenario(anomaly="stuck", options={}, steps=(entry,))
+    assert [s.at.point for s in _hurried(entry).steps] == ["", "fatal"]
+    assert _overtime_s(scenario.steps) > 0
+    assert Retry(Path(), scenario).why_untested().endswith("rare, nor 1 later step")
+
+
+def test_a_check_of_a_maelstrom_node_refuses_another_workload(search):
+    search([failed()], *SEARCH)
+    shown = search([], "maelstrom", "test", "-w", "echo", "--bin=/bin/cat", "--replay=runs/latest")
+    assert "has another workload; pass -w" in str(shown)
