@@ -66,6 +66,7 @@ def excerpt(log: Path, since: int = 0) -> str:
     if len(lines) <= 1:
         return lines[0] if lines else "the log is empty"
     troubles = _matching(_ERROR, lines) or _matching(_TROUBLE, lines)
+    troubles = sorted({lines[n]: n for n in reversed(troubles)}.values())  # retries repeat an error
     crash = next((n for n, line in enumerate(lines) if any(s.is_in(line) for s in SIGNS)), None)
     chosen = {
         *(() if crash is None else report_at(lines, crash)),

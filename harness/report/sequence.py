@@ -68,6 +68,8 @@ class RequestStory:
     faults: Sequence[Fault]
     """The faults that may have hit the request, with the likeliest cause first."""
     remarks: Sequence[str]
+    uncited: Sequence[Operation] = ()
+    """Its requests, if only the calls have shown that they belong to the failure."""
 
     @property
     def omitted(self) -> int:
@@ -133,8 +135,8 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
     message = str(found.get("explanation")).partition("\n")[0]
     subjects = attribution.subjects_of(load, cited, message) or attribution.last_few(history)
     causes, ids, remarks = attribution.causes_of(stored.calls, history.operations), [], []
-    if found.get("surplus") and (
-        suspect := suspect_for(found["surplus"], stored.calls, causes, load)
+    if suspect := found.get("surplus") and suspect_for(
+        found["surplus"], stored.calls, causes, load
     ):
         subjects, remarks = suspect.requests, [visible(suspect.remark)]
         # A number may equally be the argument of another request.
@@ -174,6 +176,7 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
         ids=ids,
         faults=[fault for fault, _ in faults],
         remarks=remarks,
+        uncited=subjects if suspect else (),
     )
 
 

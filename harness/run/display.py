@@ -1,6 +1,7 @@
 """Show the progress of a run on stderr, and format its final summary."""
 
 import errno
+import re
 import shutil
 import sys
 from collections import Counter
@@ -36,6 +37,9 @@ MESSAGE_MAX: Final = 120
 _BRIEF_MAX: Final = 3
 """The number of notes, and of errors, that are shown without `--verbose`."""
 _KINDS_MAX: Final = 5
+_COLUMNS_MIN, _REQUEST_MIN, _REPLY_MIN = 80, 24, 15
+_EVENT: Final = re.compile(r"( *[\d.]+ s  (?:[A-C ] )?\S+ (?:→ \S+|logs)  +)(.*?)( ⇒ .*)?")
+"""A call or a log line in a story. A fault is never shortened."""
 _COUNTS: Final = ("Requests of ", "Invariants checked: ")
 """These lines of the invariants' summary support a pass, but do not explain a violation."""
 
@@ -144,9 +148,31 @@ def _explanation(result: RunResult, *, is_verbose: bool) -> list[str]:
     is_brief = bool(texts) and not is_verbose
     texts += (each for each in result.summary if not (is_brief and each.startswith(_COUNTS)))
     if story := result.details.get("story"):
-        is_brief &= any(" FAULT " in line for line in story)  # then the list of faults adds little
-        texts = [without_faults(texts[0]) if is_brief else texts[0], *texts[1:], "", *story]
+        is_brief &= _shows_fault(result)  # then the list of faults adds little
+        texts = [
+            without_faults(texts[0]) if is_brief else texts[0],
+            *texts[1:],
+            *map(_fitted, story),
+        ]
     return [indent(each, "  ") for each in texts]
+
+
+def _shows_fault(result: RunResult) -> bool:
+    return any(" FAULT " in line for line in result.details.get("story", ()))
+
+
+def _fitted(line: str) -> str:
+    """On a terminal, keep an event of a story on one row. Its ID is usually at the end of the request."""
+    width = max(shutil.get_terminal_size().columns, _COLUMNS_MIN) - 2
+    if len(line) <= width or not (sys.stdout.isatty() and (event := _EVENT.fullmatch(line))):
+        return line
+    head, text, reply = event.groups("")
+    if len(reply) > (room := max(width - len(head + text), _REPLY_MIN)):
+        reply = f"{reply[: room - 1]}…"
+    if len(text) > (room := max(width - len(head + reply), _REQUEST_MIN)):
+        end = room // 3
+        text = f"{text[: room - end - 1]}…{text[-end:]}"
+    return head + text + reply
 
 
 def _remarks(result: RunResult, *, is_verbose: bool) -> list[str]:
@@ -155,6 +181,9 @@ def _remarks(result: RunResult, *, is_verbose: bool) -> list[str]:
     if is_verbose:
         return [f"  {remark}" for remark in remarks]
     limits = {visible_lines(f.text) for f in result.findings if f.kind == FindingKind.COVERAGE}
+    if _shows_fault(result):  # the story has the logged errors that concern the request
+        errors = (f for f in result.findings if f.kind == FindingKind.LOGGED_ERROR)
+        limits |= {visible_lines(f.text) for f in errors if f.level == "note"}
     if result.outcome == "failed":
         remarks = [r for r in remarks if r.label != "not tested" and r.text not in limits]
     hidden = [r for r in remarks if r.label == "note" and r.text not in limits][:-_BRIEF_MAX]
@@ -164,7 +193,9 @@ def _remarks(result: RunResult, *, is_verbose: bool) -> list[str]:
 
 def _ending(result: RunResult, *, is_verbose: bool) -> Iterator[tuple[str, str]]:
     search = result.search
-    if result.run is not None or not search:
+    # After a search, the story takes the place of the figures of its run.
+    has_figures = is_verbose or not _shows_fault(result)
+    if not search or (result.run is not None and has_figures):
         yield from _figures(result, is_verbose=is_verbose)
     if search:
         yield "search", _extent(search)
@@ -173,7 +204,7 @@ def _ending(result: RunResult, *, is_verbose: bool) -> Iterator[tuple[str, str]]
         if result.run is None:
             yield from _totals(result, search, is_verbose=is_verbose)
             return
-        if search.runs > 1 and search.operations:
+        if search.runs > 1 and search.operations and has_figures:
             yield "all runs", _in_all(search)
         yield from _failures(search)
     yield "report", f"{result.run}/report.html"

@@ -23,7 +23,7 @@ CODES: Final[Mapping[Outcome, ExitCode]] = {
 
 
 class FindingKind(StrEnum):
-    """What a finding is about. Results store these names, and `run-results.md` lists the subjects."""
+    """What a finding is about. Results store these names, and `json.md` lists the subjects."""
 
     VIOLATION = "violation"
     BROKEN_INVARIANT = "broken invariant"
@@ -62,6 +62,9 @@ class Found(Struct, frozen=True, kw_only=True):
     text: str = ""
     quotes: dict[str, str] | UnsetType = UNSET
     """The parts of the text that are from a log, by the name of that log."""
+
+    def __hash__(self) -> int:
+        return hash((self.kind, self.subject, self.text))
 
 
 def same_subject(first: str, second: str) -> bool:
@@ -163,7 +166,7 @@ class Searched(Struct, frozen=True, kw_only=True):
 
 
 class RunResult(Struct, frozen=True, kw_only=True):
-    """`docs/running/run-results.md` describes the fields. Results of earlier versions lack some of them."""
+    """`docs/running/json.md` describes the fields. Results of earlier versions lack some of them."""
 
     outcome: Outcome
     verdict: str = "undecided"

@@ -194,7 +194,7 @@ def read_parts(run: Path, result: RunResult, standing: Collection[str] = ()) -> 
         return frozenset(each.name for each in requests if each.response_time in returns)
 
     story = request_story(run, history, result.as_json())
-    evidence = names_of(failure.operations)
+    evidence = names_of([*failure.operations, *(story.uncited if story else ())])
     # Without its successful requests, a healthy system would seem to be unavailable.
     if result.anomaly in {"unavailable", "no progress"}:
         starts = [each.start_s for each in faults if result.anomaly == "no progress"]

@@ -265,10 +265,7 @@ class Effects:
         subject = f"{self.request} {name}"
         if anomaly == "duplicate effect":
             summary = f"{subject} took effect {times(count)}"
-            reason = (
-                "A client or a worker repeated the work, for example after a lost response, a "
-                "crash or an expired lease, and nothing recognized the repetition."
-            )
+            reason = "The work was repeated, as after a lost response, a crash or an expired lease."
             if _overlap(counts.attempts[name]):
                 reason = "Requests with this ID overlapped, so they may have raced."
         elif anomaly == "lost effect":

@@ -8,7 +8,7 @@ import pytest
 import trio
 
 from gong.harness.cluster.clocks import UNHANDLED_CALLS
-from gong.harness.cluster.log_excerpt import LastWords
+from gong.harness.cluster.log_excerpt import LastWords, excerpt
 from gong.harness.errors import InputError
 from gong.harness.faults import KINDS
 from gong.harness.faults.interface import FaultStats
@@ -110,6 +110,7 @@ def test_a_failure_is_located_by_its_quotes_whatever_its_wording(tmp_path, has_e
     result = judged(tmp_path, log="panic: bad page\n", **seen) | {"reason": "reworded"}
     (run / "log-times.jsonl").write_text('{"log": "n1.log", "time": 15, "size": 99}\n')
     assert locate_failure(run, load(run / "history.jsonl"), result).time == 15
+    assert {*RunResult.of(result).findings}, "a search keeps findings in sets"
 
 
 async def test_a_suite_counts_the_runs_with_similar_warnings(tmp_path):
@@ -226,3 +227,8 @@ def test_a_poll_reads_a_log_but_changes_a_priority_queue(tmp_path, names, expect
             recorder.ok(recorder.invoke(0, name, 1), 1)
     (fault,) = coverage(load(tmp_path / "h.jsonl"))
     assert (fault.reads, fault.writes) == expected
+
+
+def test_the_error_of_a_script_that_keeps_retrying_is_quoted_once(tmp_path):
+    (log := tmp_path / "web.log").write_text("Error: no driver\nwaiting\n.\n.\n" * 60)
+    assert excerpt(log).count("no driver") == 1

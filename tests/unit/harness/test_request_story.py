@@ -10,6 +10,8 @@ from gong.harness.cluster.network.call_texts import Reader, public_ids
 from gong.harness.cluster.network.calls import Calls, Conversation
 from gong.harness.report.attribution import pattern_for, set_up_of
 from gong.harness.report.sequence import request_story
+from gong.harness.run.display import summary
+from gong.harness.run.result import RunResult
 from gong.history import load
 
 MS = 10**6
@@ -119,8 +121,19 @@ def test_a_surplus_effect_leads_to_the_request_that_caused_it(tmp_path, caller, 
     calls[2].is_lost = True
     story = told(tmp_path, ORDERS, calls, [4], surplus=[result or "50"])
     assert [row.text for row in story.rows] == ["POST /orders/51", "CHARGE 51", "CHARGE 51"]
+    assert [each.value for each in story.uncited] == [51]
     assert (f"ID {result}." if result else "No call shows") in story.remarks[0]
     assert told(tmp_path, ORDERS, calls[:2], [4], surplus=["50"]) is None
+
+
+def test_a_call_takes_one_row_of_a_narrow_terminal(tmp_path, monkeypatch):
+    long = call("worker db", 200, 201, f"UPDATE {'x' * 40} WHERE id = 50", "y" * 40)
+    story = told(tmp_path, ORDERS, [long], [0]).lines()
+    result = RunResult.of({"outcome": "failed", "counterexample": {}, "story": story})
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    (row,) = (line for line in summary(result).splitlines() if "UPDATE" in line)
+    assert "= 50 ⇒ yyy" in row
 
 
 def test_endless_retries_stay_a_few_lines(tmp_path):
