@@ -129,7 +129,7 @@ class Family:
 class _Stacks(Family):
     noun, class_noun, begin_noun = "stack", "class", "set-up step"
     address_advice = "pass {host} and {port} to it in its command or in `env`"
-    factory = ("gong.harness.run.stacked", "Stacked")
+    factory: tuple[str, str] | None = ("gong.harness.run.stacked", "Stacked")
 
     def layout(self, system: System, nodes: int) -> Layout:
         del nodes

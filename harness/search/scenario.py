@@ -9,7 +9,7 @@ from typing import Any, Final
 from msgspec import Struct, structs
 
 from gong.harness.errors import InputError
-from gong.harness.faults.plan import REPLAY_WAIT_S, Moment, Plan, PlannedFault, Seconds, Step
+from gong.harness.faults.plan import REPLAY_WAIT_S, Plan, PlannedFault, Seconds
 from gong.harness.run.changes import Branch, Changes
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
@@ -89,15 +89,13 @@ class Attempt(Struct, frozen=True):
 
 def _hurried(entry: PlannedFault) -> PlannedFault:
     """Take the first matching call. To get to a recovery, take any crash point, and not a rare one."""
-    match (entry := entry.at_first_call()).steps:
-        case (
-            Step(at=Moment("file") as at) as first,
-            Step(at=Moment(recovery="during")) as second,
-            *rest,
-        ):
-            first = structs.replace(first, at=structs.replace(at, point=""))
-            return structs.replace(entry, steps=(first, second, *rest))
-    return entry
+    entry = entry.at_first_call()
+    steps = entry.steps or ()
+    first, second = (steps[0].at, steps[1].at) if steps[1:] else (None, None)
+    if not (first and first.source == "file" and second and second.recovery == "during"):
+        return entry
+    anywhere = structs.replace(steps[0], at=structs.replace(first, point=""))
+    return structs.replace(entry, steps=(anywhere, *steps[1:]))
 
 
 def _overtime_s(steps: Plan) -> float:

@@ -11,8 +11,10 @@ from gong.harness.report.coverage import faults_of
 from gong.harness.run.launch import launch
 from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.search.scenario import Attempt, scenario_of
+from gong.harness.virtual.supervisor import why_not
 from gong.history import load
 from tests.support import ledger
+from tests.support.needed import is_missing
 
 pytestmark = pytest.mark.process
 
@@ -100,6 +102,9 @@ def test_a_correct_shop_passes_and_its_replay_has_the_calls_that_were_tried(tmp_
 
 
 def test_the_recorded_steps_hit_the_same_calls_even_after_the_time_limit(tmp_path):
+    if problem := why_not():
+        is_missing(problem)
+
     def hit(finished):
         faults = faults_of(load(finished.path / "history.jsonl"))
         return [(each.event, each.value["ids"]) for each in faults]

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 import trio
+from trio.testing import MockClock
 
 from gong.harness.cli.run_options import given_by
 from gong.harness.run.options import as_arguments
@@ -50,6 +51,11 @@ def runs(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("gong.harness.suite.execution.run_in_child", runs := Runs())
     monkeypatch.setattr("gong.harness.search.running.write_run_report", lambda path: None)
+
+    def run(*arguments, real=trio.run):  # a signal takes real time to arrive
+        return real(*arguments, clock=None if runs.interrupts else MockClock(autojump_threshold=0))
+
+    monkeypatch.setattr(trio, "run", run)
     return runs
 
 
