@@ -95,7 +95,7 @@ class Choices:
             for value, weight in weights.items()
         }
 
-    def some(self, subject: str, groups: Iterable[Sequence[str]], share: float = 0.5) -> list[str]:
+    def some(self, subject: str, groups: Iterable[Sequence[str]], share: float) -> list[str]:
         """Choose one value from each of about this share of the groups."""
         chosen = []
         for values in groups:

@@ -119,6 +119,8 @@ _TRANSACTIONS: Final = replace(_CONTENTION, weight=0.7, length_s=(4, 4))
 """Most anomalies of isolation need no fault, but many transactions that overlap."""
 _STACK_OUTAGE: Final = replace(_LONG_OUTAGE, weight=0.25, after_runs=3)
 _BASICS_AFTER_RUNS: Final = 3
+_SETTING_SHARES: Final = (0.0, 0.5, 0.5)
+"""The share of the settings that a run changes. Any of them may also hide a bug."""
 _STALLS_SHARE: Final = 0.75
 """The share of the runs under contention that stall threads. The others have no fault."""
 _RECOMMENDED_SHARE: Final = 0.25
@@ -217,7 +219,7 @@ def _draw_declared(
         for name, values in declared.settings.items()
         if name not in names
     ]
-    if settings := choices.some("setting", groups):
+    if settings := choices.some("setting", groups, choices.random.choice(_SETTING_SHARES)):
         drawn["settings"] = (*settings, *fixed)
     return drawn
 

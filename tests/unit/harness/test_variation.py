@@ -199,6 +199,11 @@ def test_some_runs_crash_the_nodes_during_all_of_the_maintenance():
     assert {(*run.kinds, *run.options.maintenance) for run in aimed} == {("crash-points", "leads")}
 
 
+def test_some_runs_keep_all_defaults_however_many_settings_there_are():
+    many = {"varied_settings": {f"s{number}": (1,) for number in range(20)}}
+    assert () in values(runs(type("Many", (Declaring,), many)), "settings")
+
+
 def test_declarations_give_way_to_the_test():
     prepared = runs(Declaring, workload="kv", settings=("limit=9",), nemesis="partition")
     assert {(o.workload, o.settings, o.replicas) for o in (r.options for r in prepared)} == {
