@@ -21,8 +21,9 @@ option(GONG_WERROR "Treat warnings as errors (CI)" OFF)
 option(GONG_SANITIZE "Build with address and undefined-behaviour sanitizers" OFF)
 
 # Sets the warnings, the sanitizers, and the optimisation flags (the remaining arguments) of a release build.
+# `char` is signed everywhere, as on x86-64, where most tests run.
 function(gong_options target)
-  target_compile_options(${target} PRIVATE -Wall -Wextra "$<$<CONFIG:Release>:${ARGN}>")
+  target_compile_options(${target} PRIVATE -Wall -Wextra -fsigned-char "$<$<CONFIG:Release>:${ARGN}>")
   if(GONG_WERROR)
     target_compile_options(${target} PRIVATE -Werror)
   endif()
@@ -88,7 +89,7 @@ endif()
 
 # The supervisor of runs in virtual time, an executable that is also installed beside gong.node._native. It spends its
 # time in the kernel, so it needs little optimisation.
-if(CMAKE_SYSTEM_NAME STREQUAL "Linux" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND GONG_HAS_GLIBC)
+if(CMAKE_SYSTEM_NAME STREQUAL "Linux" AND CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$" AND GONG_HAS_GLIBC)
   file(GLOB sources CONFIGURE_DEPENDS harness/virtual/native/*.cpp)
   add_executable(supervisor ${sources})
   set_target_properties(supervisor PROPERTIES

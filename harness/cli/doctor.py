@@ -1,5 +1,6 @@
 """`gong doctor`: make the checks of the machine that runs make, and show all their results."""
 
+import platform
 import subprocess
 import tempfile
 from collections.abc import Callable
@@ -31,7 +32,7 @@ def _why_no_native_parts() -> str:
     return ""
 
 
-def _why_no_cpuid_trap() -> str:
+def _why_no_trap() -> str:
     if supervisor.why_not():
         return "it needs virtual time"
     with tempfile.TemporaryDirectory() as folder:
@@ -42,20 +43,24 @@ def _why_no_cpuid_trap() -> str:
         report = supervisor.read_report(path)
     if report is None:
         return "the supervisor wrote no report"
-    return (
-        ""
-        if report.traps_cpuid
-        else (
+    if not report.traps_cpuid:
+        return (
             "a replay diverges if a program takes random numbers directly from this processor; if "
             "that happens, use a machine that lists cpuid_fault in /proc/cpuinfo"
         )
-    )
+    if not report.traps_counter:
+        return (
+            "a program that reads this processor's counter sees real time, and its replay can "
+            "diverge; if that happens, use Linux 6.12 or newer"
+        )
+    return ""
 
 
+_TRAPPED: Final = "cntvct" if platform.machine() == "aarch64" else "cpuid"
 _FEATURES: Final[dict[str, tuple[str, Callable[[], str]]]] = {
     "native_parts": ("native parts", _why_no_native_parts),
     "virtual_time": ("virtual time", supervisor.why_not),
-    "cpuid_trap": ("trapping cpuid", _why_no_cpuid_trap),
+    f"{_TRAPPED}_trap": (f"trapping {_TRAPPED}", _why_no_trap),
     "partitions": ("partitions in real time", namespaces.why_not),
     "clock_faults": ("clock faults in real time", clocks.why_not),
     "disk_faults": ("disk faults", lambda: mount.why_not(Path("runs"))),

@@ -70,17 +70,22 @@ int64_t true_time_ns(clockid_t clock) {
   return to_ns(time);
 }
 
+// jemalloc calls `syscall` while it starts, and `dlsym` allocates before glibc 2.34.
 long kernel_call(long number, long a, long b, long c, long d, long e, long f) {
 #if defined(__x86_64__)
-  // jemalloc calls `syscall` while it starts, and `dlsym` allocates before glibc 2.34.
   register long r10 asm("r10") = d, r8 asm("r8") = e, r9 asm("r9") = f;
   asm volatile("syscall" : "+a"(number) : "D"(a), "S"(b), "d"(c), "r"(r10), "r"(r8), "r"(r9) : "rcx", "r11", "memory");
-  if (number >= 0 || number < -4095) return number;
-  errno = static_cast<int>(-number);
-  return -1;
+#elif defined(__aarch64__)
+  register long x8 asm("x8") = number, x0 asm("x0") = a, x1 asm("x1") = b, x2 asm("x2") = c;
+  register long x3 asm("x3") = d, x4 asm("x4") = e, x5 asm("x5") = f;
+  asm volatile("svc #0" : "+r"(x0) : "r"(x8), "r"(x1), "r"(x2), "r"(x3), "r"(x4), "r"(x5) : "memory");
+  number = x0;
 #else
   return REAL(syscall)(number, a, b, c, d, e, f);
 #endif
+  if (number >= 0 || number < -4095) return number;
+  errno = static_cast<int>(-number);
+  return -1;
 }
 
 }  // namespace gong

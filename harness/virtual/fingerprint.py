@@ -40,8 +40,9 @@ class Fingerprint(msgspec.Struct, frozen=True, kw_only=True):
     directories: Listings = {}
     """The directories with Python files in which programs ran, or from which they were started."""
     traps_cpuid: bool = True
+    traps_counter: bool = True
     preempted: list[str] = []
-    """These two are from the supervisor's report."""
+    """These three are from the supervisor's report."""
 
 
 def fingerprint_of(
@@ -70,6 +71,7 @@ def fingerprint_of(
         directories=listings_of(path.parent for path in paths),
         was_cut_short=was_interrupted or report.problem is not None,
         traps_cpuid=report.traps_cpuid,
+        traps_counter=report.traps_counter,
         preempted=report.preempted,
         variables={
             name: xxh3_64_hexdigest(os.fsencode(text))[:3] for name, text in variables.items()
@@ -170,6 +172,11 @@ def what_is_known(earlier: Fingerprint, later: Fingerprint, intended: Sequence[s
             "The processor cannot trap cpuid, so gong cannot tell whether a program has taken real "
             "random numbers from rdrand or rdseed"
         )
+    if not intended and not (earlier.traps_counter and later.traps_counter):
+        facts.append(
+            "The kernel cannot trap the processor's counter, which needs Linux 6.12, so gong "
+            "cannot tell whether a program has read real time from CNTVCT_EL0"
+        )
     return ". ".join(facts)
 
 
@@ -215,5 +222,6 @@ def _hash(path: Path) -> str:
 
 
 def _processor() -> str:
-    lines = Path("/proc/cpuinfo").read_text().splitlines()
-    return next((each.partition(": ")[2] for each in lines if each.startswith("model name")), "")
+    lines = Path("/proc/cpuinfo").read_text().partition("\n\n")[0].splitlines()
+    names = ("model name", "CPU implementer", "CPU part")  # aarch64 has only the last two
+    return " ".join(each.partition(": ")[2] for each in lines if each.startswith(names))

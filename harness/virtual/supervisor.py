@@ -15,7 +15,7 @@ import msgspec
 
 from gong.harness.shared_cache import shared
 from gong.harness.virtual.supervised import VARIABLE, is_supervised as is_supervised  # noqa: PLC0414
-from gong.native_parts import path_of, why_missing
+from gong.native_parts import SUPERVISOR_MACHINES, path_of, why_missing
 
 MOUNT_POINT: Final = Path("/dev/shm/gong-run")  # noqa: S108 - the run has its own /dev/shm
 """Where the processes of a run see its directory, so that their paths are the same in every run."""
@@ -80,6 +80,8 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
     """How often threads have stopped at each system call."""
     traps_cpuid: bool = True
     """Whether the supervisor could hide the processor's own random numbers from programs."""
+    traps_counter: bool = True
+    """Whether the processor's counter showed virtual time. On aarch64, that needs Linux 6.12."""
     preempted: list[str] = []
     """The processes in which a spinning thread was preempted, as real time decided."""
     nodes_cpu_ns: dict[str, int] = {}
@@ -115,9 +117,9 @@ def why_not() -> str:
     """Return why this machine cannot run programs in virtual time, or ""."""
     if is_supervised():
         return ""
-    if (sys.platform, platform.machine()) != ("linux", "x86_64"):
+    if sys.platform != "linux" or platform.machine() not in SUPERVISOR_MACHINES:
         machine = f"{platform.system()} on {platform.machine()}"
-        return f"virtual time needs Linux on x86-64, and this is {machine}"
+        return f"virtual time needs Linux on x86-64 or aarch64, and this is {machine}"
     if (path := program()) is None:
         return f"virtual time needs gong's supervisor, but {why_missing('supervisor')}"
     # The shell reads from a pipe and waits for children, which tries what the supervisor relies on.

@@ -10,6 +10,9 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
+SUPERVISOR_MACHINES: Final = ("x86_64", "aarch64")
+"""The values of `platform.machine()` for which the supervisor is built on Linux."""
+
 _MODULES: Final = {f"{p}_native": f"gong.{p}._native" for p in ("checker", "history", "node")}
 _FILES: Final = {
     "keeper": "gong-keeper",
@@ -48,7 +51,7 @@ def missing_parts() -> dict[str, str]:
     is_possible = dict.fromkeys(_MODULES, True) | {
         "keeper": sys.platform == "linux",
         "clock_shim": has_glibc,
-        "supervisor": has_glibc and platform.machine() == "x86_64",
+        "supervisor": has_glibc and platform.machine() in SUPERVISOR_MACHINES,
     }
     return {p: why_missing(p) for p in is_possible if is_possible[p] and path_of(p) is None}
 

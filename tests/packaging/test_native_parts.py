@@ -8,12 +8,14 @@ from pathlib import Path
 
 import pytest
 
+from gong.native_parts import SUPERVISOR_MACHINES
 from tests.support.needed import is_missing
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(
-        (sys.platform, platform.machine()) != ("linux", "x86_64"), reason="needs Linux on x86-64"
+        sys.platform != "linux" or platform.machine() not in SUPERVISOR_MACHINES,
+        reason="needs Linux on x86-64 or aarch64",
     ),
 ]
 
@@ -34,7 +36,7 @@ def test_a_part_compiles_without_the_newer_constants_of_the_kernel(folder):
     source = "#include <linux/magic.h>\n#include <sys/syscall.h>\n#undef FUSE_SUPER_MAGIC\n"
     macros = subprocess.check_output([*compiler, "-E", "-dM"], input=source, text=True)
     for _, name, *value in map(str.split, macros.splitlines()):
-        if name.startswith("__NR_") and int(value[0]) >= FIRST_NEW_CALL:
+        if name.startswith("__NR_") and value[0].isdigit() and int(value[0]) >= FIRST_NEW_CALL:
             source += f"#undef {name}\n#undef {name.replace('__NR_', 'SYS_')}\n"
     source += "".join(f'#include "{file}"\n' for file in sorted((ROOT / folder).glob("*.cpp")))
     subprocess.run([*compiler, "-fsyntax-only"], input=source, text=True, check=True)

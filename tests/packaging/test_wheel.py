@@ -103,7 +103,7 @@ def test_every_native_part_is_installed_and_starts(gong: Path, tmp_path: Path) -
     run(python, "-c", f"import {modules}", cwd=tmp_path)
     (folder,) = gong.parents[1].glob("lib/python*/site-packages/gong/node")
     assert all(os.access(program, os.X_OK) for program in folder.glob("gong-*"))
-    if (sys.platform, platform.machine()) == ("linux", "x86_64"):
+    if sys.platform == "linux" and platform.machine() in {"x86_64", "aarch64"}:
         assert (folder / "clock_shim.preload").exists()
         assert (folder / "gong-keeper").exists()
         run(folder / "gong-supervisor", cwd=tmp_path, code=125)  # it prints its usage

@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from gong.harness.cluster.clocks import open_clocks, why_not
+from tests.support.compiled import compiled
 from tests.support.needed import is_missing
 
 pytestmark = pytest.mark.process
@@ -28,11 +29,8 @@ SOURCES = sorted((Path(__file__).parents[2] / "harness" / "native").glob("*.cpp"
 def program(tmp_path_factory):
     if problem := why_not():
         is_missing(problem)
-    compiler = shutil.which("cc") or is_missing("apt install gcc")
-    path = tmp_path_factory.mktemp("clock") / "clock_calls"
     source = Path(__file__).with_name("clock_calls.c")
-    subprocess.run([compiler, "-w", "-pthread", "-o", path, source, "-lrt"], check=True)
-    return path
+    return compiled(source, tmp_path_factory.mktemp("clock") / "clock_calls")
 
 
 @pytest.fixture

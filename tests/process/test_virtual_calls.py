@@ -1,6 +1,7 @@
 """Under the supervisor, each kind of wait and signal behaves as it does on the real kernel."""
 
 import os
+import platform
 import re
 import shutil
 import signal
@@ -16,6 +17,7 @@ import pytest
 
 from gong.harness.cluster.keeper import children_of
 from gong.harness.virtual import supervisor
+from tests.support.compiled import compiled
 from tests.support.needed import is_missing
 
 pytestmark = pytest.mark.process
@@ -24,7 +26,9 @@ SOURCE = Path(__file__).with_name("virtual_calls.c")
 COMPARED = re.findall(
     r"CASE\((\w+)\)", SOURCE.read_text().partition("kCompared[]")[2].split(";")[0]
 )
-PTRACE, PERSONALITY, UNSHARE, PIDFD_GETFD = 101, 135, 272, 438
+IS_ARM = platform.machine() == "aarch64"
+PTRACE, PERSONALITY, UNSHARE = (117, 92, 97) if IS_ARM else (101, 135, 272)
+PIDFD_GETFD = 438
 NOBODY = 65534
 REFUSED = 125
 START = 1_798_761_600
@@ -45,14 +49,13 @@ def tools():
     """A directory with the supervisor and the test program, which any user may run."""
     if problem := supervisor.why_not():
         is_missing(problem)
-    compiler = shutil.which("cc") or is_missing("apt install gcc")
     with tempfile.TemporaryDirectory() as scratch:
         folder = Path(scratch)
         folder.chmod(0o755)
         shutil.copy(
             os.environ.get("GONG_SUPERVISOR") or supervisor.program(), folder / "supervisor"
         )
-        subprocess.run([compiler, "-w", "-pthread", "-o", folder / "calls", SOURCE], check=True)
+        compiled(SOURCE, folder / "calls")
         yield folder
 
 
@@ -169,7 +172,7 @@ def test_a_comparison_finds_the_first_step_that_differs(tools, tmp_path):
     [
         ("busy_loop", "has run for 1 s without a system call"),
         ("unknown_wait", "waits in tee on pipe:"),
-        ("deadlock", "waits in pause"),
+        ("deadlock", "waits in rt_sigsuspend"),
         ("inheriting_mutex", "waits for a priority-inheriting futex"),
         ("message_queue", "calls mq_timedreceive, but virtual time lacks"),
     ],
@@ -213,10 +216,13 @@ with socket.create_server(("192.0.2.1", 7000)):
 
 
 def test_a_32_bit_program_is_refused(tools, tmp_path):
-    (tmp_path / "old.s").write_text(".globl _start\n_start: mov $1, %eax\nint $0x80\n")
-    subprocess.run(
-        ["cc", "-m32", "-static", "-nostdlib", "-o", "old", "old.s"], cwd=tmp_path, check=True
-    )
+    """The program is an ELF header, one segment, and the machine code of the call `exit`."""
+    machine, code = (40, "0170a0e3 000000ef") if IS_ARM else (3, "b801000000 cd80 90")
+    header = (b"\x7fELF\1\1\1", 2, machine, 1, 0x10054, 52, 0, IS_ARM * 0x5000000, 52, 32, 1)
+    segment = (1, 0, 0x10000, 0x10000, 92, 92, 5, 0x10000)
+    image = struct.pack("<16s2H5I3H6x8I", *header, *segment) + bytes.fromhex(code)
+    (tmp_path / "old").write_bytes(image)
+    (tmp_path / "old").chmod(0o755)
     try:
         run([tmp_path / "old"])
     except OSError:
@@ -227,8 +233,8 @@ def test_a_32_bit_program_is_refused(tools, tmp_path):
 
 
 def test_another_processor_is_refused(monkeypatch):
-    monkeypatch.setattr("platform.machine", lambda: "aarch64")
-    assert supervisor.why_not.__wrapped__().endswith("x86-64, and this is Linux on aarch64")
+    monkeypatch.setattr("platform.machine", lambda: "riscv64")
+    assert supervisor.why_not.__wrapped__().endswith("or aarch64, and this is Linux on riscv64")
 
 
 @pytest.mark.parametrize(

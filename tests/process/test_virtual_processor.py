@@ -2,6 +2,7 @@
 
 import json
 import os
+import platform
 import shutil
 import subprocess
 from pathlib import Path
@@ -9,18 +10,17 @@ from pathlib import Path
 import pytest
 
 from gong.harness.virtual import supervisor
+from tests.support.compiled import compiled
 from tests.support.needed import is_missing
 
 pytestmark = pytest.mark.process
+needs_aarch64 = pytest.mark.skipif(platform.machine() != "aarch64", reason="needs aarch64")
 
 
 @pytest.fixture(scope="module")
 def program(tmp_path_factory):
-    compiler = shutil.which("cc") or is_missing("apt install gcc")
-    built = tmp_path_factory.mktemp("built") / "processor"
     source = Path(__file__).with_name("virtual_processor.c")
-    subprocess.run([compiler, "-w", "-pthread", "-o", built, source], check=True)
-    return built
+    return compiled(source, tmp_path_factory.mktemp("built") / "processor")
 
 
 @pytest.fixture
@@ -74,6 +74,33 @@ def test_a_server_in_an_endless_loop_can_be_killed(supervise):
 
 def test_a_trapped_instruction_leaves_the_action_of_sigsegv_alone(supervise, program):
     assert supervise(f"{program} instructions")[0] == "ignored unblocked\nhandled blocked\n"
+
+
+def test_the_counter_shows_virtual_time_unless_the_report_says_otherwise(supervise, program):
+    (first, report), (again, _) = (supervise(f"{program} hour") for _ in range(2))
+    assert first.startswith("3600 ") == (first == again) == report["traps_counter"]
+
+
+@pytest.mark.usefixtures("supervise")
+def test_a_snapshot_keeps_the_registers_and_the_return_addresses(program, tmp_path):
+    with (tmp_path / "snapshot").open("w+b") as file, (tmp_path / "output").open("wb") as output:
+        for seed, option in enumerate(("save", "restore")):
+            descriptors = {"output": output.fileno(), option: file.fileno()}
+            assert supervisor.start([program, "snapshot"], seed=seed, **descriptors).wait() == 0
+    assert (tmp_path / "output").read_text() == "2.5 7\n"
+
+
+@needs_aarch64
+def test_programs_are_not_offered_the_random_numbers_of_an_arm_processor(supervise, program):
+    if "rng" not in Path("/proc/cpuinfo").read_text().split():
+        pytest.skip("this processor has no random numbers")
+    assert subprocess.check_output([program, "has_rndr"]) == b"1\n"
+    assert supervise(f"{program} has_rndr")[0] == "0\n"
+
+
+@needs_aarch64
+def test_a_computation_with_exclusive_stores_is_not_preempted(supervise, program):
+    assert supervise(f"exec {program} exclusive", "--patience=200")[1]["preempted"] == []
 
 
 def test_every_way_to_count_the_processors_gives_one(supervise):

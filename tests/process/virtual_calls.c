@@ -36,7 +36,6 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <x86intrin.h>
 
 enum { kShortMs = 20, kLongMs = 100000, kLargeBytes = 5 << 20 };
 static const struct timespec kShort = {0, kShortMs * 1000000}, kLong = {kLongMs / 1000, 0};
@@ -199,7 +198,7 @@ static void invalid_calls(void) {
   struct pollfd entry = {999, POLLIN, 0};
   SHOW(poll(&entry, 1, -1));
   SHOW(entry.revents);
-  SHOW(syscall(SYS_poll, 8, 1, -1));
+  SHOW(poll((struct pollfd*)8, 1, -1));
   SHOW(epoll_wait(999, &(struct epoll_event){0}, 1, -1));
   SHOW(epoll_wait(ends[0], &(struct epoll_event){0}, 1, -1));
   SHOW(read(999, &byte, 1));
@@ -544,7 +543,7 @@ static void entropy(void) {
   getsockname(ends[1], (struct sockaddr*)&address, &(socklen_t){sizeof address});
   struct rusage usage;
   getrusage(RUSAGE_SELF, &usage);
-  printf("\n%d %d %p %llu %.9f %ld %d\n", getpid(), address.sin_port, malloc(1), __rdtsc(), seconds(CLOCK_REALTIME),
+  printf("\n%d %d %p %.9f %ld %d\n", getpid(), address.sin_port, malloc(1), seconds(CLOCK_REALTIME),
          usage.ru_utime.tv_usec, sched_getcpu());
   const char* files[] = {"self/stat", "self/status", "self/mountinfo", "meminfo",
                          "loadavg",   "stat",        "uptime",         "sys/kernel/random/uuid"};
@@ -577,7 +576,7 @@ static void unknown_wait(void) {
   tee(empty[0], other[1], 1, 0);
 }
 
-static void deadlock(void) { pause(); }
+static void deadlock(void) { sigsuspend(&(sigset_t){0}); }
 
 static void inheriting_mutex(void) { futex(&(int){1}, FUTEX_LOCK_PI_PRIVATE, 0, NULL, NULL, 0); }
 

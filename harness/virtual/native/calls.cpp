@@ -16,7 +16,7 @@ namespace gong {
 namespace {
 
 // These are newer than the headers of some systems that build gong.
-constexpr long kEpollPwait2 = 441, kFutexWaitv = 449, kFutexWake = 454, kFutexWait = 455, kFutexRequeue = 456;
+constexpr long kFutexWaitv = 449, kFutexWake = 454, kFutexWait = 455, kFutexRequeue = 456;
 
 Action on_unchanged(World&, Thread&) { return proceed(); }
 Action on_ignored(World&, Thread&) { return respond(0); }
@@ -32,12 +32,9 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(sched_yield, on_ignored, Cost::kSpin),
     CALL(nanosleep, on_sleep, Cost::kCall),
     CALL(clock_nanosleep, on_sleep, Cost::kCall),
-    CALL(epoll_wait, on_epoll_wait, Cost::kSpin),
     CALL(epoll_pwait, on_epoll_wait, Cost::kSpin),
-    {kEpollPwait2, "epoll_pwait2", on_epoll_wait, Cost::kSpin},
-    CALL(poll, on_poll, Cost::kSpin),
+    CALL(epoll_pwait2, on_epoll_wait, Cost::kSpin),
     CALL(ppoll, on_poll, Cost::kSpin),
-    CALL(select, on_select, Cost::kSpin),
     CALL(pselect6, on_select, Cost::kSpin),
 
     CALL(read, on_read, Cost::kReceive),
@@ -55,7 +52,6 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(sendfile, on_send, Cost::kSend),
     CALL(splice, on_splice, Cost::kCall),
 
-    CALL(pause, on_signal_wait, Cost::kCall),
     CALL(rt_sigsuspend, on_signal_wait, Cost::kCall),
     CALL(rt_sigtimedwait, on_signal_wait, Cost::kCall),
     CALL(wait4, on_child_wait, Cost::kSpin),
@@ -79,7 +75,6 @@ const std::vector<CallType> kGeneralCalls = {
 
     CALL(clock_gettime, on_clock_gettime, Cost::kSpin),
     CALL(gettimeofday, on_gettimeofday, Cost::kSpin),
-    CALL(time, on_time, Cost::kSpin),
     CALL(clock_settime, on_set_clock, Cost::kFree),
     CALL(settimeofday, on_set_clock, Cost::kFree),
     CALL(adjtimex, on_adjtimex, Cost::kSpin),
@@ -87,7 +82,6 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(shmctl, on_ipc_status, Cost::kFree, {IPC_STAT}),
     CALL(msgctl, on_ipc_status, Cost::kFree, {IPC_STAT}),
     CALL(semctl, on_ipc_status, Cost::kFree, {IPC_STAT}, 2),
-    CALL(alarm, on_alarm, Cost::kFree),
     CALL(setitimer, on_setitimer, Cost::kFree),
     CALL(getitimer, on_getitimer, Cost::kFree),
     CALL(timer_create, on_timer_create, Cost::kFree),
@@ -107,6 +101,14 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(getcpu, on_getcpu, Cost::kFree),
     CALL(sched_getaffinity, on_sched_getaffinity, Cost::kFree),
     CALL(sched_setaffinity, on_ignored, Cost::kFree),
+#ifdef SYS_poll  // newer architectures lack these
+    CALL(epoll_wait, on_epoll_wait, Cost::kSpin),
+    CALL(poll, on_poll, Cost::kSpin),
+    CALL(select, on_select, Cost::kSpin),
+    CALL(pause, on_signal_wait, Cost::kCall),
+    CALL(time, on_time, Cost::kSpin),
+    CALL(alarm, on_alarm, Cost::kFree),
+#endif
 };
 
 const std::vector<CallType> kCallTypes = [] {

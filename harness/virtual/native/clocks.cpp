@@ -25,8 +25,8 @@ void redirect_symbols(char* image, size_t code) {
     for (Elf64_Sym* symbol = symbols; symbol < symbols + table->sh_size / sizeof *symbol; ++symbol) {
       if (ELF64_ST_TYPE(symbol->st_info) != STT_FUNC) continue;
       std::string_view name = image + sections[table->sh_link].sh_offset + symbol->st_name;
-      if (name.starts_with("__vdso_")) name.remove_prefix(std::strlen("__vdso_"));
-      symbol->st_value = code + vdso_function(name);
+      if (name.starts_with(kVdsoPrefix)) name.remove_prefix(kVdsoPrefix.size());
+      if (name != "rt_sigreturn") symbol->st_value = code + vdso_function(name);
     }
   }
 }
@@ -50,6 +50,7 @@ void create_vdso(World& world) {
   std::memcpy(image, kernel, size);
   vdso_code().copy(image + code, kClockPageOffset);
   redirect_symbols(image, code);
+  __builtin___clear_cache(image, image + code + kClockPageOffset);
   world.vdso_code_offset = code;
   world.clock = reinterpret_cast<ClockPage*>(image + code + kClockPageOffset);
 }

@@ -18,6 +18,7 @@ constexpr size_t kRandomBytesMax = 1 << 25;  // the kernel also limits one call
 constexpr Time kClockTick = 10 * kMillisecond;
 constexpr long kFuseMagic = 0x65735546;  // older headers lack FUSE_SUPER_MAGIC
 constexpr long kResidentKilobytes = 65536;
+const long kResidentPages = kResidentKilobytes * 1024 / sysconf(_SC_PAGESIZE);
 
 // Rewrites /proc/ID/stat. The numbers of the fields are those of proc(5).
 std::string steady_process_status(const std::string& text) {
@@ -28,7 +29,7 @@ std::string steady_process_status(const std::string& text) {
   for (std::string field : split(std::string_view(text).substr(name_end + 2), ' ')) {
     if (number == 3 && field != "Z" && field != "D") field = "S";
     if ((number >= 10 && number <= 19) || number == 22 || number == 39 || (number >= 42 && number <= 44)) field = "0";
-    if (number == 24) field = std::to_string(kResidentKilobytes / 4);
+    if (number == 24) field = std::to_string(kResidentPages);
     result += " " + field;
     ++number;
   }
@@ -98,7 +99,7 @@ std::optional<std::string> steady_contents(const World& world, const Thread& thr
   if (name == "stat") return steady_process_status(read_all(file));
   if (name == "mountinfo" || name == "mounts") return steady_mounts(read_all(file), name == "mountinfo");
   if (name == "schedstat" && path != "/proc/schedstat") return "0 0 0\n";
-  if (name == "statm") return "65536 " + std::to_string(kResidentKilobytes / 4) + " 0 0 0 0 0\n";
+  if (name == "statm") return "65536 " + std::to_string(kResidentPages) + " 0 0 0 0 0\n";
   if (name == "status" || name == "meminfo" || name.starts_with("smaps")) {
     return steady_table(read_all(file));
   }

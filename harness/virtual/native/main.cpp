@@ -75,7 +75,8 @@ std::string describe_run(const World& world, const std::string& problem, int sta
   Members preempted;
   for (const std::string& process : world.preempted) preempted.add(quoted(process));
   report.add("preempted", preempted.array());
-  report.add("traps_cpuid", world.traps_cpuid ? "true" : "false");
+  report.add("traps_cpuid", world.traps.cpuid ? "true" : "false");
+  report.add("traps_counter", world.traps.counter ? "true" : "false");
   report.add("programs", programs.array());
   report.add("unanswered_ports", ports.object());
   report.add("calls", calls.object());

@@ -40,6 +40,9 @@ void rewrite_auxiliary_vector(World& world, Thread& thread) {
   }
   for (Elf64_auxv_t entry; (entry = thread.read<Elf64_auxv_t>(address).value_or(Elf64_auxv_t{})).a_type != AT_NULL;) {
     if (entry.a_type == AT_RANDOM) thread.write_bytes(entry.a_un.a_val, thread.process->random.bytes(16));
+    if (entry.a_type == AT_HWCAP2 && (entry.a_un.a_val & kHiddenCapabilities)) {
+      thread.write(address, Elf64_auxv_t{AT_HWCAP2, {entry.a_un.a_val & ~kHiddenCapabilities}});
+    }
     if (entry.a_type == AT_SYSINFO_EHDR) {
       thread.write(address, Elf64_auxv_t{AT_SYSINFO_EHDR, {attach_vdso(world, thread)}});
     }
@@ -174,7 +177,7 @@ void prepare_program(World& world, Thread& thread) {
   // A program's random numbers depend only on how often its node has started it, and not on wrappers or other nodes.
   give_streams(thread, world.stream("program " + thread.process->node + " " + thread.proc("comm")));
   rewrite_auxiliary_vector(world, thread);
-  world.traps_cpuid = world.traps_cpuid && trap_processor_identification(thread);
+  prepare_processor(thread, world.traps);
   world.clock->wall_offset = world.wall_offset(*thread.process);
 }
 

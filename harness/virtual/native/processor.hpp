@@ -1,37 +1,27 @@
-// What depends on the processor. Only x86-64 is implemented, in x86_64.cpp.
+// What depends on the processor. Each architecture implements this in one source file, and its header defines:
+//
+//     Registers            the registers of a stopped thread, and the number of the call that it is in
+//     SavedRegisters       what a snapshot needs of a thread that has stopped itself with the C library's `kill`
+//     kArchitecture        how seccomp identifies the architecture
+//     kCallInstruction     the machine code of a system call
+//     kVdsoPrefix          how the names of the vDSO's functions begin
+//     kHiddenCapabilities  the bits of AT_HWCAP2 that programs must not see
+//     kResumeAttempt       the request after which an attempt stops before the kernel has decided to restart it
 #pragma once
 
-#include <linux/audit.h>
 #include <sys/types.h>
-#include <sys/user.h>
 
 #include <csignal>
 
-#include "system.hpp"
+#if defined(__x86_64__)
+#include "x86_64.hpp"
+#elif defined(__aarch64__)
+#include "aarch64.hpp"
+#else
+#error "the supervisor needs x86-64 or aarch64"
+#endif
 
 namespace gong {
-
-constexpr uint32_t kArchitecture = AUDIT_ARCH_X86_64;
-
-// The registers of a thread that has stopped in a system call.
-struct Registers {
-  user_regs_struct all{};
-
-  long number() const { return static_cast<long>(all.orig_rax); }
-  long result() const { return static_cast<long>(all.rax); }
-  uint64_t instruction() const { return all.rip; }
-  uint64_t stack() const { return all.rsp; }
-  uint64_t argument(int index) const { return all.*kArguments[index]; }
-  bool is_64_bit() const { return all.cs == 0x33; }
-  void set_number(long number) { all.orig_rax = number; }
-  void set_result(long result) { all.rax = result; }
-  void set_argument(int index, uint64_t value) { all.*kArguments[index] = value; }
-
- private:
-  using Set = user_regs_struct;
-  static constexpr unsigned long long Set::* kArguments[] = {&Set::rdi, &Set::rsi, &Set::rdx,
-                                                             &Set::r10, &Set::r8,  &Set::r9};
-};
 
 constexpr long kSkippedCall = -1;  // the kernel does not execute a call with this number
 
@@ -57,24 +47,32 @@ struct ClockPage {
 // Machine code that replaces the functions of the vDSO. Its `ClockPage` must be `kClockPageOffset` bytes after it.
 constexpr size_t kClockPageOffset = 4096;
 std::string_view vdso_code();
-// Returns where a function such as "clock_gettime" starts in that code.
+// Returns where a function such as "clock_gettime" starts in that code. "system_call" is a `kCallInstruction`.
 size_t vdso_function(std::string_view name);
 
-// A function that returns 32 bits from `getrandom`. Its size is a whole number of words.
+// A function that returns 32 bits from `getrandom`. Its size is a whole number of words, and 0 if libstdc++ takes
+// no random numbers from this kind of processor.
 std::string_view random_number_code();
 
 struct Thread;
 
-// Makes a thread, which has stopped outside a system call or at the end of one, execute a call. Returns its result.
-long inject_call(Thread& thread, long number, std::initializer_list<uint64_t> arguments);
+SavedRegisters save_registers(const Thread& thread);
+void restore_registers(const Thread& thread, const SavedRegisters& saved);
 
-// Makes `cpuid` fault in a program that has just been loaded. Returns whether the processor can do that.
-bool trap_processor_identification(Thread& thread);
-// Makes `rdtsc` and `cpuid` fault in the supervisor too, which must not read a real clock afterwards. Otherwise each
-// switch to or from a thread would reconfigure the processor, which is slow in a virtual machine.
+// A member becomes false if the architecture has such an instruction, but this machine cannot make it fault.
+struct Traps {
+  bool cpuid = true, counter = true;
+};
+
+// These make the processor's results repeatable. The root calls the first for the settings that survive `execve`. The
+// second applies the others to a program that has just been loaded.
+void set_inherited_traps();
+void prepare_processor(Thread& thread, Traps& traps);
+// Makes the same instructions fault in the supervisor, which must not read a real clock afterwards. Otherwise each
+// switch to or from a thread would reconfigure the processor, which can be slow in a virtual machine.
 void trap_own_instructions();
 
-// If the thread has faulted at `rdtsc`, `rdtscp` or `cpuid`, executes the instruction for it and returns true.
+// If the thread has faulted at a trapped instruction, executes the instruction for it and returns true.
 bool emulate_instruction(Thread& thread, ClockPage& clock);
 
 // Returns whether the next instruction can be executed alone, without entering the kernel or revealing the tracer.

@@ -44,7 +44,7 @@ std::optional<uint64_t> find_function(const std::string& file) {
 
 Action on_map_code(World&, Thread& thread) {
   const uint64_t size = thread.call[1], flags = thread.call[3], start = thread.call[5];
-  if ((flags & (MAP_TYPE | MAP_ANONYMOUS)) != MAP_PRIVATE) return proceed();
+  if (random_number_code().empty() || (flags & (MAP_TYPE | MAP_ANONYMOUS)) != MAP_PRIVATE) return proceed();
   const std::string process = "/proc/" + std::to_string(thread.id);
   const std::string path = read_link(process + "/fd/" + std::to_string(thread.call.integer(4)));
   if (!path.substr(path.rfind('/') + 1).starts_with("libstdc++")) return proceed();

@@ -27,7 +27,7 @@ struct RestoringCall {
 
 // The first page of the file. The memory and the calls follow it.
 struct SnapshotHeader {
-  Registers registers;
+  SavedRegisters registers;
   uint64_t calls_offset, calls;
 };
 
@@ -84,7 +84,7 @@ class SnapshotWriter {
   std::vector<RestoringCall> read_settings() {
     constexpr uint64_t kRedZone = 128, kSlot = 32, kMaskSize = 8;
     std::vector<RestoringCall> calls;
-    uint64_t slot = registers_.stack() - kRedZone;
+    uint64_t slot = thread_.registers().stack() - kRedZone;
     for (uint64_t signal = 1; signal < NSIG; ++signal) {
       perform_call(thread_, {SYS_rt_sigaction, {signal, 0, slot -= kSlot, kMaskSize}}, *file_);
       if (thread_.read<uint64_t>(slot).value_or(0) != 0)
@@ -118,11 +118,14 @@ class SnapshotWriter {
     // Allocators rely on getting zeros when they extend or discard anonymous memory, so it cannot be a mapped file.
     const bool is_copied = is_writable && inode == 0;
     const uint64_t kind = is_copied ? MAP_ANONYMOUS | MAP_POPULATE : is_readable ? 0 : MAP_ANONYMOUS;
+    // The kernel updates the instruction cache when memory becomes executable, but not when a call writes to it.
+    const uint64_t at_first = is_copied ? protection & ~PROT_EXEC : protection;
     if (name != "[heap]" && name != "[stack]") {
       calls_.push_back(
-          {SYS_mmap, {start, size, protection, MAP_FIXED | MAP_PRIVATE | kind, kSnapshotFile, offset}, start});
+          {SYS_mmap, {start, size, at_first, MAP_FIXED | MAP_PRIVATE | kind, kSnapshotFile, offset}, start});
     }
     if (is_copied) calls_.push_back({SYS_pread64, {kSnapshotFile, start, size, offset}, size});
+    if (at_first != protection) calls_.push_back({SYS_mprotect, {start, size, protection}});
     if (!is_readable) return;
     constexpr uint64_t kBlock = 1 << 16;
     for (uint64_t at = 0; at < size; at += kBlock) {
@@ -138,7 +141,7 @@ class SnapshotWriter {
 
   Thread& thread_;
   const Descriptor file_;
-  const Registers registers_ = thread_.registers();
+  const SavedRegisters registers_ = save_registers(thread_);
   uint64_t size_ = sysconf(_SC_PAGESIZE);
   std::vector<RestoringCall> calls_;
 };
@@ -173,7 +176,7 @@ void restore_root(World& world, int file) {
     perform_call(root, read_snapshot<RestoringCall>(file, header.calls_offset + index * sizeof(RestoringCall)), file);
   }
   perform_call(root, {SYS_close, {kSnapshotFile}}, file);
-  root.set_registers(header.registers);
+  restore_registers(root, header.registers);
 }
 
 }  // namespace gong

@@ -1,4 +1,4 @@
-// Access to the registers, memory, signals and descriptors of a stopped thread.
+// Access to the memory, signals and descriptors of a stopped thread, and system calls on its behalf.
 #include "thread.hpp"
 
 #include <sys/ptrace.h>
@@ -18,25 +18,38 @@ Descriptor Process::copy_descriptor(int number) const {
   return Descriptor(copy);
 }
 
-Registers Thread::registers() const {
-  Registers registers;
-  check(ptrace(PTRACE_GETREGS, id, 0, &registers.all), "read the registers of a thread");
-  return registers;
-}
-
-void Thread::set_registers(const Registers& registers) const {
-  check(ptrace(PTRACE_SETREGS, id, 0, &registers.all), "set the registers of a thread");
-}
-
 void Thread::run_to_call_boundary() {
   std::vector<int> signals;
-  for (int status = 0; WSTOPSIG(status) != (SIGTRAP | 0x80);) {
+  for (int status = 0; WSTOPSIG(status) != kCallBoundary;) {
     check(ptrace(PTRACE_SYSCALL, id, 0, 0), "resume a thread");
     while (waitpid(id, &status, __WALL) < 0) check(errno == EINTR ? 0 : -1, "wait for a thread");
     if (!WIFSTOPPED(status)) throw Refusal{"process " + std::to_string(id) + " was killed from outside the run"};
-    if (status >> 16 == 0 && WSTOPSIG(status) != (SIGTRAP | 0x80)) signals.push_back(WSTOPSIG(status));
+    if (status >> 16 == 0 && WSTOPSIG(status) != kCallBoundary) signals.push_back(WSTOPSIG(status));
   }
   for (int signal : signals) kill(id, signal);
+}
+
+long inject_call(Thread& thread, long number, std::initializer_list<uint64_t> arguments) {
+  const Registers saved = thread.registers();
+  uint64_t place = saved.instruction();
+  std::optional<long> code;
+  if (thread.process->vdso_code != 0) {
+    place = thread.process->vdso_code + vdso_function("system_call");
+  } else {
+    long word = code.emplace(ptrace(PTRACE_PEEKTEXT, thread.id, place, 0));
+    kCallInstruction.copy(reinterpret_cast<char*>(&word), sizeof word);
+    check(ptrace(PTRACE_POKETEXT, thread.id, place, word), "change a program's code");
+  }
+  Registers changed = saved;
+  changed.prepare_call(place, number);
+  for (int index = 0; const uint64_t argument : arguments) changed.set_argument(index++, argument);
+  thread.set_registers(changed);
+  thread.run_to_call_boundary();  // the start of the call
+  thread.run_to_call_boundary();  // its end
+  const long result = thread.registers().result();
+  if (code) check(ptrace(PTRACE_POKETEXT, thread.id, place, *code), "restore a program's code");
+  thread.set_registers(saved);
+  return result;
 }
 
 uint64_t Thread::pending_signals() const {

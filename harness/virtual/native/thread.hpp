@@ -125,6 +125,8 @@ struct Spin {
 
 // The status of a thread that PTRACE_INTERRUPT has stopped.
 constexpr int kInterrupted = PTRACE_EVENT_STOP << 16 | W_STOPCODE(SIGTRAP);
+// The signal in the status of a thread that PTRACE_SYSCALL has stopped.
+constexpr int kCallBoundary = SIGTRAP | 0x80;
 
 constexpr uint64_t signal_bit(int signal) { return uint64_t{1} << (signal - 1); }
 
@@ -191,5 +193,8 @@ struct Thread {
     return write_bytes(address, {reinterpret_cast<const char*>(&value), sizeof value}) ? 0 : -EFAULT;
   }
 };
+
+// Makes a thread, which has stopped outside a system call or at the end of one, execute a call. Returns its result.
+long inject_call(Thread& thread, long number, std::initializer_list<uint64_t> arguments);
 
 }  // namespace gong

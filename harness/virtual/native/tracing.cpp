@@ -1,7 +1,6 @@
 // Runs one thread from one ptrace stop to the next, and carries out what the handlers of its calls decide.
 #include <linux/futex.h>
 #include <sys/personality.h>
-#include <sys/prctl.h>
 #include <sys/ptrace.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -90,7 +89,7 @@ class Turn {
     restore_signal_mask();
     if (thread_.process->has_spun) hurry_watchdog();
     // This fails if the thread was killed from outside the run, and the wait then reports its end.
-    ptrace(PTRACE_CONT, thread_.id, 0, std::exchange(signal_, 0));
+    ptrace(call_.finish ? kResumeAttempt : PTRACE_CONT, thread_.id, 0, std::exchange(signal_, 0));
     // `execve` waits until the other threads of the process have ended, and gives the thread the ID of the process.
     const bool is_exec = call_.registers.number() == SYS_execve || call_.registers.number() == SYS_execveat;
     while (true) {
@@ -122,7 +121,7 @@ class Turn {
     }
     restore_signal_mask();
     switch (status >> 16) {
-      case 0: return on_signal(WSTOPSIG(status));
+      case 0: return WSTOPSIG(status) == kCallBoundary ? finish_attempt() : on_signal(WSTOPSIG(status));
       case PTRACE_EVENT_SECCOMP: return on_call();
       case PTRACE_EVENT_STOP: return on_interruption(WSTOPSIG(status));
       case PTRACE_EVENT_EXEC: prepare_program(world_, thread_); return true;
@@ -224,7 +223,7 @@ class Turn {
     check(read(*is_traced, &byte, 1), "wait for the tracer");
     check(setsid(), "start a session");
     if (personality(ADDR_NO_RANDOMIZE) < 0) throw forbidden("turn off address randomization");
-    check(prctl(PR_SET_TSC, PR_TSC_SIGSEGV), "trap the time-stamp counter");
+    set_inherited_traps();
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, nullptr);

@@ -121,7 +121,7 @@ Action on_sleep(World& world, Thread& thread) {
 
 Action on_epoll_wait(World& world, Thread& thread) {
   const Call& call = thread.call;
-  const bool has_timespec = call.type->number != SYS_epoll_wait && call.type->number != SYS_epoll_pwait;
+  const bool has_timespec = call.type->number == SYS_epoll_pwait2;
   const Timeout timeout{3, has_timespec ? Timeout::Unit::kTimespec : Timeout::Unit::kMilliseconds};
   if (!timeout.start(world, thread) || call.integer(2) <= 0) return proceed();
   // With a pending signal, the supervisor must not poll: a signalfd looks at the signals of whichever process polls it,
@@ -150,7 +150,7 @@ Action on_poll(World& world, Thread& thread) {
 
 Action on_select(World& world, Thread& thread) {
   const Call& call = thread.call;
-  const Timeout timeout{4, call.type->number == SYS_select ? Timeout::Unit::kTimeval : Timeout::Unit::kTimespec};
+  const Timeout timeout{4, call.type->number == SYS_pselect6 ? Timeout::Unit::kTimespec : Timeout::Unit::kTimeval};
   if (!timeout.start(world, thread) || call.integer(0) < 0) return proceed();
   const size_t count = std::min<size_t>(call.integer(0), kDescriptorsMax), size = (count + 63) / 64 * 8;
   constexpr short kEvents[] = {POLLIN, POLLOUT, POLLPRI};

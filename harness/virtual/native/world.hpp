@@ -66,7 +66,7 @@ struct World {
   // These are only reported.
   std::set<std::string> programs;
   std::vector<std::string> preempted;
-  bool traps_cpuid = true;
+  Traps traps;
   std::map<std::string_view, uint64_t> call_counts;
 
   // Returns the random numbers with this name. Drawing from one stream does not change any other.

@@ -1,4 +1,5 @@
 // The machine code, registers and instructions of x86-64.
+#ifdef __x86_64__
 #include <asm/prctl.h>
 #include <cpuid.h>
 #include <sys/prctl.h>
@@ -164,33 +165,28 @@ size_t vdso_function(std::string_view name) {
   if (name == "gettimeofday") return code_offset(gong_gettimeofday);
   if (name == "time") return code_offset(gong_time);
   if (name == "clock_getres") return code_offset(gong_clock_getres);
+  if (name == "system_call") return code_offset(gong_system_call);
   if (name == "getcpu") return code_offset(gong_getcpu);
   return code_offset(gong_not_implemented);  // for `getrandom`, the C library then makes the system call
 }
 
-long inject_call(Thread& thread, long number, std::initializer_list<uint64_t> arguments) {
-  const Registers saved = thread.registers();
-  Registers changed = saved;
-  std::optional<long> code;
-  if (thread.process->vdso_code != 0) {
-    changed.all.rip = thread.process->vdso_code + code_offset(gong_system_call);
-  } else {
-    code = ptrace(PTRACE_PEEKTEXT, thread.id, saved.all.rip, 0);
-    check(ptrace(PTRACE_POKETEXT, thread.id, saved.all.rip, (*code & ~0xffffL) | 0x050f), "change a program's code");
-  }
-  changed.all.rax = number;
-  for (int index = 0; const uint64_t argument : arguments) changed.set_argument(index++, argument);
-  thread.set_registers(changed);
-  thread.run_to_call_boundary();  // the start of the call
-  thread.run_to_call_boundary();  // its end
-  const long result = thread.registers().result();
-  if (code) check(ptrace(PTRACE_POKETEXT, thread.id, saved.all.rip, *code), "restore a program's code");
-  thread.set_registers(saved);
-  return result;
+Registers Thread::registers() const {
+  Registers registers;
+  check(ptrace(PTRACE_GETREGS, id, 0, &registers.all), "read the registers of a thread");
+  return registers;
 }
 
-bool trap_processor_identification(Thread& thread) {
-  return inject_call(thread, SYS_arch_prctl, {ARCH_SET_CPUID, 0}) == 0;
+void Thread::set_registers(const Registers& registers) const {
+  check(ptrace(PTRACE_SETREGS, id, 0, &registers.all), "set the registers of a thread");
+}
+
+SavedRegisters save_registers(const Thread& thread) { return thread.registers(); }
+void restore_registers(const Thread& thread, const SavedRegisters& saved) { thread.set_registers(saved); }
+
+void set_inherited_traps() { check(prctl(PR_SET_TSC, PR_TSC_SIGSEGV), "trap the time-stamp counter"); }
+
+void prepare_processor(Thread& thread, Traps& traps) {
+  traps.cpuid = traps.cpuid && inject_call(thread, SYS_arch_prctl, {ARCH_SET_CPUID, 0}) == 0;
 }
 
 void trap_own_instructions() {
@@ -240,3 +236,4 @@ uint64_t digest_of_registers(const Thread& thread) {
 }
 
 }  // namespace gong
+#endif

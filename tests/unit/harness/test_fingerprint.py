@@ -87,6 +87,7 @@ def test_addresses_do_not_hide_another_difference_in_the_logs(tmp_path, other, w
     [
         ({}, ["does not know"]),
         ({"traps_cpuid": False}, ["does not know", "rdrand"]),
+        ({"traps_counter": False}, ["does not know", "CNTVCT_EL0"]),
         ({"preempted": ["process 7 (java)"]}, ["process 7 (java)"]),
     ],
 )
@@ -96,7 +97,7 @@ def test_a_divergence_is_explained_only_by_what_was_observed(tmp_path, facts, ex
     text = what_is_known(
         fingerprint_of(tmp_path, report, (), was_interrupted=False, variables={}), later
     )
-    candidates = ("does not know", "rdrand", "process 7 (java)", "file")
+    candidates = ("does not know", "rdrand", "CNTVCT_EL0", "process 7 (java)", "file")
     assert [each for each in candidates if each in text] == expected
     assert ("may not repeat" in str(report.why_unrepeatable)) == ("preempted" in facts)
 

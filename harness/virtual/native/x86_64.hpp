@@ -1,0 +1,41 @@
+// The registers and constants of x86-64. Include processor.hpp, which explains them.
+#pragma once
+
+#include <linux/audit.h>
+#include <sys/ptrace.h>
+#include <sys/user.h>
+
+#include "system.hpp"
+
+namespace gong {
+
+constexpr uint32_t kArchitecture = AUDIT_ARCH_X86_64;
+constexpr std::string_view kCallInstruction = "\x0f\x05";  // syscall
+constexpr std::string_view kVdsoPrefix = "__vdso_";
+constexpr uint64_t kHiddenCapabilities = 0;
+constexpr auto kResumeAttempt = PTRACE_CONT;
+
+struct Registers {
+  user_regs_struct all{};
+
+  long number() const { return static_cast<long>(all.orig_rax); }
+  long result() const { return static_cast<long>(all.rax); }
+  uint64_t instruction() const { return all.rip; }
+  uint64_t stack() const { return all.rsp; }
+  uint64_t argument(int index) const { return all.*kArguments[index]; }
+  bool is_64_bit() const { return all.cs == 0x33; }
+  void set_number(long number) { all.orig_rax = number; }
+  void set_result(long result) { all.rax = result; }
+  void set_argument(int index, uint64_t value) { all.*kArguments[index] = value; }
+  void prepare_call(uint64_t instruction, long number) { all.rip = instruction, all.rax = number; }
+
+ private:
+  using Set = user_regs_struct;
+  static constexpr unsigned long long Set::* kArguments[] = {&Set::rdi, &Set::rsi, &Set::rdx,
+                                                             &Set::r10, &Set::r8,  &Set::r9};
+};
+
+// `Registers` includes the thread pointer, and no function preserves the floating-point registers.
+using SavedRegisters = Registers;
+
+}  // namespace gong
