@@ -45,6 +45,8 @@ def test_the_turns_cover_every_stage_that_is_defined(ci):
     runs = [ci("--list", commit=commit).stdout.split() for commit in range(10)]
     assert all(run[: len(EVERY_COMMIT)] == EVERY_COMMIT for run in runs)
     defined = re.findall(r"(?m)^stage_(\S+)\(\)", (TESTS.parent / ".ci" / "run").read_text())
+    defined.remove("aarch64")  # it runs only on request
+    assert ci("--list", "aarch64").stdout == "aarch64\n"
     assert {stage for run in runs for stage in run} == set(defined)
     assert sorted(ci("--list", "--all").stdout.split()) == sorted(defined)
 
