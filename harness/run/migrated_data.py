@@ -78,12 +78,18 @@ def state_of(sources: Sequence[Path], out: Path) -> str:
     """Return a hash that changes with every file that a migration may have read or written."""
     files: _Files = {}
     outputs = {os.path.realpath(f"/proc/{pid}/fd/{n}") for pid in _ancestors() for n in (1, 2)}
-    for source in dict.fromkeys(map(Path.resolve, sources)):
+    roots = [*dict.fromkeys(map(Path.resolve, sources))]
+    for source in roots:
         for directory, folders, names in os.walk(source):
             if Path(directory) != source and (_MARKS & {*names} or Path(directory) == out):
                 folders.clear()
                 continue
             folders[:] = [name for name in folders if name[0] != "." and name not in _GENERATED]
+            for link in filter(Path.is_symlink, (Path(directory, name) for name in folders)):
+                target = link.resolve()
+                files[f"{link} -> {target}"] = 0, 0
+                if target not in (*roots, *source.parents, out):
+                    roots.append(target)
             for path in {f"{directory}/{n}" for n in names if not n.endswith(_LOGS)} - outputs:
                 with suppress(OSError):  # a link may lead nowhere
                     status = Path(path).stat()

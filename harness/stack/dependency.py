@@ -40,6 +40,8 @@ class Dependency(ABC):
     usual_ports: ClassVar[tuple[int, ...]] = ()
     keeps_data: bool = False
     """Whether all of its state is in its directory after it has stopped."""
+    init: Sequence[str] = ()
+    """The files that it executes before the migrations."""
     has_certificate = False
     bundles: Sequence[str] = ()
     """The files of trusted certificates in which the application must find that certificate."""

@@ -32,6 +32,8 @@ class Deployment:
     """The files and directories that a run may change only in its private view."""
     volumes: list[Path] = field(default_factory=list)
     """The directories that must exist in that view."""
+    scripts: list[Path] = field(default_factory=list)
+    """The files that must be executable in that view."""
     secrets: dict[str, bytes] = field(default_factory=dict)
     """The files in `/run/secrets`."""
     images: dict[str, str] = field(default_factory=dict)

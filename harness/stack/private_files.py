@@ -8,7 +8,7 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
@@ -61,6 +61,12 @@ class PrivateFiles(ExitStack):
             layers = f"lowerdir=/proc/self/fd/{lower},upperdir={upper},workdir={work}"
             self._mount("overlay", directory, "overlay", 0, layers)
 
+    def make_executable(self, paths: Iterable[Path]) -> None:
+        """Show executable copies of these files, which may belong to another user."""
+        for number, path in enumerate(filter(Path.is_file, dict.fromkeys(paths))):
+            (copy := self.create(f"script-{number}", path.read_bytes())).chmod(0o755)
+            self.cover(path, copy)
+
     def add_secrets(self, secrets: Mapping[str, bytes]) -> None:
         """Provide the files of `/run/secrets`, where programs often expect them."""
         (run := STORAGE / "run").mkdir()
@@ -93,3 +99,16 @@ class PrivateFiles(ExitStack):
             why = os.strerror(ctypes.get_errno())
             raise StartError(f"gong cannot give the run its own view of {target}: {why}")
         self.callback(self._libc.umount2, bytes(target), _DETACH)
+
+
+def refused_writes(logs: Path) -> Iterator[str]:
+    """Explain EOVERFLOW, which an overlay returns if the run's namespace lacks a file's group."""
+    for log in sorted(logs.glob("*.log")) if os.geteuid() else ():
+        with log.open("rb") as lines:
+            if any(b"too large for defined data type" in line for line in lines):
+                yield (
+                    f'{log.name} has the error "Value too large": without root, a run can change '
+                    "only the files and directories of your own user and primary group; run "
+                    "`chown -R $USER: DIRECTORY` on the project, or test a copy of it"
+                )
+                return

@@ -27,12 +27,13 @@ from gong.harness.stack.commands import environment_of, in_shell
 from gong.harness.stack.dependency import Dependency, alone
 from gong.harness.stack.deployment import Deployment, Part
 from gong.harness.stack.handles import Handle, HttpHandle, OperationState
+from gong.harness.stack.private_files import refused_writes
 from gong.harness.stack.procfile import read_env_file, read_procfile
 from gong.harness.stack.service import Server, Service, names_in, require_variables
 from gong.harness.stack.surroundings import Surroundings, open_surroundings
 from gong.harness.stack.wiring import MIGRATE, wire
 from gong.harness.user_code import with_place
-from gong.harness.virtual.supervisor import is_supervised
+from gong.harness.virtual.supervisor import MOUNT_POINT, is_supervised
 
 _HTTP: Final = "http://{}"
 _HEALTH_TIMEOUT_S: Final = 2.0
@@ -252,9 +253,11 @@ class Stack(WithRoles, Configurable):
         )
 
     def dead_ends(self) -> Iterator[str]:
-        """Describe the addresses that may have led nowhere in the current run."""
+        """Describe the addresses and files that programs could not use in the current run."""
         if self._surroundings:
             yield from self._surroundings.resolver.dead_ends()
+            if self.deployment.protected:
+                yield from refused_writes(MOUNT_POINT / migrations.LOG.parent)
             return
         texts = [
             t for part in self._parts.values() if isinstance(part, Service) for t in part.texts
@@ -283,7 +286,10 @@ class Stack(WithRoles, Configurable):
             and (is_safe if self._reuse is None else self._reuse)
         ):
             return []
-        return [self._directory, *(self._directory / each.directory for each in self._migrations)]
+        files = (f for part in parts.values() if isinstance(part, Dependency) for f in part.init)
+        places = [Path(), *(Path(each.directory) for each in self._migrations)]
+        places += (Path(each).parent for each in files)
+        return [self._directory / each for each in places]
 
     def network(self, nodes: int, random: Random) -> AbstractAsyncContextManager[Network] | None:
         """Return a network with the application's own addresses, if the run is in virtual time."""

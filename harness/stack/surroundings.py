@@ -40,6 +40,7 @@ class Surroundings:
         files.protect(deployment.protected)
         for volume in (each for each in deployment.volumes if not each.exists()):
             volume.mkdir(parents=True)
+        files.make_executable(deployment.scripts)
         if deployment.secrets:
             files.add_secrets(deployment.secrets)
         self.resolver.install(nodes, files)

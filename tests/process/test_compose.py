@@ -2,7 +2,10 @@
 
 import json
 import os
+import re
 import shutil
+import socket
+import struct
 import subprocess
 import sys
 import tempfile
@@ -60,7 +63,7 @@ def of_stack(stack, *effects, **options):
         is_missing(problem)
     invariants = [gong.exactly_once("order", each) for each in effects]
     workload = gong.Workload(order, invariants=invariants)
-    return gong.Test(stack, workload, seed=1, virtual_time=True, **options)
+    return gong.Test(stack, workload, **{"seed": 1, "virtual_time": True, **options})
 
 
 @pytest.mark.parametrize(("header", "outcome"), [("", "failed"), ("Idempotency-Key", "passed")])
@@ -101,7 +104,7 @@ class Client(gong.StackClient):
 stack = gong.Stack.from_compose(
     "compose.yaml", pay=gong.Provider("https://pay.example"), mail=gong.Mail(), client=Client,
     migrate="rm -r old && mkdir old", settle_s=0.5,
-    idle=gong.Service("rmdir old && sleep 999", restart=False),
+    idle=gong.Service("./start && sleep 999", restart=False),
 )
 invariants = [gong.exactly_once("order", each) for each in ("pay", "mail")]
 load = gong.Workload(lambda c: gong.Request("order", value=c.serial), invariants=invariants)
@@ -109,7 +112,7 @@ test = gong.Test(stack, load, seed=1)
 """
 IDLE = """
 services:
-  idle: {image: debian, working_dir: /app, volumes: [".:/app"], command: sleep 999}
+  idle: {build: ., working_dir: /app, volumes: [".:/app"], command: sleep 999}
 """
 
 
@@ -118,11 +121,14 @@ def run_sender(project, *options, **user):
         pytest.skip(problem)
     (project / "sender.py").write_text(SENDER)
     (project / "compose.yaml").write_text(IDLE)
+    (project / "Dockerfile").write_text("FROM debian\nCOPY start /\nRUN chmod +x /start")
+    (project / "start").write_text("#!/bin/sh\nrmdir old")
     subprocess.run(["/bin/mkdir", "-p", "old/kept"], cwd=project, check=True, **user)
     words = (sys.executable, "-m", "gong", "run", "sender.py", "--json", *options)
     done = subprocess.run(words, cwd=project, capture_output=True, text=True, check=False, **user)
     assert done.returncode == 0, done.stdout + done.stderr
     assert (project / "old" / "kept").exists()
+    assert not os.access(project / "start", os.X_OK)
     return done.stdout
 
 
@@ -164,3 +170,74 @@ def test_migrated_data_is_reused_until_a_file_changes(tmp_path, monkeypatch):
         assert first.result["digest"] == second.result["digest"]
         schema.write_text("CREATE TABLE;")
         assert "syntax error" in gong.run(test, out=tmp_path / "runs").result["reason"]
+
+
+class Broken(gong.StackClient):
+    def order(self, _number):
+        self.front.get("/")
+
+    def rows(self):
+        return self.api.post("/rows").json()
+
+
+def test_final_reads_that_fail_name_the_service_and_its_response(tmp_path):
+    server = gong.Service("python -S -m http.server --bind {host} {port}")
+    stack = gong.Stack(front=server, api=server, client=Broken, directory=tmp_path, settle_s=0.5)
+    run = gong.run(of_stack(stack, "rows", faults=[], time_limit_s=1), out=tmp_path / "runs")
+    assert re.search(r"api did not serve [^\"]* of rows was: .{,40}: 501", json.dumps(run.result))
+
+
+class Amqp(gong.StackClient):
+    """Speaks just enough AMQP to log in, publish to a queue and read it."""
+
+    def __init__(self):
+        with socket.create_connection(self.mq.address.split(":")) as connection:
+            self._stream = connection.makefile("rwb")
+        self._stream.write(b"AMQP\0\0\x09\1")
+        self._receive()
+        self._call(10, 11, b"\0\0\0\0\5PLAIN\0\0\0\7\0ann\0pw\5en_US")
+        self._send(10, 31, struct.pack("!HIH", 1, 4096, 0))  # connection.tune-ok
+        assert self._call(10, 40, b"\4shop\0\0") == (10, 41)
+        self._call(20, 10, b"\0")  # channel.open
+        self._call(50, 10, b"\0\0\1q\2\0\0\0\0")  # queue.declare
+        self._call(85, 10, b"\0")  # confirm.select
+
+    def order(self, number):
+        self._send(60, 40, b"\0\0\0\1q\0")  # basic.publish
+        self._frame(2, 1, struct.pack("!HHQH", 60, 0, 8, 0))
+        self._frame(3, 1, b"%8d" % number)
+        self._receive()
+
+    def rows(self):
+        found = []
+        while self._call(60, 70, b"\0\0\1q\0") == (60, 71):  # basic.get
+            self._receive()
+            found.append(int(self._receive()))
+        self._call(60, 110, b"\1")  # basic.recover puts them back
+        return sorted(found)
+
+    def close(self):
+        self._stream.close()
+
+    def _call(self, *method):
+        self._send(*method)
+        return struct.unpack_from("!HH", self._receive())
+
+    def _send(self, group, method, arguments):
+        self._frame(1, group != 10, struct.pack("!HH", group, method) + arguments)
+
+    def _frame(self, kind, channel, payload):
+        self._stream.write(struct.pack("!BHI", kind, channel, len(payload)) + payload + b"\xce")
+
+    def _receive(self):
+        self._stream.flush()
+        return self._stream.read(int.from_bytes(self._stream.read(7)[3:]) + 1)[:-1]
+
+
+def test_rabbitmq_starts_with_the_account_of_the_application(tmp_path):
+    broker, idle = gong.RabbitMQ(user="ann", password="pw", vhost="shop"), gong.Service("sleep 999")
+    stack = gong.Stack(mq=broker, idle=idle, client=Amqp, settle_s=0.5, start_timeout_s=180)
+    # In virtual time, the start would take several times as long.
+    test = of_stack(stack, "rows", faults=[], time_limit_s=2, virtual_time=False)
+    run = gong.run(test, out=tmp_path)
+    assert run.outcome == "passed", run.result

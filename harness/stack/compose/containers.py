@@ -4,7 +4,7 @@ import os
 import re
 import shlex
 import shutil
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
@@ -162,14 +162,18 @@ class Resolved:
             directory / program if program[:1] != "/" and "/" in program else None,
         ]
         if file := next((each for each in own if each and each.is_file()), None):
-            start = [str(file)]
-            if not os.access(file, os.X_OK):  # the Dockerfile may make it executable
-                line = os.fsdecode(file.read_bytes().partition(b"\n")[0])
-                start[:0] = line[2:].split() if line.startswith("#!") else ["sh"]
-        else:
-            start = [name]
+            image.executables.append(file)
         is_found = file or shutil.which(name, path=path)
-        return [*map(FromFile, (*start, *arguments))], "" if is_found else program
+        return [*map(FromFile, (str(file or name), *arguments))], "" if is_found else program
+
+    def scripts(self) -> Iterator[Path]:
+        """Yield the files that may be executed in the image, but not on this machine."""
+        for path in dict.fromkeys(self.image.executables):
+            files = [path]
+            for directory, folders, names in os.walk(path):
+                folders[:] = sorted(n for n in folders if n[0] != "." and n != "node_modules")
+                files += filter(_is_script, (Path(directory, name) for name in sorted(names)))
+            yield from (each for each in files if each.is_file() and not os.access(each, os.X_OK))
 
     def published(self) -> dict[int, int]:
         """Return the container's TCP port for each port of localhost."""
@@ -204,3 +208,10 @@ class Resolved:
         if check.disable or not is_http or not (url := _LOCAL_URL.search(text)):
             return None, None
         return int(url[1] or 80), None if url[2] == "/" else url[2]
+
+
+def _is_script(path: Path) -> bool:
+    if not (os.access(path, os.R_OK) and path.is_file()):
+        return False
+    with path.open("rb") as file:
+        return file.read(2) == b"#!"

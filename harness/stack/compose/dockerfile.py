@@ -19,6 +19,8 @@ from gong.harness.stack.procfile import text_of
 _HERE_DOCUMENT: Final = re.compile(
     r"""<<-?["']?(\w+)["']?.*?^\s*\1\s*$""", re.DOTALL | re.MULTILINE
 )
+_EXECUTABLE: Final = r"(?:\S*[+=][rw]*x\S*|0?[57]\d\d)"
+_CHMOD: Final = re.compile(rf"\bchmod (?:-\S+ )*{_EXECUTABLE} ([^;&|]+)")
 _ABSOLUTE: Final = re.compile(r"""(?:^|(?<=[\s=,'":])|(?<=:///)|(?<=file://))/(?!/)[\w./@+-]*""")
 
 
@@ -34,6 +36,8 @@ class Image:
     exposed: list[str] = field(default_factory=list)
     places: list[tuple[str, Path]] = field(default_factory=list)
     """Paths in the container, each with the path on this machine that has been put there."""
+    executables: list[Path] = field(default_factory=list)
+    """The files and directories on this machine whose copies get the right to be executed."""
 
     def inside(self, path: str) -> str:
         """Return a path in the container as an absolute one."""
@@ -49,6 +53,15 @@ class Image:
         ]
         existing = (each for _, each in found if posixpath.exists(each))
         return next(existing, None) or next((each for at, each in found if at != "/"), None)
+
+    def matching(self, pattern: str) -> list[Path]:
+        """Like `on_machine`, but the last part of the path may have wildcards."""
+        folder, name = posixpath.split(path := self.inside(pattern))
+        if not re.search(r"[*?]", name):
+            return [*filter(None, [self.on_machine(path)])]
+        parent = self.on_machine(folder)
+        found = sorted(parent.glob(name.replace("**", "*"))) if parent else []
+        return found + [source for target, source in self.places if Path(target).match(path)]
 
     def translated(self, text: str) -> str:
         """Replace the container's absolute paths in an argument or a value."""
@@ -75,10 +88,9 @@ def read_image(build: Build) -> Image:
             case "ARG", _:
                 for name, _, default in (word.partition("=") for word in words):
                     arguments[name] = build.args.get(name) or default or arguments.get(name, "")
-            case "ENV", [name, *_] if "=" not in name:
-                image.env[name] = " ".join(words[1:])
-            case "ENV", _:
-                image.env.update(word.partition("=")[::2] for word in words)
+            case "ENV", [name, *_]:
+                pairs = words if "=" in name else [f"{name}={' '.join(words[1:])}"]
+                image.env.update(pair.partition("=")[::2] for pair in pairs)
             case "WORKDIR", [directory, *_]:
                 image.directory = image.inside(directory)
             case "EXPOSE", _:
@@ -92,7 +104,10 @@ def read_image(build: Build) -> Image:
                 origin = next(
                     (stages.get(n, Image()) for n in named), Image(places=[("/", context)])
                 )
-                image.places += _copies(origin, sources, image, target)
+                _copy(origin, sources, image, target, options=rest)
+            case "RUN", _:
+                paths = " ".join(_CHMOD.findall(" ".join(words))).split()
+                image.executables += (each for path in paths for each in image.matching(path))
             case _:
                 pass
     if build.target and build.target.lower() not in stages:
@@ -100,20 +115,15 @@ def read_image(build: Build) -> Image:
     return stages.get(build.target.lower(), image)
 
 
-def _copies(
-    origin: Image, sources: list[str], image: Image, target: str
-) -> Iterator[tuple[str, Path]]:
+def _copy(origin: Image, sources: list[str], image: Image, target: str, *, options: str) -> None:
+    image.executables += origin.executables
     place = image.inside(target)
     for source in sources:
-        folder, name = posixpath.split(posixpath.join("/", source))
-        parent = origin.on_machine(folder)
-        if parent and re.search(r"[*?]", name):
-            found = sorted(parent.glob(name.replace("**", "*")))
-        else:
-            found = [*filter(None, [origin.on_machine(posixpath.join(folder, name))])]
-        for each in found:
+        for each in origin.matching(posixpath.join("/", source)):
             is_into = each.is_file() and (target.endswith("/") or place == image.directory)
-            yield posixpath.join(place, each.name) if is_into else place, each
+            image.places.append((posixpath.join(place, each.name) if is_into else place, each))
+            if re.search(f"--chmod={_EXECUTABLE}", options):
+                image.executables.append(each)
 
 
 def _instructions(text: str) -> Iterator[tuple[str, str]]:

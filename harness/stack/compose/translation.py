@@ -243,6 +243,7 @@ class Translation:
                     f"{_keyword(name)}=gong.Service(COMMAND)"
                 )
             given = Service(words, port=port or False, health=health if checked == port else None)
+        deployment.scripts += resolved.scripts()
         return replace(
             given,
             env={**env, **given.env},

@@ -107,3 +107,21 @@ def test_all_needs_are_listed_at_once_and_arguments_meet_them(read):
 def test_a_mistake_is_named(read, text, message):
     with pytest.raises(gong.InputError, match=re.escape(message)):
         read(text)
+
+
+@pytest.mark.parametrize(
+    ("lines", "scripts"),
+    [
+        ("COPY bin/start /go\nRUN true && chmod +x /go; ls bin/data", ["start"]),
+        ("COPY bin/start /go\nRUN chmod u+rx /g*", ["start"]),
+        ("COPY --chmod=0755 bin/start /go", ["start"]),
+        ('RUN ["chmod", "755", "bin/s*"]', ["start"]),
+        ("RUN chmod -R 755 /app\nFROM python\nCOPY --from=0 /app /app", ["start"]),
+        ("RUN chmod 644 bin/start && chmod a-x bin/start", []),
+    ],
+)
+def test_scripts_are_executable_if_the_dockerfile_makes_them_so(read, lines, scripts):
+    dockerfile = f"FROM python\nWORKDIR /app\nCOPY . .\n{lines}\nCMD sh"
+    files = {"Dockerfile": dockerfile, "bin/start": "#!/bin/sh", "bin/data": ""}
+    stack = read("services: {api: {build: .}}", files)
+    assert [each.name for each in stack.deployment.scripts] == scripts

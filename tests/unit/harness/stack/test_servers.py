@@ -5,7 +5,9 @@ from email import message_from_bytes
 import gong
 from gong.harness.cluster.network.call_names import Namer
 from gong.harness.cluster.network.call_texts import Reader
+from gong.harness.run.migrated_data import state_of
 from gong.harness.stack.handles import _multipart
+from gong.harness.stack.private_files import refused_writes
 from gong.harness.stack.stand_ins.provider_server import Ledger
 
 
@@ -59,3 +61,25 @@ def test_amqp_calls_have_the_names_of_their_methods():
     publish = b"\1\0\1\0\0\0\x0f\0\x3c\0\x28\0\0\0\6orders\0\xce"
     names = [namer.name(each).words for each in (b"AMQP\0\0\x09\1", heartbeat, heartbeat + publish)]
     assert names == ["connection.start", "connection.heartbeat", "basic.publish orders"]
+
+
+def test_migrated_data_depends_on_linked_folders_and_on_init_files_elsewhere(tmp_path):
+    for name in "app", "sql", "shared":
+        (tmp_path / name).mkdir()
+    (tmp_path / "app/migrations").symlink_to("../shared")
+    (tmp_path / "shared/cycle").symlink_to("../app")
+    db, api = gong.Postgres(init=["../sql/1.sql"]), gong.Service("serve")
+    stack = gong.Stack(db=db, api=api, migrate="migrate", directory=tmp_path / "app")
+    for name, matters in ("sql/1.sql", True), ("shared/2.sql", True), ("other", False):
+        before = state_of(stack.migration_sources(), tmp_path / "runs")
+        (tmp_path / name).touch()
+        assert (state_of(stack.migration_sources(), tmp_path / "runs") != before) == matters
+
+
+def test_a_write_to_a_file_of_another_group_is_explained(tmp_path, monkeypatch):
+    monkeypatch.setattr("os.geteuid", lambda: 1000)
+    (tmp_path / "api.log").write_text("started")
+    (tmp_path / "web.log").write_text("OSError: [Errno 75] Value too large for defined data type")
+    [advice] = refused_writes(tmp_path)
+    assert advice.startswith("web.log")
+    assert "primary group" in advice
