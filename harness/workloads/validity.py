@@ -55,7 +55,7 @@ def too_slow_before(
     reached = len(calls) / ((fault_time - min(calls)) / 1e9) if calls else 0.0
     if reached < rate:
         return (
-            f"too quiet: {reached:.1f} operations per second succeeded before the first "
-            f"fault, but the minimum is {rate:g}"
+            f"too quiet: {int(reached * 10) / 10} operations per second succeeded before the "
+            f"first fault, but the minimum is {rate:g}"
         )
     return None
