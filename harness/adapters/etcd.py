@@ -369,11 +369,8 @@ class Varied(Configurable, System):
     settings: Mapping[str, str] | None = {}
     cluster_sizes: ClassVar[Sequence[int]] = (1, 3, 3, 5)
     varied_workloads: ClassVar[Sequence[str]] = (
-        "kv",
-        "kv",
-        "mvcc-kv",
-        "watch",
-        "watch",
+        *["kv", "watch"] * 2,
+        *["mvcc-kv"] * 3,  # revisions reveal each write that a member has skipped or repeated
         "range-kv",
         "revisioned-kv",
         "swap-register",

@@ -79,9 +79,12 @@ class Choices:
         self.made |= {f"{subject}: {value}": value in chosen for value in possible}
 
     def pick(self, subject: str, values: Sequence[_Value]) -> _Value:
-        """Choose a value that no run has tried, or else any."""
+        """Choose a value that no run has tried, or else one whose turn has come."""
         tries = tries_of(subject, self.already_tried)
-        chosen = self.random.choice([each for each in values if not tries[str(each)]] or values)
+        values_left = [each for each in values if not tries[str(each)]] or values
+        weights = self.in_rotation(subject, Counter(map(str, values_left)))
+        (name,) = self.random.choices([*weights], [*weights.values()])
+        chosen = next(each for each in values if str(each) == name)
         self.note(subject, values, chosen)
         return chosen
 

@@ -270,6 +270,8 @@ class RunOptions(Options):
     """After about so many writes, a varied run replaces a key. By default, the workload decides."""
     maintenance: tuple[str, ...] = ()
     """The methods from the adapter's `varied_maintenance` that a varied run calls."""
+    maintenance_interval_s: float | None = None
+    """The mean time between those calls. By default, it depends on the time limit."""
     choices: tuple[tuple[str, bool], ...] = ()
     """What a varied run could draw, each with whether it did. See `RunResult.choices`."""
     already_tried: tuple[str, ...] = ()

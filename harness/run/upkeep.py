@@ -30,10 +30,11 @@ async def maintaining(
         return
     random = stream(options.seed, "maintenance")
     done, errors = Counter[str](), dict[str, str]()
+    interval_s = options.maintenance_interval_s or options.time_limit_s / _CALLS_PER_RUN
 
     async def maintain() -> None:
         while True:
-            await trio.sleep(random.expovariate(_CALLS_PER_RUN / options.time_limit_s))
+            await trio.sleep(random.expovariate(1 / interval_s))
             name, node = random.choice(names), random.choice(cluster.client_places)
             at_s = trio.current_time() - context.progress.started_at
             log(f"{at_s:.3f} s: {name} on {node.name}")

@@ -82,9 +82,10 @@ _MAINTENANCE: Final = replace(
     name="maintenance",
     weight=1.5,
     has=lambda kind: _STORAGE.has(kind) and Placement.EVERY_ROUND in kind.placement,
-    rate=(10, 60),
 )
 """It calls all of the adapter's maintenance, and crashes the nodes in the middle of it."""
+_MAINTENANCE_INTERVAL_S: Final = 0.3
+"""A crash waits only a few seconds for a rare point, and then takes one of the ordinary writes."""
 _BASICS: Final = replace(_OTHERS, name="basics", has=is_basic, length_s=(10, 15))
 _CONTENTION: Final = _Focus(
     name="contention",
@@ -202,6 +203,8 @@ def _for_replicas(
         groups = [[name] for name in declared.maintenance]
         share = 1.0 if focus is _MAINTENANCE else 0.5
         chosen["maintenance"] = tuple(choices.some("maintenance", groups, share))
+        if focus is _MAINTENANCE:
+            chosen["maintenance_interval_s"] = _MAINTENANCE_INTERVAL_S
     return chosen
 
 

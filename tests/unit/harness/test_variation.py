@@ -197,6 +197,7 @@ def test_a_rare_focus_comes_up_when_it_is_overdue():
 def test_some_runs_crash_the_nodes_during_all_of_the_maintenance():
     aimed = [run for run in runs(Declaring) if ("focus: maintenance", True) in run.options.choices]
     assert {(*run.kinds, *run.options.maintenance) for run in aimed} == {("crash-points", "leads")}
+    assert max(values(aimed, "maintenance_interval_s")) < 1
 
 
 def test_some_runs_keep_all_defaults_however_many_settings_there_are():
