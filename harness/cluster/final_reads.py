@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Sequence
 import trio
 
 from gong.harness.cluster.clients import Client
-from gong.harness.cluster.roles import WithRoles
+from gong.harness.cluster.roles import family_of
 from gong.harness.workloads import Played
 
 
@@ -47,7 +47,7 @@ async def read_each_node(
 
 def _node_of(client: Client) -> str:
     """Return the node to blame. A client of a stack calls every role, and not only its own node."""
-    failure = client.last_failure if isinstance(client.system, WithRoles) else None
+    failure = None if family_of(client.system).has_bound_clients else client.last_failure
     return (failure and failure.node) or client.node.name
 
 

@@ -118,6 +118,8 @@ class Family:
     class_noun = "adapter"
     begin_noun = "begin()"
     address_advice = "the adapter must make it listen on node.host and node.port()"
+    has_bound_clients = True
+    """Whether each client sends its requests to a node of its own."""
     factory: tuple[str, str] | None = None
     """The module and the class that prepare its runs, if it has its own."""
 
@@ -129,6 +131,7 @@ class Family:
 class _Stacks(Family):
     noun, class_noun, begin_noun = "stack", "class", "set-up step"
     address_advice = "pass {host} and {port} to it in its command or in `env`"
+    has_bound_clients = False
     factory: tuple[str, str] | None = ("gong.harness.run.stacked", "Stacked")
 
     def layout(self, system: System, nodes: int) -> Layout:
