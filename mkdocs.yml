@@ -160,6 +160,7 @@ nav:
           - internals/streaming.md
       - The harness:
           - internals/harness.md
+          - internals/stacks.md
           - internals/fault-plans.md
           - internals/network-faults.md
           - internals/virtual-time.md
