@@ -1,5 +1,6 @@
 """Starved threads, long outages and maintenance, and a search that cannot use virtual time."""
 
+import platform
 import sys
 import time
 
@@ -70,8 +71,10 @@ class Maintained(Ticking):
 class Refused(Ticking):
     """It takes a priority-inheriting futex, which virtual time does not support."""
 
+    futex = 98 if platform.machine() == "aarch64" else 202
     program = (
-        "from ctypes import *; c = CDLL(None); c.syscall(202, byref(c_int()), 6, 0, 0); c.pause()"
+        "from ctypes import *; c = CDLL(None); "
+        f"c.syscall({futex}, byref(c_int()), 6, 0, 0); c.pause()"
     )
 
 
