@@ -20,6 +20,7 @@ import trio
 
 from gong.harness.cluster.network.listeners import listening_ports, open_table
 from gong.harness.errors import InputError
+from gong.harness.faults.fault import Need
 from gong.harness.interrupts import until_signal
 from gong.harness.run import virtual_child as child
 from gong.harness.run.changes import CHANGES, read_changes
@@ -34,6 +35,7 @@ from gong.harness.virtual import supervisor
 from gong.harness.virtual.fingerprint import (
     Fingerprint,
     changed,
+    evicted_pages,
     fingerprint_of,
     has_code_changed,
     how_logs_differ,
@@ -126,7 +128,10 @@ async def run_virtually(
     (directory.path / CHANGES).write_bytes(msgspec.json.encode(run.changes or {}))
     if test is not None:
         (folder / child.TEST).write_bytes(test)
+    evicted_before = evicted_pages()
     signals = await _supervise(run, runner, folder, progress)
+    has_disks = any(Need.DISK in kind.needs for kind in run.kinds.values())
+    had_evictions = has_disks and evicted_pages() > evicted_before
     if run.changes is None:
         (directory.path / CHANGES).unlink(missing_ok=True)
     for name in (child.TEST, child.PROGRESS):
@@ -158,7 +163,12 @@ async def run_virtually(
         if report.why_unrepeatable:
             observed.warnings.append(report.why_unrepeatable)
         observed.virtual_time = _describe(
-            run, directory, report, environment, was_interrupted=bool(signals)
+            run,
+            directory,
+            report,
+            environment,
+            was_interrupted=bool(signals),
+            had_evictions=had_evictions,
         )
     return observed
 
@@ -326,6 +336,7 @@ def _describe(
     environment: Restored,
     *,
     was_interrupted: bool,
+    had_evictions: bool,
 ) -> VirtualTime:
     """Store the run's fingerprint, and compare it with that of the run that it replays."""
     options = run.options
@@ -335,6 +346,7 @@ def _describe(
     own = fingerprint_of(
         directory.path, report, sources, was_interrupted=was_interrupted, variables=variables
     )
+    own = msgspec.structs.replace(own, had_evictions=had_evictions)
     (directory.path / child.FOLDER / _FINGERPRINT).write_bytes(msgspec.json.encode(own))
     modules = (
         f"{d}/{n}" for d, names in own.directories.items() for n in names if n.endswith(".py")

@@ -43,6 +43,16 @@ class Fingerprint(msgspec.Struct, frozen=True, kw_only=True):
     traps_counter: bool = True
     preempted: list[str] = []
     """These three are from the supervisor's report."""
+    had_evictions: bool = False
+    """Whether the run had gong's disks, and `evicted_pages` rose during it."""
+
+
+def evicted_pages() -> int:
+    """Return how many pages of any file the kernel has evicted, or 0 if it does not tell."""
+    with suppress(OSError):  # a container may hide the file
+        if found := re.search(r"(?m)^pgsteal_file (\d+)", Path("/proc/vmstat").read_text()):
+            return int(found[1])
+    return 0
 
 
 def fingerprint_of(
@@ -167,6 +177,11 @@ def what_is_known(earlier: Fingerprint, later: Fingerprint, intended: Sequence[s
         facts.append(f"Real time decided when gong preempted a thread of {_listed(preempted)}")
     elif not found:
         facts[0] += ", and gong does not know the cause (see docs/running/virtual-time.md)"
+    if not intended and (earlier.had_evictions or later.had_evictions):
+        facts.append(
+            "The kernel evicted pages from its cache during one of the runs, so a program may have "
+            "had to read a file from gong's disk again"
+        )
     if not intended and not (earlier.traps_cpuid and later.traps_cpuid):
         facts.append(
             "The processor cannot trap cpuid, so gong cannot tell whether a program has taken real "

@@ -109,3 +109,11 @@ def test_the_variables_of_an_application_stay_even_if_they_resemble_those_of_a_j
     for name in own | others:
         monkeypatch.setenv(name, "1")
     assert environment().keys() & (own | others) == own
+
+
+def test_evictions_are_mentioned_only_if_a_run_had_them():
+    fields = {"digest": "", "outputs": {}, "files": {}, "variables": {}, "machine": {}}
+    calm, evicted = Fingerprint(**fields), Fingerprint(**fields, had_evictions=True)
+    assert "evicted" not in what_is_known(calm, calm)
+    assert "evicted" in what_is_known(evicted, calm)
+    assert "evicted" in what_is_known(calm, evicted)
