@@ -17,6 +17,8 @@ constexpr uint64_t kHiddenCapabilities = 1 << 16 | 1 << 18 | 1 << 22;
 // Before the stop for PTRACE_INTERRUPT, this kernel has already rewound a call that would block, and has overwritten
 // its result. The stop at the end of the call comes earlier, and replaces that stop.
 constexpr auto kResumeAttempt = PTRACE_SYSCALL;
+// Redis takes 0 for a bug that this architecture's kernel once had, and refuses to start.
+constexpr std::string_view kSharedDirty = "4 kB";
 
 // x0 holds the first argument and later the result. The kernel keeps a copy of the argument for a restart.
 // In the stops of PTRACE_SYSCALL, x7 holds the kind of stop, and the kernel restores it whatever the tracer writes.

@@ -47,6 +47,8 @@ std::string steady_table(const std::string& text) {
       result += name + ":\t" + std::to_string(total / 2) + " kB\n";
     } else if (name == "VmRSS" || name == "VmHWM") {
       result += name + ":\t" + std::to_string(kResidentKilobytes) + " kB\n";
+    } else if (name == "Shared_Dirty") {
+      result += name + ":\t" + std::string(kSharedDirty) + "\n";
     } else if (line.ends_with(" kB") && name != "MemTotal" && !name.ends_with("ize")) {
       result += name + ":\t0 kB\n";
     } else if (name.ends_with("ctxt_switches") || name == "SigQ" || name.starts_with("cpu MHz") ||

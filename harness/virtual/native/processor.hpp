@@ -7,6 +7,7 @@
 //     kVdsoPrefix          how the names of the vDSO's functions begin
 //     kHiddenCapabilities  the bits of AT_HWCAP2 that programs must not see
 //     kResumeAttempt       the request after which an attempt stops before the kernel has decided to restart it
+//     kSharedDirty         what /proc/ID/smaps shows in that field of each mapping
 #pragma once
 
 #include <sys/types.h>

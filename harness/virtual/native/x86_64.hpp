@@ -14,6 +14,7 @@ constexpr std::string_view kCallInstruction = "\x0f\x05";  // syscall
 constexpr std::string_view kVdsoPrefix = "__vdso_";
 constexpr uint64_t kHiddenCapabilities = 0;
 constexpr auto kResumeAttempt = PTRACE_CONT;
+constexpr std::string_view kSharedDirty = "0 kB";
 
 struct Registers {
   user_regs_struct all{};
