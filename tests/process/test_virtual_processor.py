@@ -17,6 +17,10 @@ pytestmark = pytest.mark.process
 needs_aarch64 = pytest.mark.skipif(platform.machine() != "aarch64", reason="needs aarch64")
 
 
+def has_feature(name):
+    return name in Path("/proc/cpuinfo").read_text().split()
+
+
 @pytest.fixture(scope="module")
 def program(tmp_path_factory):
     source = Path(__file__).with_name("virtual_processor.c")
@@ -42,6 +46,8 @@ def supervise(tmp_path):
 
 @pytest.mark.parametrize("loop", ["flag", "mutex"])
 def test_a_loop_that_only_waits_is_preempted_at_the_same_place(supervise, program, loop):
+    if (loop, platform.machine()) == ("mutex", "aarch64") and not has_feature("atomics"):
+        pytest.skip("a mutex needs exclusive stores on this processor")
     (printed, first), (_, second) = (supervise(f"exec {program} {loop}") for _ in range(2))
     assert printed == "handled blocked\n"
     assert first["preempted"] == [f"process 2 (processor {loop})"]
@@ -92,7 +98,7 @@ def test_a_snapshot_keeps_the_registers_and_the_return_addresses(program, tmp_pa
 
 @needs_aarch64
 def test_programs_are_not_offered_the_random_numbers_of_an_arm_processor(supervise, program):
-    if "rng" not in Path("/proc/cpuinfo").read_text().split():
+    if not has_feature("rng"):
         pytest.skip("this processor has no random numbers")
     assert subprocess.check_output([program, "has_rndr"]) == b"1\n"
     assert supervise(f"{program} has_rndr")[0] == "0\n"
