@@ -50,6 +50,9 @@ _CRASH: Final = r"^faults: .*(kill|crash|power)"
 _CLUSTER: Final = r"^nodes: [35]$"
 _VIOLATION: Final = r"^violation"
 _NO_WATCH: Final = r"^violation: (?!.*(watch|event))"
+_IN_DEFRAGMENTATION: Final = r"snap/db\.tmp"
+"""A crash point names the temporary file of a defragmentation."""
+_NO_DEFRAGMENTATION: Final = rf"(?s)\A(?!.*{_IN_DEFRAGMENTATION})"
 
 BUGS: Final = (
     Bug(
@@ -75,25 +78,29 @@ BUGS: Final = (
         "etcd-14685",
         "Revisions differ after a crash in a defragmentation.",
         *_ETCD,
-        (_NO_WATCH, _CLUSTER, _CRASH, "^maintenance: .*defragment", "revision"),
+        (_NO_WATCH, _CLUSTER, _IN_DEFRAGMENTATION, "revision|version"),
     ),
     Bug(
         "etcd-15271",
         "A watch goes back in time.",
         *_ETCD,
-        (r"^violation: .*(order|duplicate|repeat)", "^workload: watch", "^faults: .*partition"),
+        (
+            r"^violation: .*(order|duplicate|repeat).* event",
+            "^workload: watch",
+            "^faults: .*partition",
+        ),
     ),
     Bug(
         "etcd-17780",
         "The revision decreases after a crash in a compaction.",
         *_ETCD,
-        (_NO_WATCH, _CLUSTER, _CRASH, "^maintenance: compact$", "revision"),
+        (_NO_WATCH, _CLUSTER, _CRASH, "^maintenance: compact", "revision", _NO_DEFRAGMENTATION),
     ),
     Bug(
         "etcd-18089",
         "A watch misses a delete.",
         *_ETCD,
-        (r"^violation: .*miss", "^workload: watch", "delete"),
+        (r"^violation: (missed event|torn transaction)", "a watch skipped the deletion"),
     ),
     Bug(
         "etcd-20418",
@@ -107,7 +114,7 @@ BUGS: Final = (
         "Two conditional writes both succeed.",
         Release("debian", "nats-server", "bookworm"),
         Release("debian", "nats-server", "trixie"),
-        (r"^violation: .*lost.update",),
+        (r"^violation: lost update", "in flight, cas from", r"^faults: (?!.*(disk|crash|leaders))"),
     ),
     Bug(
         "nats-7556",
