@@ -100,7 +100,8 @@ def search(
                 _add_new_runs(record, log)
         finally:
             process.send_signal(signal.SIGTERM)
-    if not summary.stat().st_size:
+    # The signal may arrive while a search that has just failed is writing its report.
+    if not summary.stat().st_size and not is_done(record):
         raise RuntimeError(f"gong exited with status {process.returncode}")
 
 
