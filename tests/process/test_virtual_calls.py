@@ -26,12 +26,23 @@ SOURCE = Path(__file__).with_name("virtual_calls.c")
 COMPARED = re.findall(
     r"CASE\((\w+)\)", SOURCE.read_text().partition("kCompared[]")[2].split(";")[0]
 )
+KERNEL = tuple(map(int, re.findall(r"\d+", platform.release())[:2]))
 IS_ARM = platform.machine() == "aarch64"
 PTRACE, PERSONALITY, UNSHARE = (117, 92, 97) if IS_ARM else (101, 135, 272)
 PIDFD_GETFD = 438
 NOBODY = 65534
 REFUSED = 125
 START = 1_798_761_600
+INTERRUPTED_POLL = """
+#define _GNU_SOURCE
+#include <errno.h>
+#include <poll.h>
+int poll(struct pollfd* all, nfds_t count, int zero) {
+  static int calls;
+  int ready = ppoll(all, count, &(struct timespec){0}, 0);
+  return ready == 0 && ++calls % 2 ? (errno = EINTR, -1) : ready;
+}
+"""
 STATIC_PROGRAMS = {
     "C": (
         ("gcc", "-static", "-o", "now", "now.c"),
@@ -80,8 +91,12 @@ def test_a_program_sees_what_it_sees_on_the_real_kernel(tools, tmp_path, case):
     real = output([tools / "calls", case])
     digests = []
     for seed in (1, 2, 3, 1):
-        assert output(command(tools, case, seed=seed, report=tmp_path / "report")) == real
-        digests.append(supervisor.read_report(tmp_path / "report").digest)
+        done = run(command(tools, case, seed=seed, report=tmp_path / "report"))
+        report = supervisor.read_report(tmp_path / "report")
+        if KERNEL < (6, 9) and "needs Linux 6.9" in str(report.problem):
+            pytest.skip(report.problem)
+        assert (report.problem, done.returncode, done.stderr, done.stdout) == (None, 0, "", real)
+        digests.append(report.digest)
     assert digests[0] == digests[-1]
     assert len(set(digests)) == 3
 
@@ -103,6 +118,19 @@ def test_other_files_and_reads_of_the_clock_do_not_change_the_schedule(tools, tm
         return output([*command(tools)[:-1], sys.executable, "-S", "-c", script], cwd=tmp_path)
 
     assert end_of_a_sleep(1) == end_of_a_sleep(2000)
+
+
+def test_the_supervisors_own_signals_do_not_change_the_digest(tools, tmp_path):
+    """A preloaded library makes every other `poll` fail as it does at a tick of the watchdog."""
+    compiler = shutil.which("cc") or is_missing("apt install gcc")
+    build = [compiler, "-shared", "-fPIC", "-xc", "-", "-o", tmp_path / "poll.so"]
+    subprocess.run(build, input=INTERRUPTED_POLL, text=True, check=True)
+    words = command(tools, "blocking_writes", report=tmp_path / "report")
+    digests = set()
+    for library in ("", tmp_path / "poll.so"):
+        output(words, env={"LD_PRELOAD": library, "ASAN_OPTIONS": "verify_asan_link_order=0"})
+        digests.add(supervisor.read_report(tmp_path / "report").digest)
+    assert len(digests) == 1
 
 
 def test_runs_share_the_files_in_tmp_but_not_their_new_names(tools):

@@ -131,7 +131,8 @@ std::optional<bool> must_wait(const World& world, const Call& call, const Descri
   if (!is_pipe && (world.network.has_low_water_marks || !Address::of(copy, getpeername).is_internet()))
     return std::nullopt;
   pollfd state{*copy, static_cast<short>(is_send ? POLLOUT : POLLIN | POLLPRI), 0};
-  if (poll(&state, 1, 0) < 0) return std::nullopt;
+  // An attempt is a step, so the watchdog's signals must not decide whether there is one.
+  while (poll(&state, 1, 0) < 0) check(errno == EINTR ? 0 : -1, "poll");
   if (state.revents == (is_send ? POLLOUT : POLLIN)) return false;
   if (is_send || state.revents != 0 || (fcntl(*copy, F_GETFL) & O_ACCMODE) == O_WRONLY) return std::nullopt;
   return true;
