@@ -12,6 +12,7 @@ namespace gong {
 constexpr uint32_t kArchitecture = AUDIT_ARCH_AARCH64;
 constexpr std::string_view kCallInstruction{"\x01\x00\x00\xd4", 4};  // svc #0
 constexpr std::string_view kVdsoPrefix = "__kernel_";
+constexpr bool kVdsoHasGetcpu = false;
 // These are HWCAP2_RNG, HWCAP2_MTE and HWCAP2_MTE3. The tags of memory are random numbers too.
 constexpr uint64_t kHiddenCapabilities = 1 << 16 | 1 << 18 | 1 << 22;
 // Before the stop for PTRACE_INTERRUPT, this kernel has already rewound a call that would block, and has overwritten

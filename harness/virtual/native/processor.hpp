@@ -5,6 +5,7 @@
 //     kArchitecture        how seccomp identifies the architecture
 //     kCallInstruction     the machine code of a system call
 //     kVdsoPrefix          how the names of the vDSO's functions begin
+//     kVdsoHasGetcpu       whether `getcpu` is among them
 //     kHiddenCapabilities  the bits of AT_HWCAP2 that programs must not see
 //     kResumeAttempt       the request after which an attempt stops before the kernel has decided to restart it
 //     kSharedDirty         what /proc/ID/smaps shows in that field of each mapping

@@ -147,6 +147,10 @@ class Turn {
       if (thread_.slow_reads > 0) cost = Cost::kCall;
       thread_.slow_reads = thread_.slow_reads > 0 ? thread_.slow_reads - 1 : kSlowReads;
     }
+    // .NET times `getcpu`, which gong's vDSO therefore counts as a read of the clock.
+    if (!kVdsoHasGetcpu && call_.type->number == SYS_getcpu && ++getcpu_calls_ >= kClockReadsMax) {
+      thread_.slow_reads = kSlowReads;
+    }
     if (cost == Cost::kFile) cost = inspect_names(world_, thread_);
     if (cost == Cost::kReceive || cost == Cost::kSend) cost = inspect_descriptor(world_, thread_);
     if (cost == Cost::kFree) return true;
@@ -211,7 +215,7 @@ class Turn {
   Thread& thread_;
   Call& call_;
   bool is_step_ = thread_.place == Place::kAtCall;  // the call with which the turn begins is a step of the trace
-  int stops_ = 0, file_stops_ = 0;
+  int stops_ = 0, file_stops_ = 0, getcpu_calls_ = 0;
   bool has_used_up_reads_ = false;
   int signal_ = 0;  // is delivered when the thread is resumed
 };

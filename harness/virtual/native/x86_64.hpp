@@ -12,6 +12,7 @@ namespace gong {
 constexpr uint32_t kArchitecture = AUDIT_ARCH_X86_64;
 constexpr std::string_view kCallInstruction = "\x0f\x05";  // syscall
 constexpr std::string_view kVdsoPrefix = "__vdso_";
+constexpr bool kVdsoHasGetcpu = true;
 constexpr uint64_t kHiddenCapabilities = 0;
 constexpr auto kResumeAttempt = PTRACE_CONT;
 constexpr std::string_view kSharedDirty = "0 kB";
