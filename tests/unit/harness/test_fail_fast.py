@@ -29,7 +29,8 @@ def record(target, operations):
 STALE = [("put", "x", "a"), ("put", "x", "b"), ("get", "x", "a")]
 
 
-def test_the_watcher_waits_for_the_rest_of_a_torn_line(tmp_path):
+def test_the_watcher_waits_for_the_rest_of_a_torn_line(tmp_path, monkeypatch):
+    monkeypatch.setattr(watcher, "MEMORY_MAX_MB", 1 << 20)  # earlier tests count towards the peak
     record(tmp_path / "whole", STALE)
     whole, growing = (tmp_path / "whole").read_bytes(), tmp_path / "growing"
     growing.write_bytes(whole[:-9])
