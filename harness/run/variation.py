@@ -363,6 +363,9 @@ def _draw_faults(
         return _OTHERS, []
     weights = {each.name: each.weight for each in usable}
     weights[usable[0].name] += sum(each.weight for each in foci if each not in usable)
+    if _ELECTIONS in usable and _STORAGE in usable and all(k.role is not Role.LEADER for k in pool):
+        # gong cannot tell which node leads, and the system may have no elections at all.
+        weights |= {_ELECTIONS.name: _STORAGE.weight, _STORAGE.name: _ELECTIONS.weight}
     (focus,) = random.choices(usable, [*choices.in_rotation(FOCUS, weights).values()])
     return focus, _some([*filter(focus.has, pool)], focus.kinds_max, random, choices)
 
@@ -372,6 +375,8 @@ def _some(kinds: Sequence[Kind], most: int, random: Random, choices: Choices) ->
     turns = {kind.name: 5 if Placement.EVERY_ROUND in kind.placement else 1 for kind in kinds}
     weights = choices.in_rotation(DRAWN, turns)
     ranked = sorted(weights, key=lambda name: random.expovariate(weights[name]))
+    if tries := tries_of(DRAWN, choices.already_tried):  # a short search must not miss them
+        ranked.sort(key=lambda name: turns[name] == 1 or name in tries)
     drawn = ranked[: random.randint((most + 1) // 2, most)]
     choices.note(DRAWN, drawn, *drawn)
     return drawn

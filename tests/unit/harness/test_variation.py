@@ -189,6 +189,21 @@ def test_a_search_rotates_through_its_foci_and_their_faults():
         assert abs(made["drawn: kill-new-leaders"] - made["drawn: partition-new-leaders"]) <= 2
 
 
+def test_a_search_that_knows_no_leader_aims_at_storage_more_than_at_elections():
+    class Leaderless(Server):
+        leads = gong.System.leads
+
+    prepared, _ = searched(Leaderless, 16, time_limit_s=20.0)
+    made = Counter(name for run in prepared for name, was in run.options.choices if was)
+    assert made["focus: storage"] > made["focus: elections"] > 0
+
+
+def test_a_search_tries_crash_points_at_its_next_turn_of_storage():
+    tried = ("drawn: kill", *("focus: elections", "focus: others") * 4)
+    prepared = runs(already_tried=tried, time_limit_s=20.0)
+    assert all("crash-points" in run.kinds for run in prepared)
+
+
 def test_a_rare_focus_comes_up_when_it_is_overdue():
     for run in runs(already_tried=("focus: basics",) * 13):
         assert ("focus: contention", True) in run.options.choices
