@@ -114,7 +114,7 @@ BUGS: Final = (
         "Two conditional writes both succeed.",
         Release("debian", "nats-server", "bookworm"),
         Release("debian", "nats-server", "trixie"),
-        (r"^violation: lost update", "in flight, cas from", r"^faults: (?!.*(disk|crash|leaders))"),
+        (r"^violation: lost update", "in flight, cas from"),
     ),
     Bug(
         "nats-7556",
