@@ -4,7 +4,7 @@ import shlex
 import shutil
 import tempfile
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import count
 from pathlib import Path
 from typing import Any, Final
@@ -52,6 +52,9 @@ class Search:
     """The signal that has interrupted the search."""
     _why_real_time: str | None = None
     """Why the search has given up virtual time."""
+    _has_compared: bool = False
+    """Whether a run whose server exited at its start has been repeated in real time."""
+    _comparing: trio.Lock = field(default_factory=trio.Lock)
 
     def run(self, show: Callable[[], Awaitable[None]] = trio.sleep_forever) -> RunResult:
         """Return the result. Call this outside Trio. `show` displays the tally until cancelled."""
@@ -97,6 +100,10 @@ class Search:
                 if not retry and self._needs_real_time(result):
                     self._why_real_time = result.reason
                     continue
+                if is_virtual and not retry and self._may_have_lacked_a_call(result):
+                    result = await self._in_real_time(result, arguments, out)
+                    if self._why_real_time and result.virtual_time:
+                        continue  # another job has made the comparison
                 for unneeded in tally.add(seed, result, retry):
                     if unneeded.run is not None:
                         shutil.rmtree(out / Path(unneeded.run).name, ignore_errors=True)
@@ -127,9 +134,28 @@ class Search:
 
     def _needs_real_time(self, result: RunResult) -> bool:
         """Return whether the supervisor has refused a program before any run has passed."""
-        is_refused = any(each.kind == FindingKind.NEEDS_REAL_TIME for each in result.findings)
-        may_change = self.trial.may_use_real_time and not self.tally.outcomes["passed"]
-        return is_refused and may_change and result.outcome == "undecided"
+        return self._may_change(result, FindingKind.NEEDS_REAL_TIME)
+
+    def _may_have_lacked_a_call(self, result: RunResult) -> bool:
+        """A server exits at its start if it has no fallback for a call that virtual time lacks."""
+        return not result.operations and self._may_change(result, FindingKind.SERVER_EXITED)
+
+    def _may_change(self, result: RunResult, sign: FindingKind) -> bool:
+        is_open = self.trial.may_use_real_time and not self.tally.outcomes["passed"]
+        has_sign = any(each.kind == sign for each in result.findings)
+        return is_open and has_sign and result.outcome == "undecided"
+
+    async def _in_real_time(self, result: RunResult, arguments: list[str], out: Path) -> RunResult:
+        """Repeat the first such run in real time, and stay there if the system then serves."""
+        async with self._comparing:  # otherwise the other jobs would soon make the search give up
+            if self._has_compared:
+                return result
+            self._has_compared = True
+            real = await self.perform([*arguments, "--no-virtual-time", "--report=never"], out)
+            if not real.ok:
+                return result
+            self._why_real_time = "a server exited at its start in virtual time, but not without it"
+            return real
 
     def _next_retry(self, elapsed_s: float) -> Retry | None:
         """Return the earlier failure that the next run tries, or None for a new run."""

@@ -78,6 +78,23 @@ class Refused(Ticking):
     )
 
 
+class NeedsAio(Ticking):
+    """Like dqlite, it exits if `io_setup` is missing."""
+
+    io_setup = 0 if platform.machine() == "aarch64" else 206
+    program = (
+        f"from ctypes import *; c = CDLL(None, use_errno=True); c.syscall({io_setup}, 0, 0); "
+        "assert get_errno() != 38; open('ready', 'w'); c.pause()"
+    )
+
+    def is_healthy(self, node):
+        return (node.data / "ready").exists()
+
+
+class Broken(NeedsAio):
+    program = "raise SystemExit(1)"
+
+
 @pytest.fixture(autouse=True)
 def _needs_the_supervisor():
     if problem := why_not():
@@ -118,3 +135,10 @@ def test_a_search_changes_to_real_time_unless_it_was_told_not_to(tmp_path, virtu
     assert any("changed to real time" in each for each in result.result["warnings"]) == (
         not virtual_time
     )
+
+
+@pytest.mark.parametrize(("system", "outcome"), [(NeedsAio, "passed"), (Broken, "undecided")])
+def test_a_search_changes_to_real_time_if_a_server_starts_only_there(tmp_path, system, outcome):
+    result = gong.search(small(system), 0.1, out=tmp_path)
+    assert result.outcome == outcome
+    assert ("changed to real time" in str(result.result["warnings"])) == (system is NeedsAio)
