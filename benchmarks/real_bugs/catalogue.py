@@ -148,6 +148,7 @@ BUGS: Final = (
         "dqlite-323",
         "A node aborts after a change of membership.",
         Release("debian", "go-dqlite", "bookworm", ("libdqlite0", "libraft2", "libuv1")),
+        # This release needs glibc 2.38, so it does not run on Debian 12.
         Release("debian", "go-dqlite", "trixie", ("libdqlite0", "libuv1t64")),
         (r"membership\w*\.c.*Assertion",),
     ),
