@@ -60,11 +60,18 @@ class _Calls(msgspec.Struct):
     calls: Annotated[list[_Call], _FEW]
 
 
+class _Finding(msgspec.Struct):
+    kind: str
+    text: str
+    quotes: dict[str, str] = {}
+
+
 class _Result(msgspec.Struct):
     """The fields of `result.json` whose types the page relies on."""
 
     reason: str | None = None
     failures: Annotated[list[str], _FEW] = []
+    findings: Annotated[list[_Finding], _FEW] = []
     faults_skipped: Annotated[dict[str, str], _FEW] = {}
     warnings: Annotated[list[str], _FEW] = []
     notes: Annotated[list[str], _FEW] = []
