@@ -67,6 +67,10 @@ class Found(Struct, frozen=True, kw_only=True):
         return hash((self.kind, self.subject, self.text))
 
 
+MISSED_WRITE: Final = frozenset({"stale read", "lost write", "lost update"})
+"""The anomalies in which an operation misses a write. The nearby operations decide which it is."""
+
+
 def same_subject(first: str, second: str) -> bool:
     """Return whether two failures of one kind may be the same bug. An empty subject is unknown."""
     return first == second or not (first and second)

@@ -7,18 +7,15 @@ search starts no process: it is given a function that performs an attempt.
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import Final, Literal
+from typing import Literal
 
 import trio
 from msgspec import Struct
 
 from gong.harness.faults.plan import FaultTimes
 from gong.harness.report.text import visible
-from gong.harness.run.result import same_subject
+from gong.harness.run.result import MISSED_WRITE, same_subject
 from gong.harness.shrink.candidates import Candidate, smaller
-
-_MISSED_WRITE: Final = frozenset({"stale read", "lost write", "lost update"})
-"""The anomalies in which an operation misses a write. The nearby operations decide which it is."""
 
 
 class Attempt(Struct, frozen=True, kw_only=True):
@@ -47,7 +44,7 @@ class Attempt(Struct, frozen=True, kw_only=True):
         """Return whether this attempt failed in the same way as a failed one."""
         if not same_subject(self.subject, other.subject):
             return False
-        return self.anomaly == other.anomaly or {self.anomaly, other.anomaly} <= _MISSED_WRITE
+        return self.anomaly == other.anomaly or {self.anomaly, other.anomaly} <= MISSED_WRITE
 
 
 @dataclass(kw_only=True)
