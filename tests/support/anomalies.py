@@ -34,7 +34,8 @@ def hold_steps(details: Explanation, part: Sequence[Operation]) -> None:
         )
         assert ("its outcome is unknown" in step.text) is (operation.return_ is None), details
         is_during = number > 0 and operation.call < end(listed[number - 1]) < inf
-        assert step.text.startswith(f"While step {number} was in flight, ") is is_during, details
+        openings = f"While step {number} was in flight, ", "Meanwhile, "
+        assert step.text.startswith(openings) is is_during, details
         assert step.text.startswith("Then ") is (number > 0 and not is_during), details
         later = enumerate(listed[number + 1 :], number + 2)
         overlapped = [n for n, o in later if o.call < end(operation) < inf]

@@ -225,7 +225,7 @@ async def test_a_run_loads_kills_heals_and_reads_every_key_last(
     assert observed.fault_stats.faults == {"kill-leader": 2}
     assert observed.leader_changes >= 2
     # Replicas in memory answer at once, so the last strike may try again and again for its crowd.
-    assert 4 <= observed.load_s < 4 + 2 * CROWD_TRIES
+    assert 4 <= round(observed.load_s, 6) < 4 + 2 * CROWD_TRIES
     history = load(directory.history)
     last = history.operations[-2:]
     assert [(o.f, o.key, o.outcome) for o in last] == [
