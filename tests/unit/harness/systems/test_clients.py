@@ -40,7 +40,7 @@ class Asked:
 
 class Adapter(System):
     definite = (Refused,)
-    operation_timeout_s = 0.2
+    operation_timeout_s = 60.0
 
     def __init__(self, answer: object) -> None:
         self.answer = answer
@@ -111,7 +111,9 @@ async def test_the_outcome_of_a_method_is_recorded(
 
 async def test_a_method_that_hangs_is_unknown_and_its_late_answer_counts_for_nothing(
     tmp_path: Any,  # noqa: ANN401
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
+    monkeypatch.setattr(Adapter, "operation_timeout_s", 0.2)
     _, said = await perform(tmp_path, lambda: time.sleep(0.5), Request("get", "k"))
     await trio.sleep(0.5)
     assert said[1:] == [("Info", said[1][1], "no answer in time")]
@@ -173,11 +175,8 @@ async def test_a_hanging_client_does_not_block_other_clients(
     recorder, done = Recorder(None, keep_events=True), []
     event = threading.Event()
 
-    class Patient(Adapter):
-        operation_timeout_s = 60.0
-
     async def ask(answer: object, number: int) -> None:
-        client = Client(Patient(answer), a_node(tmp_path), recorder, number=number, concurrency=100)
+        client = Client(Adapter(answer), a_node(tmp_path), recorder, number=number, concurrency=100)
         await client.perform(Request("get", "k"))
         done.append(number)
         await client.close()
