@@ -18,7 +18,7 @@ from gong.harness.faults.interface import ClientBarrier, Cluster
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import SWARM
 from gong.harness.run.checks.findings import Check, EndedRun
-from gong.harness.run.choices import Declared
+from gong.harness.run.choices import Choices, Declared
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed, Progress
@@ -137,6 +137,13 @@ class SystemFactory(ABC):
         if self.cluster_sizes and not given.get("hosts"):
             return {"replicas": random.choice(self.cluster_sizes), **given}
         return dict(given)
+
+    def draw_run(
+        self, given: Mapping[str, Any], random: Random, choices: Choices
+    ) -> dict[str, Any] | None:
+        """Return all options of a varied run, or None to let gong draw a focus and its load."""
+        del given, random, choices
+        return None
 
     @abstractmethod
     def configure(self, given: Mapping[str, Any]) -> RunOptions:

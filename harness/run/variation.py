@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from gong.harness.cluster.network.opening import Kind as NetworkKind
 from gong.harness.faults.fault import Kind, Need, Placement, Role
-from gong.harness.faults.selection import ALL, SWARM, requested
+from gong.harness.faults.selection import SWARM, requested
 from gong.harness.faults.strategies.planning import is_basic, log_uniform
 from gong.harness.run.choices import DRAWN, FAULT, FOCUS, Choices, Declared, tries_of
 from gong.harness.run.fault_selection import available_kinds, registry_for
@@ -107,7 +107,7 @@ _STARVATION: Final = _Focus(
     length_s=(10, 20),
     after_runs=4,
 )
-_LONG_OUTAGE: Final = _Focus(
+LONG_OUTAGE: Final = _Focus(
     name="long outage",
     weight=0.04,
     has=lambda kind: Placement.LAST in kind.placement,
@@ -118,7 +118,6 @@ _LONG_OUTAGE: Final = _Focus(
 )
 _TRANSACTIONS: Final = replace(_CONTENTION, weight=0.7, length_s=(4, 4))
 """Most anomalies of isolation need no fault, but many transactions that overlap."""
-_STACK_OUTAGE: Final = replace(_LONG_OUTAGE, weight=0.25, after_runs=3)
 _BASICS_AFTER_RUNS: Final = 3
 _SETTING_SHARES: Final = (0.0, 0.5, 0.5)
 """The share of the settings that a run changes. Any of them may also hide a bug."""
@@ -139,36 +138,12 @@ def varied(given: Mapping[str, Any], system: SystemFactory) -> dict[str, Any]:
     seed = OPTIONS["seed"].default() if given.get("seed") is None else given["seed"]
     random = stream(seed, "variation")
     choices = Choices(stream(seed, "choices"), given.get("already_tried", ()))
-    draw = _for_replicas if system.topology.has_majority else _for_stack
-    chosen = draw({**given, "seed": seed}, system, random, choices)
+    seeded = {**given, "seed": seed}
+    chosen = system.draw_run(seeded, random, choices) or _draw_run(seeded, system, random, choices)
     return chosen | {"choices": tuple(choices.made.items())}
 
 
-def _for_stack(
-    given: dict[str, Any], system: SystemFactory, random: Random, choices: Choices
-) -> dict[str, Any]:
-    """Keep all faults in most runs, because a stack takes long to start."""
-    chosen = {**system.varied(given, random), "drawn_faults": ()}
-    options = system.configure(chosen)
-    pool = _pool(options, system, given.get("network"), choices)
-    layout = system.topology.layout(options.replicas)
-    killed = [
-        layout.role_of(k.among[0]) for k in pool if is_basic(k) and Need.KILL in k.needs and k.among
-    ]
-    # A service may promise to be back before its work expires, but it must outlast what it calls.
-    roles = [role for role in killed if role in layout.dependencies]
-    names = [f"{kind.name}:{role}" for kind in filter(_STACK_OUTAGE.has, pool) for role in roles]
-    names = [name for name in names if f"-{name}" not in options.nemesis]
-    foci = [_STACK_OUTAGE] if names and _is_free(options, given) else []
-    if _rare_focus(foci, pool, choices) is None:
-        choices.note(FOCUS, ["all faults"], "all faults")
-        return chosen
-    choices.note(FOCUS, [_STACK_OUTAGE.name], _STACK_OUTAGE.name)
-    length_s = _between(_STACK_OUTAGE.length_s, random)
-    return chosen | {"drawn_faults": (choices.pick(FAULT, names),), "time_limit_s": length_s}
-
-
-def _for_replicas(
+def _draw_run(
     given: dict[str, Any], system: SystemFactory, random: Random, choices: Choices
 ) -> dict[str, Any]:
     advice, declared, has_size = system.recommended, system.declared(), "replicas" in given
@@ -185,8 +160,10 @@ def _for_replicas(
         given["replicas"] = options.replicas if options.replicas in sizes else min(sizes)
         choices.note("nodes", sizes, given["replicas"])
         options = replace(options, replicas=given["replicas"])
-    pool = _pool(options, system, given.get("network"), choices)
-    is_free = declared and _is_free(options, given if "nemesis" in given else {**advice, **given})
+    pool = pool_of(options, system, given.get("network"), choices)
+    is_free = declared and leaves_room(
+        options, given if "nemesis" in given else {**advice, **given}
+    )
     rare = _draw_rare(options, pool, choices) if is_free else None
     focus, kinds = rare or _draw_faults(options, system, given.get("network"), random, choices)
     choices.note(FOCUS, [focus.name], focus.name)
@@ -239,13 +216,13 @@ def _with_load(
         _MAINTENANCE.name,
         _BASICS.name,
         _STARVATION.name,
-        _LONG_OUTAGE.name,
+        LONG_OUTAGE.name,
     }:
         # At a lower rate, too few transactions overlap for a verdict.
         focus = replace(focus, rate=(80, 120), length_s=(8, 12), keys=(2, 4))
     drawn: dict[str, Any] = {
-        "rate": _between(focus.rate, random),
-        "time_limit_s": float(round(_between(focus.length_s, random))),
+        "rate": between(focus.rate, random),
+        "time_limit_s": float(round(between(focus.length_s, random))),
         "clients": options.replicas * random.choice(focus.clients_per_node),
         "keys": random.choice(focus.keys),
     }
@@ -263,21 +240,25 @@ def _has_transactions(options: RunOptions) -> bool:
     return options.workload.startswith("txn-")
 
 
-def _is_free(options: RunOptions, given: Mapping[str, Any]) -> bool:
+def leaves_room(options: RunOptions, given: Mapping[str, Any]) -> bool:
     """Return whether the test leaves room for a run with other faults and another length."""
     is_bound = options.named_faults or options.nemesis_interval_s or options.max_unavailable_s
     return not (is_bound or "time_limit_s" in given)
 
 
-def _pool(
-    options: RunOptions, system: SystemFactory, network: NetworkKind | None, choices: Choices
+def pool_of(
+    options: RunOptions,
+    system: SystemFactory,
+    network: NetworkKind | None,
+    choices: Choices,
+    mix: str = SWARM,
 ) -> list[Kind]:
     """Return the kinds that a mix may draw, including those that only a rare focus has."""
     if not options.mixes_faults:
         return []
     registry = registry_for(options, system.test.own_faults, system.topology)
     exclusions = [name for name in options.nemesis if name.startswith("-")]
-    usual = requested([SWARM if system.topology.has_majority else ALL, *exclusions], registry)
+    usual = requested([mix, *exclusions], registry)
     kinds = [
         kind
         for name, kind in registry.items()
@@ -304,15 +285,15 @@ def _draw_rare(
             return _BASICS, [*owed.values()]
     contention = _TRANSACTIONS if _has_transactions(options) else _CONTENTION
     foci = [contention] * (options.rate is None) + [_STARVATION]
-    foci += [_LONG_OUTAGE] * (options.replicas > 1)  # otherwise no node would notice it
-    if (focus := _rare_focus(foci, pool, choices)) is None:
+    foci += [LONG_OUTAGE] * (options.replicas > 1)  # otherwise no node would notice it
+    if (focus := rare_focus(foci, pool, choices)) is None:
         return None
     if focus is contention and choices.random.random() >= _STALLS_SHARE:
         return focus, []
     return focus, [kind.name for kind in pool if focus.has(kind)][: focus.kinds_max]
 
 
-def _rare_focus(foci: Sequence[_Focus], pool: Sequence[Kind], choices: Choices) -> _Focus | None:
+def rare_focus(foci: Sequence[_Focus], pool: Sequence[Kind], choices: Choices) -> _Focus | None:
     """Draw one of the foci, whose weights are their shares of all runs, or none."""
     foci = [each for each in foci if each.name == _CONTENTION.name or any(map(each.has, pool))]
     choices.note(FOCUS, [each.name for each in foci])
@@ -382,6 +363,6 @@ def _some(kinds: Sequence[Kind], most: int, random: Random, choices: Choices) ->
     return drawn
 
 
-def _between(bounds: tuple[float, float], random: Random) -> float:
+def between(bounds: tuple[float, float], random: Random) -> float:
     """Return a number with two significant digits that is uniform on a logarithmic scale."""
     return float(f"{log_uniform(bounds, random):.2g}")
