@@ -14,6 +14,7 @@ import msgspec
 import trio
 from click.core import ParameterSource
 
+from gong.harness.adapters.catalogue import MAELSTROM_TEST
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.opening import Kind
@@ -42,8 +43,9 @@ def check_conformance(
         if parameter.name in given - _TAKEN:
             raise InputError(f"{parameter.opts[0]} cannot be combined with --conformance")
     chosen: dict[str, Any] = {name: options[name] for name in _OF_SYSTEM if name in given}
-    prepared = prepare({**chosen, "nemesis": ()}).system
-    if type(prepared) is not Adapted:
+    run = prepare({**chosen, "nemesis": ()})
+    prepared = run.system
+    if not isinstance(prepared, Adapted) or run.options.system.startswith(MAELSTROM_TEST + ":"):
         raise InputError("--conformance: name the adapter with --system")
     out: Path = options["out"] or OPTIONS["out"].default
     try:

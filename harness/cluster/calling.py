@@ -14,7 +14,7 @@ import trio
 
 from gong.harness.cluster.async_library import needs_asyncio, uses_asyncio
 from gong.harness.cluster.interface import System
-from gong.harness.cluster.roles import family_of
+from gong.harness.cluster.terms import terms_of
 
 T = TypeVar("T")
 
@@ -66,7 +66,7 @@ async def on_loop(owner: object, call: Callable[[], Awaitable[T]], method: objec
         return await call()
     except Exception as error:
         if needs_asyncio(error):
-            place = family_of(owner).class_noun if isinstance(owner, System) else "class"
+            place = terms_of(owner).library_owner if isinstance(owner, System) else "class"
             raise WrongLibrary(
                 f'asyncio code ran on Trio ({error}): set async_library = "asyncio" in the {place}'
             ) from error

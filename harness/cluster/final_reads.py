@@ -13,7 +13,6 @@ from collections.abc import Awaitable, Callable, Sequence
 import trio
 
 from gong.harness.cluster.clients import Client
-from gong.harness.cluster.roles import family_of
 from gong.harness.workloads import Played
 
 
@@ -23,10 +22,12 @@ async def read_each_node(
     *,
     limit_s: float,
     has_secondaries: bool,
+    blamed: Callable[[Client], str] = lambda client: client.node.name,
 ) -> str | None:
     """Perform the final reads with one client for each node. Return the problem if that fails.
 
     Each node has `limit_s` to respond. `has_secondaries` says whether a node may refuse the reads.
+    `blamed` returns the name of the node that has failed a client.
     """
     deadline = trio.current_time() + limit_s
     served: list[Client] = []
@@ -34,21 +35,15 @@ async def read_each_node(
         for client in clients:
             has_served = await _read(client, read_all, limit_s, may_refuse=has_secondaries)
             if has_served is None:
-                return _problem(f"{_node_of(client)} did not serve", client)
+                return _problem(f"{blamed(client)} did not serve", client)
             if has_served:
                 served.append(client)
         if not served and trio.current_time() > deadline:
             return _problem("every node refused", clients[-1])
     for client in served[: len(served) > 1]:
         if await _read(client, read_all, limit_s, may_refuse=has_secondaries) is None:
-            return _problem(f"{_node_of(client)} did not serve", client)
+            return _problem(f"{blamed(client)} did not serve", client)
     return None
-
-
-def _node_of(client: Client) -> str:
-    """Return the node to blame. A client of a stack calls every role, and not only its own node."""
-    failure = None if family_of(client.system).has_bound_clients else client.last_failure
-    return (failure and failure.node) or client.node.name
 
 
 def _problem(beginning: str, client: Client) -> str:

@@ -34,11 +34,12 @@ from gong.harness.cluster.network.ports import free_ports
 from gong.harness.cluster.network.routed import RoutedProxies
 from gong.harness.cluster.network.traffic import traffic_of
 from gong.harness.cluster.polling import polling
-from gong.harness.cluster.roles import family_of, layout_of, noun_for
+from gong.harness.cluster.roles import layout_of
 from gong.harness.cluster.run_keys import new_run_id
 from gong.harness.cluster.servers import Launch, LocalServer, Server, launch_of, prepare
 from gong.harness.cluster.session import Session
 from gong.harness.cluster.supervisor import ChangeRefused, Member, Supervisor
+from gong.harness.cluster.terms import terms_of
 from gong.harness.errors import StartError
 from gong.harness.waiting import note_disturbance, notify
 from gong.node.runtime.nursery import bare_errors
@@ -376,9 +377,8 @@ class SystemCluster(Supervisor):
                 answer = bool(await ask(question, self.places[node - 1]))
             except Exception as error:  # for example, the node exited during the request
                 name = "client" if question == self._can_connect else question.__name__
-                said = (
-                    f"the {noun_for(self.system)}'s {name}() raised {type(error).__name__}: {error}"
-                )
+                owner = terms_of(self.system).system
+                said = f"the {owner}'s {name}() raised {type(error).__name__}: {error}"
                 self._last_errors[node] = said
                 if isinstance(error, DEFECTS) and said not in self.defects:
                     self.defects.append(said)
@@ -431,11 +431,11 @@ class SystemCluster(Supervisor):
 
     async def _why_not_ready(self, node: int) -> str:
         place, server = self.places[node - 1], self._members[node].server
-        ports, advice = self._ports_of(place), family_of(self.system).address_advice
+        ports, advice = self._ports_of(place), terms_of(self.system).address_advice
         why = wrong_address(server.processes(), place.host, ports, advice)
         if isinstance(server, RemoteServer) and not await ask(listens, place.host, place.port()):
             why = await server.why_unreachable()
-        is_probed = self.layout.calls or not self.system.implements("is_healthy")
+        is_probed = self.layout.is_called(node) or not self.system.implements("is_healthy")
         if not why and not self._hooks and is_probed and not self._last_errors.get(node):
             why = f"gong cannot connect to {place.address()}"
         return "; ".join(filter(None, (why, self._last_errors.get(node))))

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from itertools import permutations
-from typing import Final, TypeAlias, cast
+from typing import Final, TypeAlias
 
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import CLIENTS
@@ -69,6 +69,10 @@ class Layout:
         """Return whether the node may listen. gong allocates no port and no proxy for a worker."""
         return self.role_of(node) in self.listening
 
+    def is_called(self, node: int) -> bool:
+        """Return whether a declared call goes to the node's role."""
+        return any(role == self.role_of(node) for _, role in self.calls)
+
     @property
     def links(self) -> list[Link]:
         """The links between nodes that `calls` stand for. The clients call every node of a role."""
@@ -110,57 +114,26 @@ def layout_of_replicas(count: int, *, start_in_order: bool = False) -> Layout:
     )
 
 
-class Family:
-    """What the shared code needs to know about one way to define a system. The default is an adapter."""
-
-    noun = "adapter"
-    """What its author calls the system. This and the next three attributes are for messages."""
-    class_noun = "adapter"
-    begin_noun = "begin()"
-    address_advice = "the adapter must make it listen on node.host and node.port()"
-    has_bound_clients = True
-    """Whether each client sends its requests to a node of its own."""
-    factory: tuple[str, str] | None = None
-    """The module and the class that prepare its runs, if it has its own."""
-
-    def layout(self, system: System, nodes: int) -> Layout:
-        """Return the layout of a system with so many nodes."""
-        return layout_of_replicas(nodes, start_in_order=system.start_in_order)
-
-
-class _Stacks(Family):
-    noun, class_noun, begin_noun = "stack", "class", "set-up step"
-    address_advice = "pass {host} and {port} to it in its command or in `env`"
-    has_bound_clients = False
-    factory: tuple[str, str] | None = ("gong.harness.run.stacked", "Stacked")
-
-    def layout(self, system: System, nodes: int) -> Layout:
-        del nodes
-        return cast("WithRoles", system).layout
-
-
 class WithRoles(System):
     """The base class of systems that declare their `Layout`."""
 
-    _gong_family = _Stacks()
     layout: Layout
     drain_limit_s: float | None = None
     """The time after healing for which the results of the final reads may keep changing."""
 
+    def _gong_layout(self, nodes: int) -> Layout:
+        del nodes
+        return self.layout
 
-def family_of(system: object) -> Family:
-    """Return the family that a system declares. Users' adapters own all names without the prefix."""
-    return getattr(system if isinstance(system, type) else type(system), "_gong_family", Family())
 
-
-def noun_for(system: System) -> str:
-    """Return what its author calls a system, for messages."""
-    return family_of(system).noun
+def _default_layout(system: System, nodes: int) -> Layout:
+    return layout_of_replicas(nodes, start_in_order=system.start_in_order)
 
 
 def layout_of(system: System, nodes: int) -> Layout:
     """Return the layout that a system declares, or else that of so many replicas."""
-    return family_of(system).layout(system, nodes)
+    # Users' adapters own all names without the prefix.
+    return getattr(type(system), "_gong_layout", _default_layout)(system, nodes)
 
 
 def stated_settle_s(system: System) -> float | None:

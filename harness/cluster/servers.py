@@ -27,7 +27,7 @@ from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.interface import DEFECTS, Node, System, search_path
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interception import interception_prefix
-from gong.harness.cluster.roles import family_of, noun_for
+from gong.harness.cluster.terms import terms_of
 from gong.harness.errors import StartError
 from gong.harness.user_code import with_place
 from gong.harness.virtual.supervisor import is_supervised
@@ -78,7 +78,7 @@ class Server(Protocol):
 
 async def prepare(system: System, method: Callable[..., Any], *arguments: object) -> Any:  # noqa: ANN401
     """Call a method of the adapter within its `start_timeout_s`. Any error raises StartError."""
-    name, limit_s = method.__name__, system.start_timeout_s
+    name, limit_s, terms = method.__name__, system.start_timeout_s, terms_of(system)
     with trio.move_on_after(limit_s):
         try:
             return await ask(method, *arguments)
@@ -88,10 +88,10 @@ async def prepare(system: System, method: Callable[..., Any], *arguments: object
             said = f"{type(error).__name__}: {error}"
             if isinstance(error, (LookupError, *DEFECTS)):
                 said = with_place(error, method)
-            raise StartError(f"the {noun_for(system)}'s {name}() raised {said}") from error
-    step = family_of(system).begin_noun if name == "begin" else f"{name}()"
+            raise StartError(f"the {terms.system}'s {name}() raised {said}") from error
+    step = terms.begin if name == "begin" else f"{name}()"
     raise StartError(
-        f"the {noun_for(system)}'s {step} took more than {limit_s:.0f} s, its `start_timeout_s`"
+        f"the {terms.system}'s {step} took more than {limit_s:.0f} s, its `start_timeout_s`"
     )
 
 
@@ -105,7 +105,9 @@ async def command_of(
         method = system.join_command
     command = await prepare(system, method, node)
     if not command:
-        raise StartError(f"the {noun_for(system)}'s {method.__name__}() returned an empty command")
+        raise StartError(
+            f"the {terms_of(system).system}'s {method.__name__}() returned an empty command"
+        )
     return shlex.split(command) if isinstance(command, str) else [*map(str, command)]
 
 

@@ -58,11 +58,6 @@ def declared_by(name: str, value: Mapping[str, Any]) -> Declared:
     )
 
 
-def defers_work(header: Mapping[str, Any]) -> bool:
-    """Return whether the system of a history has roles that may work on a request after its response."""
-    return "roles" in header
-
-
 def is_crash(f: str, value: Mapping[str, Any]) -> bool:
     """Return whether the annotation that starts a fault stands for the end of its targets."""
     return _is_of("crash", f, value)

@@ -11,7 +11,6 @@ from gong.checker import Counterexample, Model, Verdict
 from gong.checker.lost_writes import Recovery, with_lost_write
 from gong.harness.plurals import count_of, duration
 from gong.harness.report.coverage import Fault, faults_of
-from gong.harness.report.declared import defers_work
 from gong.history import History, Operation
 from gong.history.analysis import NS_PER_S
 
@@ -86,39 +85,37 @@ def faults_in_words(
         ]
     if not active:
         return [f"No fault was active at that time. {_nearest(faults, begin, history)}"]
-    if defers_work(history.header):
-        only_looks = is_of_state and all(each.value is None for each in involved)
-        return [*[_UNKNOWN_TIME] * only_looks, *_of_application(active, steps)]
-    # If the list is cut short, it keeps the faults during a step, and then the latest.
-    ranked = sorted(active, key=lambda fault: any(active_during(o, [fault]) for o in involved))
-    times = Counter(f"{fault}{_when(fault, steps)}" for fault in ranked)
-    lines = [f"  - {text}{f' ({n} times)' if n > 1 else ''}" for text, n in times.items()]
-    if len(lines) > LISTED_MAX:
-        lines[:-LISTED_MAX] = [
-            f"  - {count_of(len(lines) - LISTED_MAX, 'other fault')}, which the report lists"
-        ]
-    return ["Faults active at that time:", *lines]
-
-
-def _of_application(active: Sequence[Fault], steps: dict[int, Operation]) -> list[str]:
-    """List the faults at calls that carried a step's ID, and then the earliest of the others."""
+    only_looks = is_of_state and all(each.value is None for each in involved)
+    lines = [_UNKNOWN_TIME] if only_looks else []
     carried: dict[str, list[Fault]] = {}
     others: list[Fault] = []
     for fault in active:
         shared = _mentioned_ids(fault, steps.values())
         (carried.setdefault(min(shared), []) if shared else others).append(fault)
-    lines = []
-    for known, faults in carried.items():
+    for known, at_calls in carried.items():
         lines.append(f"Faults at calls that mentioned {known}:")
-        lines += [f"  - {fault}" for fault in faults[:LISTED_MAX]]
+        lines += [f"  - {fault}" for fault in at_calls[:LISTED_MAX]]
     if others:
-        # An application does the work soon after the request, and long before the final reads.
-        listed = others[: LISTED_MAX // 2 if carried else LISTED_MAX]
         lines.append(f"{'Other faults' if carried else 'Faults'} active at that time:")
-        lines += [f"  - {fault}{_when(fault, steps)}" for fault in listed]
-        if later := len(others) - len(listed):
-            lines.append(f"  - {count_of(later, 'later fault')}, which the report lists")
+        if not is_of_state:  # the faults during a step come last, so they are kept
+            others.sort(key=lambda fault: any(active_during(o, [fault]) for o in involved))
+        most = LISTED_MAX // 2 if carried else LISTED_MAX
+        # The state is damaged soon after a request, and long before the final reads show it.
+        lines += _listed(others, steps, most, keeps_first=is_of_state)
     return lines
+
+
+def _listed(
+    faults: Sequence[Fault], steps: dict[int, Operation], most: int, *, keeps_first: bool
+) -> list[str]:
+    """Return a line for each of the first or the last faults, and one that counts the others."""
+    times = Counter(f"{fault}{_when(fault, steps)}" for fault in faults)
+    lines = [f"  - {text}{f' ({n} times)' if n > 1 else ''}" for text, n in times.items()]
+    if len(lines) <= most:
+        return lines
+    omitted = count_of(len(lines) - most, "later fault" if keeps_first else "other fault")
+    rest = f"  - {omitted}, which the report lists"
+    return [*lines[:most], rest] if keeps_first else [rest, *lines[-most:]]
 
 
 def _mentioned_ids(fault: Fault, operations: Iterable[Operation]) -> set[str]:

@@ -8,7 +8,6 @@ from typing import Any, ClassVar, Final
 
 import trio
 
-from gong.harness.adapters.catalogue import UnknownSystem
 from gong.harness.adapters.maelstrom.adapter import Program
 from gong.harness.cluster.connections import watching_connections
 from gong.harness.cluster.hooks import NO_NETWORK, missing_hooks
@@ -19,18 +18,18 @@ from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.cluster.nodes import SystemCluster, open_system
-from gong.harness.errors import InputError, UserCodeError, as_input_error
+from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.selection import SWARM
 from gong.harness.run.adapter_run import AdapterRun, concurrency_of
-from gong.harness.run.application import parts_for
+from gong.harness.run.assembly import assembly_for
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import long_value_hints
 from gong.harness.run.checks.leftovers import leftover_hint
 from gong.harness.run.choices import Declared, declared_by
 from gong.harness.run.configuration import checked_as, complete_options
-from gong.harness.run.definition import Test, adapter_of
+from gong.harness.run.definition import Test
 from gong.harness.run.fault_selection import NO_CALLS, NO_MESSAGES, best_network, lacks_of_network
 from gong.harness.run.host_requirements import count_nodes, lacks_of_hosts
 from gong.harness.run.options import RunOptions, validate
@@ -65,12 +64,11 @@ class Adapted(SystemFactory):
     """Whether gong tries the hosts before the run, and ends the run if one is lost, or if a
     service connects to a server outside the test."""
 
-    def __init__(self, test: Test, adapter: System | None = None) -> None:
+    def __init__(self, test: Test, adapter: System) -> None:
         super().__init__(test)
-        with as_input_error(UnknownSystem, UserCodeError, where="--system"):
-            self.adapter = adapter or adapter_of(test.system)
+        self.adapter = adapter
         self.checks = (partial(_hints, value_bytes_max=self.adapter.value_bytes_max),)
-        self.topology, self.run_class = parts_for(self.adapter)
+        self.topology, self.run_class, _ = assembly_for(self.adapter)
         self.operation_timeout_s = self.adapter.operation_timeout_s
         self.cluster_sizes = self.adapter.cluster_sizes
         if isinstance(self.adapter, Program):

@@ -13,7 +13,7 @@ from gong.harness.cluster.final_reads import read_each_node
 from gong.harness.cluster.interface import DEFECTS, MAIN, Node, System
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.polling import polling
-from gong.harness.cluster.roles import noun_for
+from gong.harness.cluster.terms import terms_of
 from gong.harness.run.leaders import recording_leaders
 from gong.harness.run.loading import Loading
 from gong.harness.run.observations import DRAINING, Quiet
@@ -64,9 +64,6 @@ def heal_limit_s(system: System) -> float:
 
 class AdapterRun(Loading):
     """The nodes of one run, and the clients of one load."""
-
-    _clients_are_bound = True
-    """Whether each client talks to one node, which may be cut off or be a secondary."""
 
     def __init__(
         self,
@@ -183,10 +180,12 @@ class AdapterRun(Loading):
                 return str(error)
             except trio.TooSlowError:
                 limit_s = self._system.start_timeout_s
-                return f"the {noun_for(self._system)}'s client() took more than {limit_s:.0f} s"
+                return (
+                    f"the {terms_of(self._system).system}'s client() took more than {limit_s:.0f} s"
+                )
             except Exception as error:
                 problems.append(
-                    f"the {noun_for(self._system)}'s client() raised {with_place(error)}"
+                    f"the {terms_of(self._system).system}'s client() raised {with_place(error)}"
                 )
                 if isinstance(error, DEFECTS):
                     return problems[-1]
@@ -206,13 +205,17 @@ class AdapterRun(Loading):
         self.workload = fitted(workload, methods, keys=keys)
         self._context.observed.asked = self.workload.operations
 
+    def _standbys(self) -> int:
+        """Return the number of spare clients, which can read from a node that a fault has cut off."""
+        options, workload = self._context.options, self.workload
+        # Without reads, standby clients would mostly add operations with unknown outcomes.
+        is_useful = options.nemesis and workload.any_client and READS & set(workload.operations)
+        return STANDBYS_PER_NODE * options.replicas if is_useful else 0
+
     async def load(self) -> None:
         """Run the workload's load at the rate given in the options."""
         options, workload = self._context.options, self.workload
-        # Without reads, standby clients would mostly add operations with unknown outcomes.
-        has_reads = READS & set(workload.operations) and self._clients_are_bound
-        has_standbys = options.nemesis and workload.any_client and has_reads
-        count = options.clients + (STANDBYS_PER_NODE * options.replicas if has_standbys else 0)
+        count = options.clients + self._standbys()
         clients = [self._client(number) for number in range(count)]
         self._regulars, load = clients[: options.clients], workload.load
         if options.writes_per_key:
@@ -221,7 +224,7 @@ class AdapterRun(Loading):
         if workload.any_client:
             load = seeded(load, seed=options.seed, clients=count)
         load = self._with_write_once_keys(workload, load)
-        if has_standbys:
+        if count > options.clients:
             nodes = [client.node.number for client in clients]
             load = with_standbys(load, nodes=nodes, timeout_s=self._system.operation_timeout_s)
         async with closing_all(clients), maintaining(self.cluster, self._context, self._log):
@@ -294,7 +297,7 @@ class AdapterRun(Loading):
         limit_s = self._heal_limits_s()[1] + self._backoff_s + len(self._keys) * _READ_S
         first = concurrency_of(self._context.options) - len(places)
         clients = [self._client(first + number, place) for number, place in enumerate(places)]
-        has_secondaries = len(self._served) < len(places) and self._clients_are_bound
+        has_secondaries = self._has_secondaries()
         observed, results = self._context.observed, None
         if self._topology.waits_for_quiet(self.workload):
             observed.quiet = Quiet("cut short")
@@ -318,7 +321,11 @@ class AdapterRun(Loading):
         recorded = len(self._context.recorder.events) if results else 0
         with reading:
             problem = await read_each_node(
-                clients, read_all, limit_s=limit_s, has_secondaries=has_secondaries
+                clients,
+                read_all,
+                limit_s=limit_s,
+                has_secondaries=has_secondaries,
+                blamed=self._blamed,
             )
             has_changed = results and results_of(self._context.recorder.events[recorded:]) - results
             if has_changed and observed.quiet and observed.quiet.ending == "quiet":
@@ -333,6 +340,14 @@ class AdapterRun(Loading):
     async def _check_recovery(self) -> bool:
         """Test the healed system, if the final reads do not. Return whether that gave it work."""
         return False
+
+    def _has_secondaries(self) -> bool:
+        """Return whether some nodes refused their clients even before the first fault."""
+        return len(self._served) < len(self._final_places())
+
+    def _blamed(self, client: Client) -> str:
+        """Return the name of the node that has not served a client."""
+        return client.node.name
 
     def _final_places(self) -> Sequence[Node]:
         """Return the nodes whose clients read finally."""

@@ -1,10 +1,13 @@
 """How the services of a stack differ from replicas, both in a run and in a pytest test."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Final
 
 from gong.harness.cluster.clients import Client
-from gong.harness.cluster.interface import Node, System
+from gong.harness.cluster.interface import Node
 from gong.harness.cluster.roles import Layout, WithRoles, stated_settle_s
+from gong.harness.cluster.terms import terms_of
 from gong.harness.faults.aimed import kinds_of_stack
 from gong.harness.faults.fault import Kind
 from gong.harness.faults.plan import Plan
@@ -14,22 +17,34 @@ from gong.harness.run.adapter_run import HEAL_TIMEOUT_S, AdapterRun
 from gong.harness.run.options import RunOptions
 from gong.harness.run.topology import Topology
 from gong.harness.workloads import Workload
+from gong.history import Operation, Outcome
+
+_TRACED_MAX: Final = 3
 
 
 class Application(Topology):
     """Services with different roles, each of which is needed."""
 
-    has_majority, errors_spread, advances_clocks = False, True, True
-    client_noun = "client"
+    errors_spread = advances_clocks = True
 
     def __init__(self, system: WithRoles) -> None:
         self._system = system
-        self.drain_limit_s = system.drain_limit_s
+        self.drain_limit_s, self.terms = system.drain_limit_s, terms_of(system)
 
     def layout(self, nodes: int) -> Layout:
         """Return the layout that the stack declares."""
         del nodes
         return self._system.layout
+
+    def spare_nodes(self, nodes: int) -> int:
+        """Return 0, because no node has to take over from another."""
+        del nodes
+        return 0
+
+    def may_serve_without(self, out: int, nodes: int | None) -> bool:
+        """Return False, because a request may need every role and every link."""
+        del out, nodes
+        return False
 
     def kinds(self, kinds: dict[str, Kind], options: RunOptions) -> dict[str, Kind]:
         """Aim the faults at roles and links."""
@@ -37,6 +52,7 @@ class Application(Topology):
 
     def plan(self, names: Sequence[str], settings: Settings, kinds: Mapping[str, Kind]) -> Plan:
         """Return faults that take turns, some of which outlast the leases."""
+        settings = replace(settings, may_end_early=False)
         return plan_for_stack(names, settings, kinds, stated_settle_s(self._system) or LEASE_S)
 
     def restart_guess_s(self, startup_s: float) -> float:
@@ -48,11 +64,33 @@ class Application(Topology):
         """Return whether there are invariants, any of which may depend on a worker."""
         return workload is not None and bool(workload.invariants)
 
+    def suspects(self, faults: Plan, traced: Plan) -> Plan:
+        """Return the likeliest faults and the last one. A run is costly, and one often suffices."""
+        return (*traced[:_TRACED_MAX], *faults[-1:])
+
+    def prerequisites(
+        self, operations: Sequence[Operation], keys: Sequence[object]
+    ) -> list[Operation]:
+        """Return the first success of each kind, which may have created what later requests use."""
+        first: dict[tuple[str, int], Operation] = {}
+        for each in operations:
+            if each.outcome is Outcome.OK:
+                first.setdefault((each.f, keys.index(each.key) if each.key in keys else -1), each)
+        return [*first.values()]
+
 
 class ApplicationRun(AdapterRun):
     """The services of one run, and the clients of one load. Each client reaches every role."""
 
-    _clients_are_bound = False
+    def _standbys(self) -> int:
+        return 0
+
+    def _has_secondaries(self) -> bool:
+        return False
+
+    def _blamed(self, client: Client) -> str:
+        """Return the node that the client called last, which need not be its own."""
+        return (client.last_failure and client.last_failure.node) or client.node.name
 
     def _program(self) -> str:
         return ""
@@ -85,10 +123,3 @@ class ApplicationRun(AdapterRun):
         roles = sorted(layout.roles, key=lambda role: role in layout.dependencies)
         widest = max(roles, key=lambda role: len(layout.roles[role]) * (role in layout.listening))
         return [self.cluster.client_places[node - 1] for node in layout.roles[widest]]
-
-
-def parts_for(system: System) -> tuple[Topology, type[AdapterRun]]:
-    """Return the topology of an adapter's system, and the class that runs a load on it."""
-    if isinstance(system, WithRoles):
-        return Application(system), ApplicationRun
-    return Topology(), AdapterRun

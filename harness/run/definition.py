@@ -126,10 +126,8 @@ def system_name(system: type[System] | System | str) -> str:
     if isinstance(system, str):
         return system
     kind = system if isinstance(system, type) else type(system)
-    module = kind.__module__.rpartition(".")[2]
-    if kind.__module__.startswith("gong.harness.stack."):
-        module = "gong"
-    elif module == "__main__":
+    module = vars(kind).get("_gong_module", kind.__module__).rpartition(".")[2]
+    if module == "__main__":
         module = Path(getattr(sys.modules[module], "__file__", module)).stem
     return f"{module}.{kind.__name__}"
 

@@ -22,7 +22,7 @@ from gong.harness.faults.when import standing_plan, with_moments, with_parsed
 from gong.harness.run.choices import FAULT, tries_of
 from gong.harness.run.options import RunOptions
 from gong.harness.run.system_under_test import SystemFactory
-from gong.harness.run.topology import Topology
+from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.virtual.supervisor import is_supervised
 
 NO_MESSAGES: Final = "gong sees the messages only of Maelstrom nodes"
@@ -132,7 +132,7 @@ def plan_for(
     *,
     timeout_s: float = 5.0,
     registry: Mapping[str, fault.Kind] = KINDS,
-    topology: Topology = SystemFactory.topology,
+    topology: Topology = REPLICAS,
 ) -> Plan:
     """Generate the plan for these options and kinds of fault, and for this client timeout."""
     standing = standing_plan([registry[name] for name in kinds], options.seed)
@@ -148,7 +148,7 @@ def plan_for(
         named=tuple(name for name in options.nemesis if name in kinds),
         overlaps=options.mixes_faults if options.overlap is None else options.overlap,
         is_paced=options.vary and options.nemesis_interval_s is None,
-        may_end_early=topology.has_majority and not options.progress_within_s,
+        may_end_early=not options.progress_within_s,
         tried=frozenset(tries_of(FAULT, options.already_tried)) if options.vary else None,
     )
     return (*standing, *with_moments(topology.plan(kinds, settings, registry), registry))

@@ -4,7 +4,7 @@ Names become objects here, once. The system then chooses the options that were n
 `gong.harness.run.fault_selection` chooses the faults.
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from importlib import import_module
 from pathlib import Path
@@ -13,16 +13,15 @@ from typing import Any, Final
 from msgspec import structs
 
 from gong.checker import Model
-from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST, OWN
+from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST, OWN, UnknownSystem
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS as MAELSTROM_WORKLOADS
-from gong.harness.cluster.roles import family_of
-from gong.harness.errors import InputError
+from gong.harness.errors import InputError, UserCodeError, as_input_error
 from gong.harness.faults.fault import Fault, Kind
 from gong.harness.faults.plan import Plan
-from gong.harness.run.adapted import Adapted
+from gong.harness.run.assembly import assembly_for
 from gong.harness.run.changes import CHANGES, Changes, read_changes
 from gong.harness.run.configuration import fault_names
-from gong.harness.run.definition import Test
+from gong.harness.run.definition import Test, adapter_of
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fault_selection import select_faults
 from gong.harness.run.options import OWN_OPTIONS, RunOptions
@@ -92,7 +91,7 @@ def prepare(
     test = test or named_test(given.get("test"))
     try:
         resolved, given = _resolve(test, {**test.options, **given})
-        system = (factory or _factory_of(given["system"], resolved))(resolved)
+        system = factory(resolved) if factory else _system_of(given["system"], resolved)
         _refuse_misplaced(given, system)
         options = system.configure(varied(given, system))
         if options.virtual_time:
@@ -227,7 +226,14 @@ def _variant(given: Mapping[str, Any]) -> str:
     return "postgres:transactions" if system == "postgres" and has_transactions else system
 
 
-def _factory_of(system: str, test: Test) -> type[SystemFactory]:
-    place = family_of(test.system).factory or _FACTORIES.get(system.partition(":")[0])
-    factory: type[SystemFactory] = getattr(import_module(place[0]), place[1]) if place else Adapted
+def _system_of(name: str, test: Test) -> SystemFactory:
+    if place := _FACTORIES.get(name.partition(":")[0]):
+        return _imported(*place)(test)
+    with as_input_error(UnknownSystem, UserCodeError, where="--system"):
+        adapter = adapter_of(test.system)
+    return _imported(*assembly_for(adapter).factory)(test, adapter)
+
+
+def _imported(module: str, name: str) -> Callable[..., SystemFactory]:
+    factory: type[SystemFactory] = getattr(import_module(module), name)
     return factory

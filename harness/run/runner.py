@@ -186,9 +186,8 @@ class _Run:
                 lambda: context.progress.writes,
                 promised_s=context.options.progress_within_s,
                 timeout_s=run.system.operation_timeout_s,
-            )
-            if self._topology.has_majority
-            else None,
+                spare_nodes=self._topology.spare_nodes,
+            ),
             successes=(lambda: context.progress.ok) if context.options.limits_downtime else None,
         )
 

@@ -47,10 +47,9 @@ _NOT_IN_STACKS: Final[Lacks] = {
 class Stacked(Adapted):
     """The system of a test that has a `gong.Stack`."""
 
-    def __init__(self, test: Test) -> None:
-        super().__init__(test)
-        assert isinstance(self.adapter, Stack)
-        self.stack = self.adapter
+    def __init__(self, test: Test, adapter: Stack) -> None:
+        super().__init__(test, adapter)
+        self.stack = adapter
         self.run_class = StackRun
         self.checks = (
             check_recovery,

@@ -24,7 +24,7 @@ from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.options import RunOptions
 from gong.harness.run.result import RunResult
-from gong.harness.run.topology import Topology
+from gong.harness.run.topology import REPLICAS, Topology
 from gong.history import Recorder
 
 
@@ -109,7 +109,7 @@ class SystemFactory(ABC):
     """The checks that apply in addition to those of every run."""
     operation_timeout_s: float = 5.0
     """The longest time for which a client waits for a response."""
-    topology: Topology = Topology()
+    topology: Topology = REPLICAS
     shares_servers: bool = False
     """Whether the servers or their hosts exist apart from the run, so that no other run may use
     them meanwhile."""

@@ -4,8 +4,10 @@ The default is a group of replicas. `gong.harness.run.application` has the topol
 """
 
 from collections.abc import Mapping, Sequence
+from typing import Final
 
 from gong.harness.cluster.roles import Layout, layout_of_replicas
+from gong.harness.cluster.terms import Terms
 from gong.harness.faults.aimed import refuse_aimed
 from gong.harness.faults.fault import Kind
 from gong.harness.faults.plan import Plan
@@ -13,25 +15,31 @@ from gong.harness.faults.strategies.planning import Settings, make_plan
 from gong.harness.run.options import RunOptions
 from gong.harness.workloads import Workload
 from gong.harness.workloads.effects import Effects
+from gong.history import Operation
 
 
 class Topology:
     """Nodes that are all alike."""
 
-    has_majority = True
-    """Whether the system should serve while a minority of its nodes is out."""
     errors_spread = False
     """Whether a fault may cause errors in the logs of any node, and much later."""
     advances_clocks = False
     """Whether in virtual time the wait for unfinished work may advance the nodes' clocks."""
-    client_noun = "adapter"
-    """What messages call the user's code that sends the requests."""
+    terms = Terms()
     drain_limit_s: float | None = None
     """How long after healing the results of the final reads may change, if the system says so."""
 
     def layout(self, nodes: int) -> Layout:
         """Return the roles and the names of the nodes."""
         return layout_of_replicas(nodes)
+
+    def spare_nodes(self, nodes: int) -> int:
+        """Return how many of the nodes may be out while the others must still serve."""
+        return (nodes - 1) // 2
+
+    def may_serve_without(self, out: int, nodes: int | None) -> bool:
+        """Return whether any success is to be expected during a fault that hits `out` nodes."""
+        return not out or out != nodes
 
     def kinds(self, kinds: dict[str, Kind], options: RunOptions) -> dict[str, Kind]:
         """Return the kinds of fault as they apply to these nodes. Raises InputError."""
@@ -51,3 +59,21 @@ class Topology:
         return workload is not None and any(
             isinstance(each, Effects) for each in workload.invariants
         )
+
+    def suspects(self, faults: Plan, traced: Plan) -> Plan:
+        """Return the faults of a failed run that shrinking tries alone, before anything else.
+
+        `traced` are those that hit the calls of the failure. Replicas usually survive a single fault.
+        """
+        del faults, traced
+        return ()
+
+    def prerequisites(
+        self, operations: Sequence[Operation], keys: Sequence[object]
+    ) -> list[Operation]:
+        """Return the operations on which a failure at these keys probably depends."""
+        del operations, keys
+        return []
+
+
+REPLICAS: Final = Topology()

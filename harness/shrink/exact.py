@@ -19,19 +19,19 @@ from gong.harness.plurals import times
 from gong.harness.report import write_run_report
 from gong.harness.report.attribution import set_up_of
 from gong.harness.report.coverage import Fault, faults_of
-from gong.harness.report.declared import defers_work
 from gong.harness.report.failure import locate_failure
 from gong.harness.report.sequence import request_story
 from gong.harness.run.changes import CHANGES, Changes, read_changes, read_requests
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.shrink.candidates import size_of
 from gong.harness.shrink.exact_search import ExactSearch
 from gong.harness.shrink.removals import Parts
 from gong.harness.shrink.replays import Replay, all_at_once, replay
 from gong.harness.shrink.search import Attempt
 from gong.harness.workloads import Request
-from gong.history import History, Operation, Outcome, load
+from gong.history import Operation, Outcome, load
 from gong.history.analysis import NS_PER_S
 
 _LATE_S: Final = 0.05
@@ -46,6 +46,7 @@ class ExactShrinking:
     failure: Attempt
     standing: Collection[str]
     """The kinds of fault that wait for their events during the whole run."""
+    topology: Topology
     directory: Path
     jobs: int
     say: Callable[[str], None]
@@ -103,7 +104,7 @@ class ExactShrinking:
         if changes is None and replayed.result.virtual_time is not None:
             self._difference = replayed.result.virtual_time.difference
         if replayed.path is not None and attempt.fails_like(self.failure):
-            parts = read_parts(replayed.path, replayed.result, self.standing)
+            parts = read_parts(replayed.path, replayed.result, self.standing, self.topology)
             self.say(f"attempt {number}: {attempt.summary} with {size_of(_size(parts))}")
             return attempt, parts
         # A candidate lacks faults and requests on purpose, so the advice to add some would mislead.
@@ -175,7 +176,9 @@ def _size(parts: Parts) -> dict[str, Any]:
     }
 
 
-def read_parts(run: Path, result: RunResult, standing: Collection[str] = ()) -> Parts:
+def read_parts(
+    run: Path, result: RunResult, standing: Collection[str] = (), topology: Topology = REPLICAS
+) -> Parts:
     """Read what a failed run in virtual time consisted of."""
     history, changes = load(RunDirectory(run).history), read_changes(run)
     failure = locate_failure(run, history, result.as_json())
@@ -213,9 +216,8 @@ def read_parts(run: Path, result: RunResult, standing: Collection[str] = ()) -> 
         began=began,
         failed_at_s=None if failure.time is None else (failure.time - began) / NS_PER_S,
         cause_after_s=(calls[-2] - began) / NS_PER_S if len(calls) > 1 else inf,
-        is_application=defers_work(history.header),
-        suspects=_planned(story.faults if story else (), faults, began),
-        set_up=names_of(_set_up(history, keys)),
+        suspects=topology.suspects(faults, _planned(story.faults if story else (), faults, began)),
+        set_up=names_of([*set_up_of(history), *topology.prerequisites(history.operations, keys)]),
         evidence=evidence,
         related=names_of([o for o in history.operations if any(k in keys for k in _keys(o))]),
     )
@@ -236,15 +238,6 @@ def _planned(faults: Sequence[Fault], plan: Plan, began: int) -> Plan:
         earlier = [each for each in plan if each.start_s <= start_s + _LATE_S]
         found += ([each for each in earlier if each.kind == fault.name] or earlier)[-1:]
     return tuple(dict.fromkeys(found))
-
-
-def _set_up(history: History, keys: Sequence[Any]) -> list[Operation]:
-    """Return a first phase of the load and, for an application, the first success of each kind."""
-    first: dict[tuple[str, int], Operation] = {}
-    for each in history.operations if defers_work(history.header) else ():
-        if each.outcome is Outcome.OK:
-            first.setdefault((each.f, keys.index(each.key) if each.key in keys else -1), each)
-    return [*set_up_of(history), *first.values()]
 
 
 def first_response(operations: Collection[Operation], changes: Changes) -> int:

@@ -14,7 +14,6 @@ from gong.history.analysis import NS_PER_S
 
 _STEP_S: Final = 0.1
 """The load ends at a multiple of this time."""
-_SUSPECTS_MAX: Final = 3
 _AROUND_S: Final = 3.0
 """A fault that is tried alone keeps the requests from this long before it until this long after."""
 
@@ -51,9 +50,8 @@ class Parts:
     failed_at_s: float | None = None
     cause_after_s: float = inf
     """When the last operation of the counterexample but one began."""
-    is_application: bool = False
     suspects: Plan = ()
-    """The faults that may have caused the failure of an application, with the likeliest first."""
+    """The faults that may each have caused the failure alone, with the likeliest first."""
     evidence: frozenset[Hashable] = frozenset()
     """The names of the requests that are never removed, such as those of the counterexample."""
     set_up: frozenset[Hashable] = frozenset()
@@ -96,20 +94,21 @@ class Parts:
 
         Removing requests binds the others to their clients and times. But without one election, the
         later ones have other times and winners, so steps must be removed before any request is.
+        Trying a suspect alone already removes requests.
         """
         has_steps = any(len(each.steps or ()) > 1 for each in self.faults)
-        return has_steps and self.changes.kept is None and not self.is_application
+        return has_steps and self.changes.kept is None and not self.suspects
 
     def _guesses(self) -> Iterator[Removal]:
-        """A run of an application is costly, so try short ones with no fault or a single one."""
+        """Try short runs with no fault or a single suspect."""
         faults = [_name(each) for each in self.faults]
         yield Removal(frozenset(faults), self._end_after(0), is_guess=True)
         if len(faults) == 1:
             return
-        yield from map(self._all_but, self.suspects[:_SUSPECTS_MAX])
+        yield from map(self._all_but, self.suspects[:-1])
         # An earlier end changes nothing before it, so a bisection finds the last fault that matters.
         yield from (_ending(f.start_s - 2 * _STEP_S) for f in _middles(self.faults[1:]))
-        yield self._all_but(self.faults[-1])
+        yield self._all_but(self.suspects[-1])
         yield from _halves(faults)
 
     def _of_faults(self) -> Iterator[Removal]:
@@ -128,7 +127,7 @@ class Parts:
         removable = [each for each in self.requests if each.name not in self.evidence]
         requests = [each for each in removable if each.name not in self.set_up]
         names = [each.name for each in requests]
-        if self.is_application and self.faults:
+        if self.suspects:
             yield from self._guesses()
         if self.failed_at_s is not None:
             yield _ending(self.failed_at_s)

@@ -55,6 +55,7 @@ def shrink(
             run=run,
             failure=failure,
             standing={name for name, kind in prepared.kinds.items() if is_standing(kind)},
+            topology=prepared.system.topology,
             directory=directory,
             jobs=jobs or processors(),
             say=say,

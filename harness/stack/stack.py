@@ -20,6 +20,7 @@ from gong.harness.cluster.interface import MAIN, listens
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interface import Network
 from gong.harness.cluster.roles import WithRoles
+from gong.harness.cluster.terms import Terms
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.stack import migrations
 from gong.harness.stack.client import StackClient
@@ -63,6 +64,14 @@ class Stack(WithRoles, Configurable):
         roles: each a `gong.Service`, or a dependency such as `gong.Postgres()`.
     """
 
+    _gong_module = "gong"  # the name of the system is `gong.Stack`, as its users write it
+    _gong_terms = Terms(
+        system="stack",
+        client="client",
+        library_owner="class",
+        begin="set-up step",
+        address_advice="pass {host} and {port} to it in its command or in `env`",
+    )
     runs_remotely = False
     recommended: ClassVar[Mapping[str, object]] = {
         "nemesis": ("all",),

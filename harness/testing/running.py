@@ -22,7 +22,7 @@ from gong.harness.cluster.interface import System
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.session import Session
 from gong.harness.run.adapter_run import AdapterRun, concurrency_of
-from gong.harness.run.application import parts_for
+from gong.harness.run.assembly import assembly_for
 from gong.harness.run.configuration import checked_as
 from gong.harness.run.observations import Observed
 from gong.harness.testing.by_hand import CheckedClient, SessionClient
@@ -214,7 +214,7 @@ class RunningSystem(ManualFaults):
         )
         if len(self._processes) < concurrency_of(options):
             raise Misuse(f"the loads of a test can have at most {_CLIENTS_MAX:,} clients")
-        topology, run_class = parts_for(self.cluster.system)
+        topology, run_class, _ = assembly_for(self.cluster.system)
         tested = run_class(
             self.cluster, context, topology, served=self._served, processes=self._processes
         )

@@ -4,7 +4,7 @@ from gong.harness.adapters.catalogue import OWN
 from gong.harness.adapters.redis_single import System as AnyAdapter
 from gong.harness.faults.kinds import KINDS
 from gong.harness.run.adapted import Adapted
-from gong.harness.run.definition import Test
+from gong.harness.run.definition import Test, adapter_of
 from gong.harness.run.display import summary
 from gong.harness.run.fault_selection import plan_for
 from gong.harness.run.preparation import PreparedRun
@@ -20,7 +20,7 @@ def prepared(options, adapter=None, *, workload=None):
     return PreparedRun(
         test=test,
         options=options,
-        system=OwnReplicas(test) if test.system == OWN else Adapted(test),
+        system=OwnReplicas(test) if test.system == OWN else Adapted(test, adapter_of(test.system)),
         plan=plan,
         kinds={fault.kind: KINDS[fault.kind] for fault in plan},
     )

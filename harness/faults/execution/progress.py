@@ -26,10 +26,18 @@ class ProgressWait:
     """Prolongs the faults of one run."""
 
     def __init__(
-        self, writes: Callable[[], int], *, promised_s: float | None, timeout_s: float
+        self,
+        writes: Callable[[], int],
+        *,
+        promised_s: float | None,
+        timeout_s: float,
+        spare_nodes: Callable[[int], int],
     ) -> None:
-        """`writes` counts the successful writes, and clients give up a request after `timeout_s`."""
-        self._writes = writes
+        """`writes` counts the successful writes, and clients give up a request after `timeout_s`.
+
+        `spare_nodes` returns how many of a number of nodes the system can do without.
+        """
+        self._writes, self._spare_nodes = writes, spare_nodes
         self._length_min_s = _LONG_S if promised_s is None else _BRIEF_S
         # After the bound, every client must have the chance to send a new request.
         self._length_max_s = (promised_s or BOUND_DEFAULT_S) + timeout_s + 2 * PATIENCE_S
@@ -47,7 +55,7 @@ class ProgressWait:
             self._has_stalled
             or not before
             or not (fault.causes_failover or fault.set_links)
-            or not 0 < 2 * len(broken) < len(target.hosts)
+            or not 0 < len(broken) <= self._spare_nodes(len(target.hosts))
             or trio.current_time() < began + self._length_min_s
         ):
             return

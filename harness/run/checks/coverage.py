@@ -18,6 +18,7 @@ from gong.harness.report.faults import read_faults
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.options import RunOptions
 from gong.harness.run.result import FindingKind
+from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.workloads.transactions import too_little_contention
 from gong.harness.workloads.validity import too_few_successes, too_slow_before
 from gong.history import History, Outcome
@@ -47,7 +48,7 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
         run.coverage,
         run.history,
         has_served_by=has_served_by,
-        has_majority=run.topology.has_majority,
+        topology=run.topology,
     )
     for fault, gap in gaps.items():
         yield Finding(Level.WARNING, gap, UNLESS_FAILED, kind=FindingKind.FAULT_GAP, subject=fault)
@@ -175,7 +176,7 @@ def run_warnings(
     history: History,
     *,
     has_served_by: bool = False,
-    has_majority: bool = True,
+    topology: Topology = REPLICAS,
 ) -> dict[str, str]:
     """Return a warning for each kind of fault that left something untested in a run."""
     names = {operation.f.lower() for operation in history.operations}
@@ -186,8 +187,7 @@ def run_warnings(
     for kind, faults in _by_kind(covered).items():
         gaps = []
         # Nothing can succeed while all nodes are down. Such a fault tests the recovery.
-        is_total = all(len(each.nodes) == size and each.nodes for each in faults)
-        if has_majority and not is_total:
+        if any(topology.may_serve_without(len(each.nodes), size) for each in faults):
             gaps += _missing_operations(faults, names)
         if kind in of_failovers:
             gaps += _missing_failover(faults, size)

@@ -46,11 +46,12 @@ class _Period:
 def check_progress(run: EndedRun) -> list[Finding]:
     """Look for a stall. It is a failure if the system promises a bound, and otherwise a warning."""
     history, timings, promised_s = run.history, run.timings, run.options.progress_within_s
-    if not run.topology.has_majority:
-        return []
     bound_s = promised_s or BOUND_DEFAULT_S
     everyone = frozenset(map(node_number, run.nodes))
-    periods = list(_periods(faults_of(history), everyone, timings.end)) if timings.calls else []
+    spare = run.topology.spare_nodes(len(everyone))
+    periods = (
+        list(_periods(faults_of(history), everyone, spare, timings.end)) if timings.calls else []
+    )
     writes = successes(history, timings)[1] if periods else None
     returns = sorted(writes.returns) if writes else []
     served: set[float] = set()
@@ -91,13 +92,14 @@ def check_progress(run: EndedRun) -> list[Finding]:
     return [Finding(Level.WARNING, f"the promise of progress was not tested: {why}", UNLESS_FAILED)]
 
 
-def _periods(faults: Sequence[Fault], everyone: frozenset[str], last: float) -> Iterator[_Period]:
-    nodes = len(everyone)
+def _periods(
+    faults: Sequence[Fault], everyone: frozenset[str], spare: int, last: float
+) -> Iterator[_Period]:
     moments = sorted({min(time, last) for fault in faults for time in (fault.start, fault.end)})
     for start, end in pairwise(moments):
         active = [fault for fault in faults if fault.start <= start < fault.end]
         broken = {node_number(node) for fault in active for node in fault.nodes}
-        if 0 < 2 * len(broken) < nodes and broken <= everyone and all(map(_is_confined, active)):
+        if 0 < len(broken) <= spare and broken <= everyone and all(map(_is_confined, active)):
             yield _Period(start, end, active, everyone - broken)
 
 

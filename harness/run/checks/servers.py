@@ -13,7 +13,7 @@ def check_completion(run: EndedRun) -> Iterator[Finding]:
     if defects := run.observed.defects:
         yield Finding(
             Level.INCOMPLETE,
-            f"the {run.topology.client_noun} has a bug: {'; '.join(defects)}",
+            f"the {run.topology.terms.client} has a bug: {'; '.join(defects)}",
             kind=FindingKind.MISTAKE,
         )
 

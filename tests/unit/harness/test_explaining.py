@@ -69,9 +69,7 @@ async def shrunk(fails, *, schedules=3, jobs=2, given=GIVEN):
 
 
 def test_an_application_is_tried_without_faults_and_then_with_one_suspect_and_its_set_up():
-    parts = dataclasses.replace(
-        GIVEN, is_application=True, suspects=GIVEN.faults[4:], set_up=frozenset({(0, 0)})
-    )
+    parts = dataclasses.replace(GIVEN, suspects=GIVEN.faults[4:], set_up=frozenset({(0, 0)}))
     first, changes, *others, last = map(parts.without, parts.removals())
     assert first.faults == ()
     assert not any(GIVEN.requests[0] in each.removed for each in (first, *others))

@@ -41,7 +41,7 @@ MAY_NAME_FAULTS = (
     "run/maelstrom/planning.py",  # Maelstrom's options have names of their own
     "testing/manual_faults.py",  # its methods are recorded as the faults that they resemble
 )
-OBEY_DECLARATIONS = {"defers_work", "Declared", "declared_by", "is_crash", "is_pause"}
+OBEY_DECLARATIONS = {"Declared", "declared_by", "is_crash", "is_pause"}
 """The rest of report/declared.py goes by names alone, so no check may import it."""
 DRAW_ANY_HISTORY = ("report/faults.py", "report/page.py")
 ACTIONS = {"kill", "pause", "partition", "break", "corrupt", "duplicate", "lose", "reorder", "slow"}

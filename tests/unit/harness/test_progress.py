@@ -115,7 +115,9 @@ def restarts(*plan, serves_from_s, promised_s=5, end=100):
         return max(trio.current_time(), serves_from_s)
 
     async def perform():
-        wait = ProgressWait(writes, promised_s=promised_s, timeout_s=1)
+        wait = ProgressWait(
+            writes, promised_s=promised_s, timeout_s=1, spare_nodes=Topology().spare_nodes
+        )
         run = Run(Cluster(), *plan, writes=writes, progress=wait)
         await run.schedule.run(end)
         return [round(time) for time, f, _ in run.events if f == "restart"]

@@ -1,0 +1,28 @@
+"""Choose the classes that run an adapter. No other shared module asks whether it is a stack."""
+
+from typing import NamedTuple
+
+from gong.harness.cluster.interface import System
+from gong.harness.cluster.roles import WithRoles
+from gong.harness.run.adapter_run import AdapterRun
+from gong.harness.run.application import Application, ApplicationRun
+from gong.harness.run.topology import REPLICAS, Topology
+
+
+class Assembly(NamedTuple):
+    """The parts of a run that depend on the kind of its system."""
+
+    topology: Topology
+    run_class: type[AdapterRun]
+    """The class that runs a load."""
+    factory: tuple[str, str]
+    """The module and the name of the `SystemFactory`, which is imported only if it is needed."""
+
+
+def assembly_for(system: System) -> Assembly:
+    """Return the parts that suit an adapter."""
+    if isinstance(system, WithRoles):
+        return Assembly(
+            Application(system), ApplicationRun, ("gong.harness.run.stacked", "Stacked")
+        )
+    return Assembly(REPLICAS, AdapterRun, ("gong.harness.run.adapted", "Adapted"))
