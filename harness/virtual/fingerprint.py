@@ -47,10 +47,10 @@ class Fingerprint(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the run had gong's disks, and `evicted_pages` rose during it."""
 
 
-def evicted_pages() -> int:
+def evicted_pages(counters: Path = Path("/proc/vmstat")) -> int:
     """Return how many pages of any file the kernel has evicted, or 0 if it does not tell."""
     with suppress(OSError):  # a container may hide the file
-        if found := re.search(r"(?m)^pgsteal_file (\d+)", Path("/proc/vmstat").read_text()):
+        if found := re.search(r"(?m)^pgsteal_file (\d+)", counters.read_text()):
             return int(found[1])
     return 0
 

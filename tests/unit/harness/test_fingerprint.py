@@ -1,12 +1,14 @@
 """A replay that differs from its run says in what, and which files may be the cause."""
 
 import os
+from pathlib import Path
 
 import msgspec
 import pytest
 
 from gong.harness.virtual.fingerprint import (
     Fingerprint,
+    evicted_pages,
     fingerprint_of,
     how_logs_differ,
     likely_causes,
@@ -109,6 +111,21 @@ def test_the_variables_of_an_application_stay_even_if_they_resemble_those_of_a_j
     for name in own | others:
         monkeypatch.setenv(name, "1")
     assert environment().keys() & (own | others) == own
+
+
+def test_only_evicted_pages_of_files_are_counted(tmp_path):
+    counters = tmp_path / "vmstat"
+    assert evicted_pages(counters) == 0
+    counters.write_text("pgsteal_kswapd 90\npgsteal_direct 3\n")
+    assert evicted_pages(counters) == 0
+    counters.write_text("pgscan_file 99\npgsteal_anon 7\npgsteal_file 86\npginodesteal 1\n")
+    assert evicted_pages(counters) == 86
+
+
+@pytest.mark.skipif(not os.access("/proc/vmstat", os.R_OK), reason="there is no /proc/vmstat")
+def test_evictions_are_read_from_the_kernel():
+    before, lines = evicted_pages(), Path("/proc/vmstat").read_text().splitlines()
+    assert before <= int(dict(map(str.split, lines)).get("pgsteal_file", 0)) <= evicted_pages()
 
 
 def test_evictions_are_mentioned_only_if_a_run_had_them():
