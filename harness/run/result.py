@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from enum import StrEnum
-from typing import Any, Final, Literal, Self, TypeAlias
+from typing import Any, Final, Literal, Protocol, Self, TypeAlias
 
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
@@ -67,13 +67,22 @@ class Found(Struct, frozen=True, kw_only=True):
         return hash((self.kind, self.subject, self.text))
 
 
-MISSED_WRITE: Final = frozenset({"stale read", "lost write", "lost update"})
+_MISSED_WRITE: Final = frozenset({"stale read", "lost write", "lost update"})
 """The anomalies in which an operation misses a write. The nearby operations decide which it is."""
 
 
-def same_subject(first: str, second: str) -> bool:
-    """Return whether two failures of one kind may be the same bug. An empty subject is unknown."""
-    return first == second or not (first and second)
+class _Failure(Protocol):
+    @property
+    def anomaly(self) -> str | None: ...
+
+    @property
+    def subject(self) -> str: ...
+
+
+def same_failure(first: _Failure, second: _Failure) -> bool:
+    """Return whether two failures may be the same bug. An empty subject is unknown."""
+    anomalies, subjects = {first.anomaly, second.anomaly}, {first.subject, second.subject} - {""}
+    return (len(anomalies) == 1 or anomalies <= _MISSED_WRITE) and len(subjects) <= 1
 
 
 class Latency(Struct, frozen=True):

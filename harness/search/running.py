@@ -27,6 +27,7 @@ from gong.harness.search.tally import Failure, Tally
 from gong.harness.suite.execution import Performer
 from gong.node.runtime.nursery import bare_errors
 
+_EXITED: Final = "a server exited at its start in virtual time, but not without it"
 _STORED_SHARE: Final = 0.5
 _STORED_RUNS_MAX: Final = 30
 """Stored failures get this share of the time, but at least one run each, and at most so many."""
@@ -52,8 +53,8 @@ class Search:
     """The signal that has interrupted the search."""
     _why_real_time: str | None = None
     """Why the search has given up virtual time."""
-    _has_compared: bool = False
-    """Whether a run whose server exited at its start has been repeated in real time."""
+    _compared: set[str] = field(default_factory=set)
+    """The signs for which a run has been repeated in real time."""
     _comparing: trio.Lock = field(default_factory=trio.Lock)
 
     def run(self, show: Callable[[], Awaitable[None]] = trio.sleep_forever) -> RunResult:
@@ -97,13 +98,11 @@ class Search:
                 else:
                     arguments += [f"--tried={name}" for name in tally.tried]
                 result = await self.perform([*arguments, "--report=never"], out)
-                if not retry and self._needs_real_time(result):
-                    self._why_real_time = result.reason
-                    continue
-                if is_virtual and not retry and self._may_have_lacked_a_call(result):
-                    result = await self._in_real_time(result, arguments, out)
-                    if self._why_real_time and result.virtual_time:
-                        continue  # another job has made the comparison
+                if is_virtual and not retry and (sign := self._sign_for_real_time(result)):
+                    if real := await self._in_real_time(sign, result, arguments, out):
+                        result = real
+                    elif self._why_real_time:
+                        continue  # another job has made the change
                 for unneeded in tally.add(seed, result, retry):
                     if unneeded.run is not None:
                         shutil.rmtree(out / Path(unneeded.run).name, ignore_errors=True)
@@ -132,29 +131,32 @@ class Search:
         counts = [each.outcomes.total() for each in self.trial.retries]
         return all(counts) and self.tally.runs > sum(counts)
 
-    def _needs_real_time(self, result: RunResult) -> bool:
-        """Return whether the supervisor has refused a program before any run has passed."""
-        return self._may_change(result, FindingKind.NEEDS_REAL_TIME)
+    def _sign_for_real_time(self, result: RunResult) -> FindingKind | None:
+        """Return the finding which suggests that the system cannot run in virtual time."""
+        has_worked = self.tally.outcomes["passed"] and not self._why_real_time
+        if has_worked or not self.trial.may_use_real_time or result.outcome != "undecided":
+            return None
+        signs = [FindingKind.NEEDS_REAL_TIME]
+        if (
+            not result.operations
+        ):  # a server may have no fallback for a call that virtual time lacks
+            signs.append(FindingKind.SERVER_EXITED)
+        found = {each.kind for each in result.findings}
+        return next((sign for sign in signs if sign in found), None)
 
-    def _may_have_lacked_a_call(self, result: RunResult) -> bool:
-        """A server exits at its start if it has no fallback for a call that virtual time lacks."""
-        return not result.operations and self._may_change(result, FindingKind.SERVER_EXITED)
-
-    def _may_change(self, result: RunResult, sign: FindingKind) -> bool:
-        is_open = self.trial.may_use_real_time and not self.tally.outcomes["passed"]
-        has_sign = any(each.kind == sign for each in result.findings)
-        return is_open and has_sign and result.outcome == "undecided"
-
-    async def _in_real_time(self, result: RunResult, arguments: list[str], out: Path) -> RunResult:
-        """Repeat the first such run in real time, and stay there if the system then serves."""
+    async def _in_real_time(
+        self, sign: FindingKind, result: RunResult, arguments: list[str], out: Path
+    ) -> RunResult | None:
+        """Repeat the first run with this sign in real time. Return it if the search stays there."""
         async with self._comparing:  # otherwise the other jobs would soon make the search give up
-            if self._has_compared:
-                return result
-            self._has_compared = True
+            if self._why_real_time or sign in self._compared:
+                return None
+            self._compared.add(sign)
             real = await self.perform([*arguments, "--no-virtual-time", "--report=never"], out)
-            if not real.ok:
-                return result
-            self._why_real_time = "a server exited at its start in virtual time, but not without it"
+            is_refused = sign is FindingKind.NEEDS_REAL_TIME
+            if not (is_refused or real.ok):
+                return None
+            self._why_real_time = result.reason if is_refused else _EXITED
             return real
 
     def _next_retry(self, elapsed_s: float) -> Retry | None:

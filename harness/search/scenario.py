@@ -15,7 +15,7 @@ from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.preparation import PreparedRun, prepare
 from gong.harness.run.replay import restated
-from gong.harness.run.result import MISSED_WRITE, RunResult, same_subject
+from gong.harness.run.result import RunResult, same_failure
 from gong.history import Outcome, load
 from gong.history.analysis import NS_PER_S
 
@@ -54,8 +54,7 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     def is_shown_by(self, result: RunResult) -> bool:
         """Return whether a run has failed in the same way."""
-        is_alike = self.anomaly == result.anomaly or {self.anomaly, result.anomaly} <= MISSED_WRITE
-        return is_alike and same_subject(self.subject, result.subject)
+        return same_failure(self, result)
 
 
 class Attempt(Struct, frozen=True):

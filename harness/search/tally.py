@@ -13,7 +13,7 @@ from gong.harness.plurals import count_of, times
 from gong.harness.run.checks.application import untried_calls
 from gong.harness.run.choices import untried_note
 from gong.harness.run.directory import RunDirectory
-from gong.harness.run.result import FindingKind, Found, RunResult, Searched, same_subject
+from gong.harness.run.result import FindingKind, Found, RunResult, Searched, same_failure
 from gong.harness.run.virtual_child import read_progress
 from gong.harness.search.retries import Retry
 
@@ -159,8 +159,7 @@ class Tally:
         if self.failures and not self.keeps_going:
             return [result]
         for known in self.failures:
-            first = known.result
-            if first.anomaly == result.anomaly and same_subject(first.subject, result.subject):
+            if same_failure(known.result, result):
                 known.runs += 1
                 return [result]
         self.failures.append(Failure(result, retry))

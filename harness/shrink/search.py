@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from gong.harness.faults.plan import FaultTimes
 from gong.harness.report.text import visible
-from gong.harness.run.result import MISSED_WRITE, same_subject
+from gong.harness.run.result import same_failure
 from gong.harness.shrink.candidates import Candidate, smaller
 
 
@@ -42,9 +42,7 @@ class Attempt(Struct, frozen=True, kw_only=True):
 
     def fails_like(self, other: "Attempt") -> bool:
         """Return whether this attempt failed in the same way as a failed one."""
-        if not same_subject(self.subject, other.subject):
-            return False
-        return self.anomaly == other.anomaly or {self.anomaly, other.anomaly} <= MISSED_WRITE
+        return same_failure(self, other)
 
 
 @dataclass(kw_only=True)

@@ -13,7 +13,7 @@ from trio.testing import MockClock
 from gong.harness.cli.run_options import given_by
 from gong.harness.run.options import as_arguments
 from gong.harness.run.preparation import prepare
-from gong.harness.run.result import RunResult
+from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.search.tally import Tally
 from tests.support import small_store
 from tests.support.command_line import caller
@@ -207,3 +207,29 @@ def test_a_search_shows_the_progress_of_its_first_run(tmp_path):
     shown = {"loaded_s": 12, "faults": {"kill": 2}, "figures": figures}
     (folder / "progress.json").write_text(json.dumps(shown))
     assert tally.progress_line(3).endswith("at 12 s (loading), 7 operations, 2 faults")
+
+
+def test_a_missed_write_is_one_failure_under_each_of_its_names():
+    tally = Tally(first_seed=0, limit_s=1, keeps_going=True)
+    for seed, anomaly in enumerate(["stale read", "lost write", "G1c", "lost update"]):
+        found = {"anomaly": anomaly, "operations": [], "explanation": ""}
+        tally.add(seed, RunResult.of({"outcome": "failed", "counterexample": found}))
+    assert [(f.result.anomaly, f.runs) for f in tally.failures] == [("stale read", 3), ("G1c", 1)]
+
+
+@pytest.mark.parametrize("sign", [FindingKind.NEEDS_REAL_TIME, FindingKind.SERVER_EXITED])
+def test_a_run_that_virtual_time_prevents_is_repeated_without_it(runs, gong, monkeypatch, sign):
+    monkeypatch.setattr("gong.harness.run.preparation.why_no_virtual_time", lambda: None)
+    findings = [{"level": "inconclusive", "kind": sign.value}]
+
+    async def perform(arguments, out):
+        if "--no-virtual-time" in arguments:
+            return await runs(arguments, out)
+        await trio.sleep(1 if "--seed=1" in arguments else 2)
+        return RunResult.of({"outcome": "undecided", "reason": "no", "findings": findings})
+
+    monkeypatch.setattr("gong.harness.suite.execution.run_in_child", perform)
+    done = gong("run", "--system", SYSTEM, "--seed=1", "--jobs=2", "--search=60", "--json")
+    (warning,) = json.loads(done.out)["warnings"]  # the other job's run does not count
+    assert (done.code, "changed to real time" in warning) == (0, True)
+    assert "--seed=1" in runs.calls[0]
