@@ -4,11 +4,14 @@ Until the first byte of a request is sent, the server has certainly done nothing
 `Unreachable`. After that the outcome is unknown, unless the server refuses the request: `Declined`.
 """
 
+import os
 import select
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Final
+
+import trio
 
 TIMEOUT_S: Final = 5.0
 """The same as gong's default operation timeout."""
@@ -125,11 +128,28 @@ class Connection:
                 self._receive()
         return self.exactly(len(self._received))
 
+    async def exchange_line(self, request: bytes) -> bytes:
+        """Like `send` and then `line`, but on Trio. The caller sets the deadline."""
+        with self._using_socket() as connected:
+            # A socket with a timeout has a non-blocking descriptor, but its own methods would wait.
+            while request:
+                try:
+                    request = request[os.write(connected.fileno(), request) :]
+                except BlockingIOError:
+                    await trio.lowlevel.wait_writable(connected)
+            while b"\r\n" not in self._received:
+                await trio.lowlevel.wait_readable(connected)
+                with suppress(BlockingIOError):
+                    self._keep(os.read(connected.fileno(), _CHUNK_BYTES))
+        return self.line()
+
     def _receive(self) -> None:
         with self._using_socket() as connected:
-            chunk = connected.recv(_CHUNK_BYTES)
-            if not chunk:
-                raise EOFError(f"{self.address} has closed the connection")
+            self._keep(connected.recv(_CHUNK_BYTES))
+
+    def _keep(self, chunk: bytes) -> None:
+        if not chunk:
+            raise EOFError(f"{self.address} has closed the connection")
         self._received += chunk
 
     @contextmanager
@@ -139,7 +159,7 @@ class Connection:
             raise ConnectionError(f"the connection to {self.address} is closed")
         try:
             yield connected
-        except (OSError, EOFError):
+        except (OSError, EOFError, trio.Cancelled):
             self.close()
             raise
 

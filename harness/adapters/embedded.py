@@ -15,6 +15,7 @@ from gong.harness.adapters.connection import Connection
 from gong.harness.adapters.embedded_source import lines_of_test
 from gong.harness.adapters.json_lines import JsonLinesClient
 from gong.harness.adapters.settings import Configurable
+from gong.harness.cluster.session import DualMethod
 
 
 class Embedded(Configurable):
@@ -75,6 +76,14 @@ class _Client(JsonLinesClient):
         can_transact = self._is_private and all(hasattr(self, name) for name in scans.METHODS)
         if can_transact and not hasattr(self, "txn"):
             self.txn = partial(scans.transact, self)
+
+    def _method(self, f: str) -> DualMethod:
+        method = DualMethod(self._call, f)
+        method.on_trio = partial(self._call_on_trio, f)
+        return method
+
+    async def _call_on_trio(self, f: str, *arguments: object) -> object:
+        return self._result(f, await self._connection.exchange_line(self._request(f, arguments)))
 
     def _exchange(self, request: bytes) -> bytes:
         self._connection.send(request)

@@ -2,6 +2,7 @@
 
 import json
 from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Final
 
@@ -67,12 +68,20 @@ class JsonLinesClient(ABC):
         for name in greeting.methods:
             if name.startswith("_") or name in ("close", "served_by"):
                 raise _invalid(line, f"the name {name} is reserved")
-            setattr(self, name, partial(self._call, name))
+            setattr(self, name, self._method(name))
 
-    def _call(self, f: str, *arguments: object) -> Any:  # noqa: ANN401 - any JSON value
+    def _method(self, f: str) -> Callable[..., Any]:
+        return partial(self._call, f)
+
+    def _call(self, f: str, *arguments: object) -> object:
+        return self._result(f, self._exchange(self._request(f, arguments)))
+
+    def _request(self, f: str, arguments: Sequence[object]) -> bytes:
         self._requests += 1
-        request = json.dumps({"id": self._requests, "f": f, "args": arguments})
-        response = _decode(line := self._exchange(request.encode() + b"\n"))
+        return json.dumps({"id": self._requests, "f": f, "args": arguments}).encode() + b"\n"
+
+    def _result(self, f: str, line: bytes) -> object:
+        response = _decode(line)
         if response.id != self._requests:
             raise _invalid(line, f'expected "id": {self._requests}')
         if (response.result is UNSET) == (response.error is None):

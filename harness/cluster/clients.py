@@ -25,9 +25,10 @@ from msgspec import UNSET
 from gong.harness.client_errors import Tracebacks
 from gong.harness.cluster.interface import DEFECTS, Node, System
 from gong.harness.cluster.run_keys import keys_of
-from gong.harness.cluster.session import Session
+from gong.harness.cluster.session import DualMethod, Session
 from gong.harness.json_values import as_json_value
 from gong.harness.user_code import place_of, with_place
+from gong.harness.virtual.usage import as_client
 from gong.harness.workloads import Request
 from gong.history import MISMATCH, Info, Invocation, Ok, Recorder, Response
 
@@ -197,7 +198,9 @@ class _Call:
         try:
             session.begin_operation()
             method = getattr(session.made, self._request.method or self._request.f)
-            if iscoroutinefunction(method):
+            if isinstance(method, DualMethod):
+                await as_client(self._await(method.on_trio))
+            elif iscoroutinefunction(method):
                 await session.on_loop(partial(self._await, method))
             else:
                 await session.in_thread(partial(self._call, method))

@@ -33,6 +33,12 @@ class TracksOperations:
         """Forget the previous operation."""
 
 
+class DualMethod(partial[Any]):
+    """A blocking method of a built-in client that Trio can also call without a thread."""
+
+    on_trio: Callable[..., Awaitable[Any]]
+
+
 class Session:
     """One client of an adapter. A session is opened once, and its owner must close it."""
 

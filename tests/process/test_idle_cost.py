@@ -19,7 +19,7 @@ class Store:
 
 class System(gong.Embedded):
     store = Store
-    def leads(self, node): return True
+    async def leads(self, node): return True
 """
 
 
@@ -31,4 +31,5 @@ def test_the_steps_of_a_run_depend_on_its_operations_and_hardly_on_its_length(tm
     command = [sys.executable, "-m", "gong", "run", *options, "--clients=2", "--seed=1"]
     subprocess.run(command, cwd=tmp_path, check=True)
     report = supervisor.read_report(tmp_path / "runs/latest/virtual-time/report.json")
-    assert report.steps < 8000  # about 4,500; a poll every 50 ms would add 4,000
+    assert report.steps < 6000  # about 3,000; a poll every 50 ms would add 4,000
+    assert report.calls["futex"] < 200, "the operations of an embedded store need no thread"

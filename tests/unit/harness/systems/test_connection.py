@@ -4,6 +4,7 @@ import socket
 import time
 
 import pytest
+import trio
 
 from gong.harness.adapters import connection
 from gong.harness.adapters.connection import Connection, Declined, Unreachable, connect, has_ended
@@ -83,3 +84,35 @@ def test_a_connection_that_another_thread_has_closed_raises_a_connection_error(
         client.close()
         with pytest.raises(ConnectionError, match="closed"):
             client.send(b"request")
+
+
+@pytest.fixture
+def connected():
+    """An open connection, and the server's end of it."""
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        client = Connection(f"127.0.0.1:{listener.getsockname()[1]}")
+        client.open()
+        with listener.accept()[0] as server:
+            yield client, server
+        client.close()
+
+
+async def test_an_exchange_on_trio_carries_lines_that_are_larger_than_the_buffers(connected):
+    client, server = connected
+    line = b"x" * 8_000_000
+
+    def echo():
+        server.sendall(server.recv(len(line) + 2, socket.MSG_WAITALL))
+
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(trio.to_thread.run_sync, echo)
+        assert await client.exchange_line(line + b"\r\n") == line
+
+
+async def test_the_response_to_a_cancelled_exchange_is_not_taken_for_the_next(connected):
+    client, server = connected
+    with trio.move_on_after(0):
+        await client.exchange_line(b"first\n")
+    server.sendall(b"late\r\n")
+    with pytest.raises(ConnectionError, match="is closed"):
+        await client.exchange_line(b"second\n")
