@@ -30,7 +30,10 @@ def uses_asyncio(owner: object, method: object = None) -> bool:
         return bool(library == "asyncio")
     if isinstance(owner, System):
         return _imports_asyncio(type(owner))
-    packages = set(_packages_in([getattr(method, "__globals__", {})]))
+    namespace = getattr(method, "__globals__", {})
+    if namespace.get("__name__", "").startswith("gong.harness.faults."):  # the frequent case
+        return False
+    packages = set(_packages_in([namespace]))
     return "asyncio" in packages and "trio" not in packages
 
 

@@ -57,6 +57,7 @@ async def _ask(cluster: SystemCluster, pause_s: float) -> None:
     with polling(cluster.logs, pause_s / 2, share=0, quiet_s=_QUIET_PAUSES * pause_s) as pauses:
         await cluster.leaders()
         while True:
+            await until(lambda: cluster.has_leaders or cluster.leader is not None)
             with move_on_when(lambda: cluster.leader is None):
                 await pauses.pause()
             # The servers need a moment to react, and a fault that waits for them asks by itself.

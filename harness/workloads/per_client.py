@@ -115,7 +115,7 @@ class _WithStandbys(Around):
 
     def _due(self, standby: _Standby) -> float:
         """Return the time from which the standby is needed, unless a response arrives."""
-        if not standby.ahead or len(self.sent_at) < len(standby.ahead):
+        if not standby.ahead or standby.ahead[-1] not in self.sent_at:
             return inf
         return max(self.sent_at.get(client, inf) for client in standby.ahead) + standby.patience_s
 

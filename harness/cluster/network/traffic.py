@@ -21,6 +21,8 @@ from typing import Final, TypeAlias
 
 import trio
 
+from gong.harness.waiting import notify
+
 Listener: TypeAlias = Callable[[str, int, str], None]
 """Is called with "sent" or "received", the node that did so, and the type of the message."""
 Tap: TypeAlias = Callable[[int, int, str], None]
@@ -133,7 +135,9 @@ class Traffic:
             if is_reply:
                 self.responses[kind] += 1
             elif self._rounds[kind].add(source, target, self._peers):
-                self.leader_type = self._infer_leader_type()
+                before, self.leader_type = self.leader_type, self._infer_leader_type()
+                if self.leader_type != before:
+                    notify()
         for listener in self.listeners:
             listener("sent", source, kind)
 
