@@ -11,4 +11,5 @@ from gong.harness.cluster.interface import (
     System as System,
     search_path as search_path,
 )
+from gong.harness.cluster.session import DualMethod as DualMethod
 from gong.harness.errors import StartError as StartError

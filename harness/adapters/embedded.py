@@ -10,12 +10,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any, ClassVar
 
-from gong.harness.adapters import DEFECTS, Node, StartError, embedded_host, scans
+from gong.harness.adapters import DEFECTS, DualMethod, Node, StartError, embedded_host, scans
 from gong.harness.adapters.connection import Connection
 from gong.harness.adapters.embedded_source import lines_of_test
 from gong.harness.adapters.json_lines import JsonLinesClient
 from gong.harness.adapters.settings import Configurable
-from gong.harness.cluster.session import DualMethod
 
 
 class Embedded(Configurable):

@@ -34,7 +34,7 @@ class TracksOperations:
 
 
 class DualMethod(partial[Any]):
-    """A blocking method of a built-in client that Trio can also call without a thread."""
+    """A client's blocking method. A run calls its equivalent `on_trio`, which needs no thread."""
 
     on_trio: Callable[..., Awaitable[Any]]
 
