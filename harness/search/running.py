@@ -137,9 +137,8 @@ class Search:
         if has_worked or not self.trial.may_use_real_time or result.outcome != "undecided":
             return None
         signs = [FindingKind.NEEDS_REAL_TIME]
-        if (
-            not result.operations
-        ):  # a server may have no fallback for a call that virtual time lacks
+        # A server exits at its start if it has no fallback for a call that virtual time lacks.
+        if not result.operations:
             signs.append(FindingKind.SERVER_EXITED)
         found = {each.kind for each in result.findings}
         return next((sign for sign in signs if sign in found), None)
