@@ -1,7 +1,8 @@
 """Faults that keep threads of a node from running, as a busy machine or a page fault does.
 
-The supervisor stalls a thread before one of its system calls. A node with a stalled thread may still
-send heartbeats, so no failover is owed, and these faults are not `is_confined`.
+The supervisor stalls a thread before one of its system calls, or briefly where it reads the clock. A
+node with a stalled thread may still send heartbeats, so no failover is owed, and these faults are not
+`is_confined`.
 """
 
 from random import Random

@@ -93,6 +93,7 @@ const std::vector<CallType> kGeneralCalls = {
 
     CALL(getrandom, on_getrandom, Cost::kFree),
     CALL(mmap, on_map_code, Cost::kFree, {PROT_READ | PROT_EXEC}, 2),
+    CALL(munmap, on_unchanged, Cost::kFree),
     CALL(getrusage, on_getrusage, Cost::kFree),
     CALL(times, on_times, Cost::kFree),
     CALL(sysinfo, on_sysinfo, Cost::kFree),

@@ -85,6 +85,7 @@ void install_filter();
 
 // scheduler.cpp
 Time cost_of(Thread& thread, Cost cost);
+bool is_starved(const Process& process);
 
 // clocks.cpp
 bool is_wall_clock(int clock);

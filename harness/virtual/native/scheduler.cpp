@@ -19,15 +19,13 @@ constexpr Time kSpinCostMax = kMillisecond;
 
 constexpr Time kEndlessStall = 86400 * kSecond;
 
-// Only the processes of nodes have a clock, so the runner, its clients and the disks never stall.
-bool is_starved(const Process& process) { return process.clock != nullptr && process.clock->stall_one_in > 0; }
-
 // Decides whether a thread of a starved node loses its processor before the call at which it has arrived.
 void draw_stall(const World& world, Thread& thread) {
   if (thread.place != Thread::Place::kAtCall || thread.is_blocked || !is_starved(*thread.process)) return;
   NodeClock& node = *thread.process->clock;
   const bool is_endless = node.stall_max <= 0;
-  if ((is_endless && node.stalls > 0) || !thread.timing.one_in(node.stall_one_in)) return;
+  if (is_endless && node.stalls > 0) return;
+  if (!std::exchange(thread.must_stall, false) && !thread.timing.one_in(node.stall_one_in)) return;
   if (thread.stat_field(4) == std::to_string(world.root)) return;  // the runner's child is gong's keeper of the server
   thread.stall = is_endless ? kEndlessStall : thread.timing.between(0, node.stall_max);
   ++node.stalls;
@@ -100,6 +98,9 @@ void stop_run(World& world) {
 }
 
 }  // namespace
+
+// Only the processes of nodes have a clock, so the runner, its clients and the disks never stall.
+bool is_starved(const Process& process) { return process.clock != nullptr && process.clock->stall_one_in > 0; }
 
 Time cost_of(Thread& thread, Cost cost) {
   Random& random = thread.timing;

@@ -144,7 +144,8 @@ struct Thread {
 
   // The thread runs again at `ready_at`. A blocked thread also runs after its deadline, or if a descriptor is ready.
   Time ready_at = 0;
-  Time stall = 0;  // is added to `ready_at` for as long as a fault starves the node
+  Time stall = 0;           // is added to `ready_at` for as long as a fault starves the node
+  bool must_stall = false;  // it has stopped at its call only in order to stall
   bool is_blocked = false;
   Time latency = 0;  // how long after its deadline it runs
   std::vector<Watched> watched;

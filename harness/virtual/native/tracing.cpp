@@ -33,12 +33,24 @@ constexpr Time kTimerSlackMax = 2 * kMillisecond;
 
 int free_reads(const Thread& thread) { return thread.slow_reads > 0 ? 0 : kClockReadsMax; }
 
+// Programs read the clock far more often than they make calls, so a read is this many times less likely to stall.
+constexpr int kReadsPerCall = 4;
+
+// Other memory is left out, because the moment at which an allocator returns it can differ between two runs.
+bool unmaps_file(const Thread& thread) {
+  const unsigned long page = getpagesize(), start = thread.call[0], size = (thread.call[1] + page - 1) / page * page;
+  char path[80], first;
+  std::snprintf(path, sizeof path, "/proc/%d/map_files/%lx-%lx", thread.id, start, start + size);
+  return readlink(path, &first, 1) > 0;
+}
+
 // One turn of a thread. Each `on_` function handles a kind of stop, and returns whether the turn goes on.
 class Turn {
  public:
   Turn(World& world, Thread& thread) : world_(world), thread_(thread), call_(thread.call) {}
 
   void run() {
+    draw_stalling_read();
     while (stops_ < kFreeStopsMax || signal_ != 0 || call_.is_restarting) {
       if (thread_.place == Place::kAtCall && !decide()) return;
       if (thread_.spin.is_suspected && (preempt(world_, thread_) || thread_.place == Place::kInKernel)) return;
@@ -51,6 +63,16 @@ class Turn {
   }
 
  private:
+  // Many races have no system call in their window, but servers read the clock everywhere, for metrics and deadlines.
+  // Only the reads before the turn's first call count, because later ones may depend on the contents of a cache.
+  void draw_stalling_read() {
+    const Process& process = *thread_.process;
+    stalls_at_read_ = is_starved(process) && process.clock->stall_max > 0 && thread_.slow_reads == 0;
+    if (!stalls_at_read_) return;
+    const int64_t most = std::min<int64_t>(2 * kReadsPerCall * process.clock->stall_one_in, kClockReadsMax);
+    world_.clock->reads_left = thread_.timing.between(0, most);
+  }
+
   // Carries out the handler's decision, and returns whether the thread can be resumed.
   bool decide() {
     Action action = call_.type->handler(world_, thread_);
@@ -111,7 +133,7 @@ class Turn {
     thread_.spin.is_suspected &= status == kInterrupted && !call_.finish && !call_.is_restarting;
     if (thread_.spin.is_suspected) return true;
     thread_.spin.examination.reset();
-    has_used_up_reads_ = std::exchange(world_.clock->reads_left, free_reads(thread_)) < 0;
+    if (status >> 16 != PTRACE_EVENT_SECCOMP && !stalls_at_read_) renew_reads();
     const bool follows_file_call = call_.type != nullptr && call_.type->cost == Cost::kFile;
     if (!follows_file_call || ++file_stops_ % kFileStopsPerStop == 0) ++stops_;
     if (!WIFSTOPPED(status) || status >> 16 == PTRACE_EVENT_EXIT) {
@@ -129,6 +151,9 @@ class Turn {
     }
   }
 
+  // Returns whether the thread had used up its reads of the clock.
+  bool renew_reads() { return std::exchange(world_.clock->reads_left, free_reads(thread_)) < 0; }
+
   bool on_call() {
     thread_.place = Place::kAtCall;
     if (std::exchange(call_.is_restarting, false)) return true;
@@ -142,8 +167,16 @@ class Turn {
     world_.trace.log(world_.now(), thread_, call_.type->name);
 
     Cost cost = call_.type->cost;
+    if (call_.type->number == SYS_munmap) {
+      if (!is_starved(*thread_.process) || !unmaps_file(thread_)) return true;
+      cost = Cost::kCall;
+    }
     if (cost != Cost::kSpin) thread_.spin = {};
-    if (has_used_up_reads_ && call_.type->number == SYS_clock_gettime) {
+    const bool is_last_read = renew_reads() && call_.type->number == SYS_clock_gettime;
+    thread_.must_stall = std::exchange(stalls_at_read_, false) && is_last_read;
+    // Unmapping waits for the other processors, so it is a likely place for a stall.
+    thread_.must_stall |= call_.type->number == SYS_munmap && thread_.timing.one_in(2);
+    if (is_last_read && !thread_.must_stall) {
       if (thread_.slow_reads > 0) cost = Cost::kCall;
       thread_.slow_reads = thread_.slow_reads > 0 ? thread_.slow_reads - 1 : kSlowReads;
     }
@@ -216,7 +249,7 @@ class Turn {
   Call& call_;
   bool is_step_ = thread_.place == Place::kAtCall;  // the call with which the turn begins is a step of the trace
   int stops_ = 0, file_stops_ = 0, getcpu_calls_ = 0;
-  bool has_used_up_reads_ = false;
+  bool stalls_at_read_ = false;
   int signal_ = 0;  // is delivered when the thread is resumed
 };
 
