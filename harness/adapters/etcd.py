@@ -377,8 +377,8 @@ class Varied(Configurable, System):
     )
     varied_settings: ClassVar[Mapping[str, Sequence[object]]] = {
         "snapshot-count": (10, 100),
-        "backend-batch-limit": (1, 10),
-        _COMPACTION_BATCH: (1, 10),
+        "backend-batch-limit": (3, 30),
+        _COMPACTION_BATCH: (1, 2),
     }
     varied_maintenance: ClassVar[Sequence[str]] = ("compact", "defragment")
 

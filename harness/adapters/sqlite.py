@@ -4,15 +4,19 @@ SQLite has no server, so gong hosts the class in `sqlite_server` as an embedded 
 one statement at a time, so their transactions interleave as they would within an application.
 """
 
+import time
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from copy import copy
 from pathlib import Path
-from typing import Any, ClassVar, Self
+from typing import Any, ClassVar, Final, Self
 
 from gong.harness.adapters import Node
 from gong.harness.adapters.database import TXN_WORKLOADS, Database
 from gong.harness.adapters.embedded import Embedded
+
+_IDLE_S: Final = 0.02
+"""How long a connection is idle before its checkpoint, while others write."""
 
 
 class SqliteError(Exception):
@@ -56,14 +60,21 @@ class System(Database, Embedded):
         """Open a connection."""
         return _Remote(Embedded.client(self, node))
 
-    def checkpoint(self, node: Node, mode: str = "PASSIVE") -> None:
-        """Copy the write-ahead log into the database, on a connection of its own."""
-        with closing(self.connect(node)) as connection:
-            connection.execute(f"PRAGMA wal_checkpoint({mode})")
+    def checkpoint(self, node: Node, mode: str = "PASSIVE", rounds: int = 8) -> None:
+        """Copy the write-ahead log into the database, from two connections.
+
+        As in an application's pool, one of them has read before, so its cache is out of date.
+        """
+        with closing(self.connect(node)) as first, closing(self.connect(node)) as second:
+            for _ in range(rounds):
+                second.execute(self.read.format(key=0))
+                time.sleep(_IDLE_S)
+                for connection in first, second:
+                    connection.execute(f"PRAGMA wal_checkpoint({mode})")
 
     def truncate_log(self, node: Node) -> None:
         """Request a checkpoint that also empties the write-ahead log."""
-        self.checkpoint(node, "TRUNCATE")
+        self.checkpoint(node, "TRUNCATE", rounds=1)
 
     def is_refusal(self, error: Exception) -> bool:
         """Return whether a lock was unavailable. The client then rolls the transaction back."""

@@ -13,13 +13,15 @@ import trio
 
 from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.disk.mount import Disk
-from gong.harness.cluster.interface import Node, System
+from gong.harness.cluster.interface import DEFECTS, Node, System
 from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.network.interface import Ability, Network, hits_of
 from gong.harness.cluster.network.partitions import apart, cut_links
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.roles import layout_of
+from gong.harness.cluster.servers import prepare
 from gong.harness.cluster.session import Session
+from gong.harness.errors import StartError, UserCodeError
 from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.moments.events import Events
 from gong.harness.faults.moments.leaders import has_leaders
@@ -99,6 +101,12 @@ class ClusterControl(FaultRecord):
     def system(self) -> System:
         """The adapter."""
         return self._cluster.system
+
+    @property
+    def maintenance(self) -> Sequence[str]:
+        """The names from the adapter's `varied_maintenance` that the run has drawn, or else all."""
+        declared = self.system.varied_maintenance
+        return [name for name in declared if name in self._run.maintenance] or declared
 
     def node(self, node: int) -> Node:
         """Return the node's name, addresses and data directory."""
@@ -308,6 +316,15 @@ class ClusterControl(FaultRecord):
         self._state.keeps_down = True  # no other fault may start it meanwhile
         assert isinstance(self._cluster, SystemCluster), "list Need.VERSIONS in the fault's `needs`"
         await self._cluster.upgrade(node)
+
+    async def maintain(self, name: str, node: int) -> None:
+        """Call one of the methods in `maintenance`; raises StartError if the node refuses."""
+        try:
+            await prepare(self.system, getattr(self.system, name), self.node(node))
+        except StartError as error:
+            if isinstance(error.__cause__, DEFECTS):
+                raise UserCodeError(str(error)) from error
+            raise
 
     def allow_exit(self, *nodes: int, is_allowed: bool = True) -> None:
         """Set whether the nodes may exit during this fault without failing the run."""

@@ -228,6 +228,8 @@ class Target:
     """The disk of each node, if the run has disk faults."""
     clocks: Mapping[int, Clock] = field(default_factory=dict)
     """The wall clock of each of the `hosts`, if the run has clock faults."""
+    maintenance: Sequence[str] = ()
+    """The methods from the adapter's `varied_maintenance` that the run has drawn."""
     active: list[ActiveFault] = field(default_factory=list)
     """The faults that are in place. All nemeses of a run share this list."""
     planned: PlannedFault | None = None

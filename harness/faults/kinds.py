@@ -73,6 +73,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     process.KillForMinutes,
     threads.StarveThread,
     threads.StallThreads,
+    maintenance.KillAfterMaintenance,
 )
 KINDS: Final = {fault.name: fault for fault in _FAULTS}
 """The kinds of fault, by the names that `gong run --faults` accepts."""

@@ -86,7 +86,8 @@ class Placement(Enum):
     END_OF_PARTITION = auto()
     """It starts just before a long partition heals. With `Role.NODE`, it hits the other side."""
     CONTINUOUS = auto()
-    """Without other kinds, it is in place for the whole run. Varied runs use it under contention."""
+    """Without other kinds, it is in place for the whole run. Varied runs use it under contention,
+    and before each of a series of kills."""
     LAST = auto()
     """It lasts beyond the time limit, so a search gives it runs of its own."""
 
@@ -152,3 +153,8 @@ def why_not(kind: Traits | type[Traits], lacks: Lacks) -> str:
     """Return why a kind of fault is unavailable, or "" if it is available."""
     needs = (Need.LEADER, *kind.needs) if kind.role is Role.LEADER else kind.needs
     return next((lacks[need] for need in needs if need in lacks), "")
+
+
+def separates_nodes(kind: Traits | type[Traits]) -> bool:
+    """Return whether the effect of a fault is the traffic between nodes that its cuts have met."""
+    return Ability.CUT in kind.needs and Need.CLIENT_LINKS not in kind.needs and kind.counts_traffic

@@ -17,6 +17,8 @@ FAULT: Final = "fault"
 FOCUS: Final = "focus"
 DRAWN: Final = "drawn"
 """The kinds of fault that a run has drawn. One that never finds its moment has still had its turn."""
+_USED_LINKS: Final = "links between nodes: used"
+_IDLE_LINKS: Final = "links between nodes: idle"
 _FATIGUE: Final = 1 / 30
 """The factor by which a value becomes less likely for each round that it is ahead. A strict rotation
 would give the same value to all runs that start at the same time."""
@@ -108,9 +110,19 @@ class Choices:
         return chosen
 
 
-def with_injected(made: Mapping[str, bool], faults: Iterable[str]) -> dict[str, bool]:
-    """Add the kinds of fault that a varied run has injected, which may be fewer than it drew."""
-    return {**made, **{f"{FAULT}: {name}": True for name in faults}} if made else {}
+def with_injected(
+    made: Mapping[str, bool], faults: Iterable[str], *, nodes_talk: bool | None = None
+) -> dict[str, bool]:
+    """Add the kinds of fault that a varied run has injected, and what its partitions have shown."""
+    names = [f"{FAULT}: {name}" for name in faults]
+    if nodes_talk is not None:
+        names.append(_USED_LINKS if nodes_talk else _IDLE_LINKS)
+    return {**made, **dict.fromkeys(names, True)} if made else {}
+
+
+def has_idle_links(already_tried: Sequence[str]) -> bool:
+    """Return whether several runs have had partitions between nodes, and none has met traffic."""
+    return already_tried.count(_IDLE_LINKS) > 1 and _USED_LINKS not in already_tried
 
 
 def untried_note(made: Mapping[str, bool]) -> str | None:

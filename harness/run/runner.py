@@ -174,6 +174,7 @@ class _Run:
             processes=context.options.replicas,
             disks=testbed.disks,
             clocks=testbed.clocks,
+            maintenance=context.options.maintenance,
         )
         self.schedule = Schedule(
             target,

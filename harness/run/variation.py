@@ -12,10 +12,21 @@ from random import Random
 from typing import Any, Final
 
 from gong.harness.cluster.network.opening import Kind as NetworkKind
+from gong.harness.faults.actions.maintenance import KillAfterMaintenance
+from gong.harness.faults.actions.process import KillAll, KillOne
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.faults.selection import SWARM, requested
 from gong.harness.faults.strategies.planning import is_basic, log_uniform
-from gong.harness.run.choices import DRAWN, FAULT, FOCUS, Choices, Declared, tries_of
+from gong.harness.faults.traits import separates_nodes
+from gong.harness.run.choices import (
+    DRAWN,
+    FAULT,
+    FOCUS,
+    Choices,
+    Declared,
+    has_idle_links,
+    tries_of,
+)
 from gong.harness.run.fault_selection import available_kinds, registry_for
 from gong.harness.run.options import OPTIONS, RunOptions, validate
 from gong.harness.run.system_under_test import SystemFactory
@@ -38,6 +49,8 @@ class _Focus:
     """A burst of requests needs a free client for each."""
     keys: tuple[int, ...] = (2, 4, 10)
     writes_per_key: tuple[int | None, ...] = (None,)
+    maintenance_share: float = 0.5
+    """The share of the adapter's methods of maintenance that a run calls."""
     after_runs: int = 0
     """A search draws the focus only after so many runs, because cheaper runs find more at first."""
 
@@ -81,6 +94,7 @@ _MAINTENANCE: Final = replace(
     _STORAGE,
     name="maintenance",
     weight=1.5,
+    maintenance_share=1.0,
     has=lambda kind: _STORAGE.has(kind) and Placement.EVERY_ROUND in kind.placement,
 )
 """It calls all of the adapter's maintenance, and crashes the nodes in the middle of it."""
@@ -98,6 +112,10 @@ _CONTENTION: Final = _Focus(
     keys=(2, 3, 3, 5),
     writes_per_key=(2, 2, 2, 4, 1000),
 )
+_LIGHT_CONTENTION: Final = replace(
+    _CONTENTION, rate=(30, 50), length_s=(10, 10), writes_per_key=(None,), maintenance_share=0.8
+)
+"""Stalls saturate a server at the usual rate, and some maintenance finishes only in an idle moment."""
 _STARVATION: Final = _Focus(
     name="starvation",
     weight=0.05,
@@ -116,6 +134,27 @@ LONG_OUTAGE: Final = _Focus(
     length_s=(8, 8),
     after_runs=8,
 )
+_STALLED_KILLS: Final = _Focus(
+    name="kills during stalls",
+    weight=0.12,
+    has=_CONTENTION.has,
+    kinds_max=1,
+    rate=(80, 150),
+    length_s=(12, 16),
+    maintenance_share=0.0,
+    after_runs=8,
+)
+"""A race may store a wrong state that the next write repairs, so that only a crash reveals it."""
+_IDLE_MAINTENANCE: Final = _Focus(
+    name="kills after maintenance",
+    weight=0.12,
+    has=lambda kind: kind in (KillAll, KillOne),
+    kinds_max=1,
+    rate=(10, 30),
+    length_s=(12, 16),
+    after_runs=8,
+)
+"""It has all of the settings, which make the maintenance work in many steps even on little data."""
 _TRANSACTIONS: Final = replace(_CONTENTION, weight=0.7, length_s=(4, 4))
 """Most anomalies of isolation need no fault, but many transactions that overlap."""
 _BASICS_AFTER_RUNS: Final = 3
@@ -123,6 +162,8 @@ _SETTING_SHARES: Final = (0.0, 0.5, 0.5)
 """The share of the settings that a run changes. Any of them may also hide a bug."""
 _STALLS_SHARE: Final = 0.75
 """The share of the runs under contention that stall threads. The others have no fault."""
+_LIGHT_SHARE: Final = 0.25
+"""The share of the runs under contention that have a light load, if there is any maintenance."""
 _RECOMMENDED_SHARE: Final = 0.25
 """The share of runs that inject the faults which the adapter recommends, if it does."""
 
@@ -150,8 +191,12 @@ def _draw_run(
     given = system.varied(given, random)
     if "nemesis" not in given and not ("nemesis" in advice and _follows(given, system, random)):
         given["nemesis"] = system.varied_faults
+    fixed = given.get("settings", advice.get("settings", ()))
     if declared:
-        given |= _draw_declared(declared, given, advice, choices)
+        # A guarantee or a number of keys was chosen with one workload in mind.
+        if declared.workloads and not given.keys() & {"workload", "consistency", "keys"}:
+            given["workload"] = choices.pick("workload", declared.workloads)
+        given |= _draw_settings(declared, fixed, choices.random.choice(_SETTING_SHARES), choices)
     options = system.configure(given)
     if "replicas" in given and not has_size:
         # A named fault or a limit on outages may presume that other nodes take over.
@@ -161,10 +206,8 @@ def _draw_run(
         choices.note("nodes", sizes, given["replicas"])
         options = replace(options, replicas=given["replicas"])
     pool = pool_of(options, system, given.get("network"), choices)
-    is_free = declared and leaves_room(
-        options, given if "nemesis" in given else {**advice, **given}
-    )
-    rare = _draw_rare(options, pool, choices) if is_free else None
+    is_free = leaves_room(options, given if "nemesis" in given else {**advice, **given})
+    rare = _draw_rare(options, declared, pool, choices) if declared and is_free else None
     focus, kinds = rare or _draw_faults(options, system, given.get("network"), random, choices)
     choices.note(FOCUS, [focus.name], focus.name)
     chosen = _with_load(given, focus, options, advice, random) | {"drawn_faults": tuple(kinds)}
@@ -176,32 +219,29 @@ def _draw_run(
     # Maintenance that began on a failing disk may rightly crash the server after that fault.
     registry = registry_for(options, system.test.own_faults, system.topology)
     may_crash = any(registry[name].excuses_crashes for name in (*kinds, *options.named_faults))
-    if declared and not (may_crash or options.max_unavailable_s):
+    if declared and focus.name == _IDLE_MAINTENANCE.name:
+        chosen |= _draw_settings(declared, fixed, 1.0, choices)
+        chosen["maintenance"] = (choices.pick("kill after", declared.maintenance),)
+    elif declared and not (may_crash or options.max_unavailable_s):
         groups = [[name] for name in declared.maintenance]
-        share = 1.0 if focus is _MAINTENANCE else 0.5
+        share = focus.maintenance_share
         chosen["maintenance"] = tuple(choices.some("maintenance", groups, share))
         if focus is _MAINTENANCE:
             chosen["maintenance_interval_s"] = _MAINTENANCE_INTERVAL_S
     return chosen
 
 
-def _draw_declared(
-    declared: Declared, given: Mapping[str, Any], advice: Mapping[str, Any], choices: Choices
+def _draw_settings(
+    declared: Declared, fixed: Sequence[str], share: float, choices: Choices
 ) -> dict[str, Any]:
-    drawn: dict[str, Any] = {}
-    # A guarantee or a number of keys was chosen with one workload in mind.
-    if declared.workloads and not given.keys() & {"workload", "consistency", "keys"}:
-        drawn["workload"] = choices.pick("workload", declared.workloads)
-    fixed = given.get("settings", advice.get("settings", ()))
     names = {each.partition("=")[0] for each in fixed}
     groups = [
         [f"{name}={value}" for value in values]
         for name, values in declared.settings.items()
         if name not in names
     ]
-    if settings := choices.some("setting", groups, choices.random.choice(_SETTING_SHARES)):
-        drawn["settings"] = (*settings, *fixed)
-    return drawn
+    settings = choices.some("setting", groups, share)
+    return {"settings": (*settings, *fixed)} if settings else {}
 
 
 def _with_load(
@@ -217,6 +257,7 @@ def _with_load(
         _BASICS.name,
         _STARVATION.name,
         LONG_OUTAGE.name,
+        _IDLE_MAINTENANCE.name,
     }:
         # At a lower rate, too few transactions overlap for a verdict.
         focus = replace(focus, rate=(80, 120), length_s=(8, 12), keys=(2, 4))
@@ -270,11 +311,17 @@ def pool_of(
     ]
     kinds = available_kinds(kinds, options, system, network)
     choices.note(FAULT, [kind.name for kind in kinds if kind.name in usual])
-    return kinds
+    return _useful(kinds, choices)
+
+
+def _useful(kinds: list[Kind], choices: Choices) -> list[Kind]:
+    """Leave out the partitions between nodes if the search has learned that they never talk."""
+    others = [kind for kind in kinds if not separates_nodes(kind)]
+    return others if others and has_idle_links(choices.already_tried) else kinds
 
 
 def _draw_rare(
-    options: RunOptions, pool: Sequence[Kind], choices: Choices
+    options: RunOptions, declared: Declared, pool: Sequence[Kind], choices: Choices
 ) -> tuple[_Focus, list[str]] | None:
     """Return a focus and its kinds if the run has none of the usual ones."""
     runs, faults = (tries_of(each, choices.already_tried) for each in (FOCUS, FAULT))
@@ -286,11 +333,25 @@ def _draw_rare(
     contention = _TRANSACTIONS if _has_transactions(options) else _CONTENTION
     foci = [contention] * (options.rate is None) + [_STARVATION]
     foci += [LONG_OUTAGE] * (options.replicas > 1)  # otherwise no node would notice it
+    # With a kill of one node, the other replicas would usually hide what it has stored.
+    kill = KillAll if options.replicas > 1 else KillOne
+    if kill in pool:
+        is_excluded = {f"-{KillAfterMaintenance.name}", f"-{KillAll.name}"} & {*options.nemesis}
+        kills = [_STALLED_KILLS] + [_IDLE_MAINTENANCE] * bool(
+            declared.maintenance and not is_excluded
+        )
+        foci += [replace(each, weight=each.weight * (1 - contention.weight)) for each in kills]
     if (focus := rare_focus(foci, pool, choices)) is None:
         return None
-    if focus is contention and choices.random.random() >= _STALLS_SHARE:
-        return focus, []
-    return focus, [kind.name for kind in pool if focus.has(kind)][: focus.kinds_max]
+    if focus is contention:
+        if (drawn := choices.random.random()) >= _STALLS_SHARE:
+            return focus, []
+        if drawn < _LIGHT_SHARE and declared.maintenance and any(map(focus.has, pool)):
+            focus = _LIGHT_CONTENTION
+    if focus.name == _IDLE_MAINTENANCE.name:
+        return focus, [KillAfterMaintenance.name]
+    kinds = [kind.name for kind in pool if focus.has(kind)][: focus.kinds_max]
+    return focus, kinds + [kill.name] * (focus.name == _STALLED_KILLS.name)
 
 
 def rare_focus(foci: Sequence[_Focus], pool: Sequence[Kind], choices: Choices) -> _Focus | None:
@@ -339,7 +400,7 @@ def _draw_faults(
         foci.append(_PROGRESS)
     if (declared := system.declared()) and declared.maintenance and not options.max_unavailable_s:
         foci.append(_MAINTENANCE)
-    pool = available_kinds(pool, options, system, network)
+    pool = _useful(available_kinds(pool, options, system, network), choices)
     if not (usable := [each for each in foci if any(map(each.has, pool))]):
         return _OTHERS, []
     weights = {each.name: each.weight for each in usable}

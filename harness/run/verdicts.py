@@ -21,6 +21,7 @@ from gong.harness.report.outages import outages_of
 from gong.harness.report.sequence import request_story
 from gong.harness.run.checks import CHECKS
 from gong.harness.run.checks.assertions import satisfaction
+from gong.harness.run.checks.coverage import do_nodes_talk
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.checks.history import check_run
 from gong.harness.run.checks.invariants import SurplusExample
@@ -164,7 +165,9 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         unsatisfied=unsatisfied,
         tried=[name for points in stats.points for name in points.tried_names()],
         reached=sorted(stats.reached),
-        choices=with_injected(dict(run.options.choices), stats.faults),
+        choices=with_injected(
+            dict(run.options.choices), stats.faults, nodes_talk=do_nodes_talk(run.options, stats)
+        ),
         kills=stats.kills,
         slowest_election_s=round(max(elections), 3) if elections else None,
         served_share=round(max(0.0, 1 - outages.total_s / load_s), 3)

@@ -68,6 +68,42 @@ class Maintained(Ticking):
         STORE.clear()
 
 
+class Computing(Ticking):
+    """It says when it has stalled between two reads of the clock, or while it unmapped a file."""
+
+    program = """
+import mmap, sys, time
+file = open(sys.executable, "rb")
+while True:
+    time.sleep(0.002)
+    before = time.monotonic()
+    if time.monotonic() - before > 0.001:
+        print("clock", flush=True)
+    mapped = mmap.mmap(file.fileno(), 1, access=mmap.ACCESS_READ)
+    before = time.monotonic()
+    mapped.close()
+    if time.monotonic() - before > 0.001:
+        print("unmap", flush=True)
+"""
+
+
+class Compacting(Ticking):
+    """It loses its data in a restart if nothing was written during the last compaction."""
+
+    varied_maintenance = ("compact",)
+    is_idle = False
+
+    def compact(self, node):
+        before = dict(STORE)
+        time.sleep(1)
+        self.is_idle = before == STORE
+
+    def command(self, node):
+        if self.is_idle:
+            STORE.clear()
+        return super().command(node)
+
+
 class Refused(Ticking):
     """It takes a priority-inheriting futex, which virtual time does not support."""
 
@@ -115,6 +151,19 @@ def test_one_thread_starves_until_the_fault_ends(tmp_path):
     result = gong.run(test, out=tmp_path)
     assert result.outcome == "passed"
     assert (result.path / "logs/n1.log").read_text() in {"parent\n", "child\n"}
+
+
+def test_a_thread_also_stalls_within_a_computation(tmp_path):
+    result = gong.run(
+        small(Computing, "stall-threads", virtual_time=True, time_limit_s=8), out=tmp_path
+    )
+    log = (result.path / "logs/n1.log").read_text()
+    assert 0 < 5 * log.count("clock") < log.count("unmap")
+
+
+def test_no_request_comes_between_the_maintenance_and_its_kill(tmp_path):
+    test = small(Compacting, "kill-after-maintenance", virtual_time=True, keys=5, time_limit_s=5)
+    assert gong.run(test, out=tmp_path).result["verdict"] == "not-linearizable"
 
 
 @pytest.mark.parametrize(("fault", "outcome"), [("kill-for-minutes", "passed"), ("kill", "failed")])

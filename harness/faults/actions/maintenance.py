@@ -7,14 +7,16 @@ from typing import Final
 import trio
 
 from gong.harness.cluster.supervisor import ChangeRefused
-from gong.harness.errors import UserCodeError
-from gong.harness.faults.actions.process import NodeFault
+from gong.harness.errors import StartError, UserCodeError
+from gong.harness.faults.actions.process import KillAll, NodeFault
 from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.fault import Need
+from gong.harness.faults.fault import Need, Placement
 
 CHANGE_TIMEOUT_S: Final = 30.0
 """How long a refused change is retried. etcd refuses changes for 5 s after a member has connected."""
 _RETRY_S: Final = 0.25
+_DRAIN_S: Final = 0.05
+"""The time that the requests in flight get to finish."""
 
 
 class Membership(NodeFault):
@@ -65,6 +67,35 @@ class Terminate(NodeFault):
         """Terminate the targets."""
         cluster.begin(*cluster.targets)
         await cluster.terminate(*cluster.targets)
+
+
+class KillAfterMaintenance(KillAll):
+    """Stops the load, calls the adapter's maintenance, and kills all nodes as soon as it returns.
+
+    The nodes then recover from just what a compaction or a checkpoint has left. Under load, the next
+    write would store their counters again, and would flush what the maintenance had not.
+    """
+
+    nodes_min, placement, variant_of = 1, (Placement.ALONE,), KillAll.name
+    in_all = in_stacks = tests_failover = False
+    affects = "completed maintenance"
+
+    async def wait(self, cluster: ClusterControl) -> None:
+        """Do not gather requests."""
+
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Kill the nodes even if the maintenance is refused, but count that as no effect."""
+        if not (names := cluster.maintenance):
+            raise UserCodeError(f"{self.name} needs an adapter that declares `varied_maintenance`")
+        name = cluster.results["maintenance"] = random.choice(names)
+        with cluster.steering.taken_over(is_quiet=True):
+            await trio.sleep(_DRAIN_S)
+            try:
+                await cluster.maintain(name, random.choice(cluster.nodes))
+            except StartError as error:
+                cluster.results["error"] = str(error)
+            await super().inject(cluster, random)
+        cluster.count_effect(int("error" not in cluster.results))
 
 
 class Upgrade(NodeFault):

@@ -7,11 +7,10 @@ from typing import Final
 
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST
 from gong.harness.cluster.clocks import UNHANDLED_CALLS
-from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.roles import CLIENTS_ROLE
 from gong.harness.faults.control import CROWD_MIN
 from gong.harness.faults.interface import FaultStats
-from gong.harness.faults.traits import Need, Traits
+from gong.harness.faults.traits import Need, Traits, separates_nodes
 from gong.harness.plurals import count_of, times
 from gong.harness.report.coverage import Coverage, coverage, faults_of, reads_among
 from gong.harness.report.faults import read_faults
@@ -83,12 +82,7 @@ def why_faults_proved_nothing(options: RunOptions, stats: FaultStats) -> str | N
             return f"too quiet: {why}"
     if options.nemesis and not any(stats.faults.values()):
         return f"too quiet: no fault was injected; {advice}"
-    cuts = [count for name, count in stats.effects.items() if _separates_nodes(name, stats)]
-    # In namespaces, gong sees every packet, so nodes without traffic have nothing to partition.
-    # A call between two services also shows that they use the proxies, although some links are idle.
-    has_seen_calls = any(call.caller != CLIENTS_ROLE for call in stats.calls.calls)
-    may_bypass = (options.network == "proxies" or options.hosts) and not has_seen_calls
-    if cuts and not any(cuts) and may_bypass:
+    if _cut_traffic(stats) == 0 and _must_cut_traffic(options, stats):
         return (
             f"too quiet: no partition affected any traffic{_cause(options)}. To test without "
             "partitions, pass --faults all,-partition"
@@ -140,14 +134,39 @@ def _why_no_effect(name: str, options: RunOptions, stats: FaultStats) -> str:
 
 
 def _separates_nodes(name: str, stats: FaultStats) -> bool:
-    """Return whether the effect of a fault is the traffic between nodes that its cuts have met."""
-    traits = stats.traits.get(name, Traits)
-    cuts_nodes = Ability.CUT in traits.needs and Need.CLIENT_LINKS not in traits.needs
-    return cuts_nodes and traits.counts_traffic
+    return separates_nodes(stats.traits.get(name, Traits))
+
+
+def _cut_traffic(stats: FaultStats) -> int | None:
+    """Return how much traffic the partitions between nodes have met, if there were any."""
+    cuts = [count for name, count in stats.effects.items() if _separates_nodes(name, stats)]
+    return sum(cuts) if cuts else None
+
+
+def _must_cut_traffic(options: RunOptions, stats: FaultStats) -> bool:
+    """Return whether partitions that meet no traffic suggest a mistake in the test."""
+    # A call between two services shows that they use the proxies, although some links are idle.
+    if any(call.caller != CLIENTS_ROLE for call in stats.calls.calls):
+        return False
+    # In namespaces and in virtual time, no connection can bypass gong.
+    has_idle_nodes = options.virtual_time and not _is_maelstrom(options)
+    return bool(options.hosts) or (options.network == "proxies" and not has_idle_nodes)
+
+
+def do_nodes_talk(options: RunOptions, stats: FaultStats) -> bool | None:
+    """Return whether the nodes send anything to each other, or None if the run does not show it."""
+    traffic = _cut_traffic(stats)
+    if traffic is None or (traffic == 0 and _must_cut_traffic(options, stats)):
+        return None
+    return traffic > 0
+
+
+def _is_maelstrom(options: RunOptions) -> bool:
+    return options.system.startswith((f"{MAELSTROM}:", f"{MAELSTROM_TEST}:"))
 
 
 def _cause(options: RunOptions) -> str:
-    if options.system.startswith((f"{MAELSTROM}:", f"{MAELSTROM_TEST}:")):
+    if _is_maelstrom(options):
         return (
             ": no node sent a message to another across a cut link, and messages to clients and "
             "services are not cut; if the nodes do talk to each other, raise --rate or --time-limit"

@@ -87,6 +87,7 @@ def test_a_malformed_fault_is_refused(members, said):
             "too quiet: no partition affected any traffic: no node sent a message",
         ),
         ({"network": "namespaces"}, None),
+        ({"network": "proxies", "virtual_time": True}, None),
     ],
 )
 def test_a_partition_that_cut_nothing_is_not_credited(place, said):

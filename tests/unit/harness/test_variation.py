@@ -11,8 +11,12 @@ from gong.harness.adapters.settings import Configurable
 from gong.harness.cli import maelstrom
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Need
+from gong.harness.faults.interface import FaultStats
+from gong.harness.faults.kinds import KINDS
 from gong.harness.run import fault_selection, preparation
+from gong.harness.run.checks.coverage import do_nodes_talk
 from gong.harness.run.choices import with_injected
+from gong.harness.run.options import RunOptions
 from gong.harness.run.preparation import prepare
 from gong.harness.run.replay import restated
 from gong.harness.run.result import RunResult
@@ -205,7 +209,7 @@ def test_a_search_tries_crash_points_at_its_next_turn_of_storage():
 
 
 def test_a_rare_focus_comes_up_when_it_is_overdue():
-    for run in runs(already_tried=("focus: basics",) * 13):
+    for run in runs(already_tried=("focus: basics",) * 12 + ("focus: kills during stalls",)):
         assert ("focus: contention", True) in run.options.choices
 
 
@@ -213,6 +217,30 @@ def test_some_runs_crash_the_nodes_during_all_of_the_maintenance():
     aimed = [run for run in runs(Declaring) if ("focus: maintenance", True) in run.options.choices]
     assert {(*run.kinds, *run.options.maintenance) for run in aimed} == {("crash-points", "leads")}
     assert max(values(aimed, "maintenance_interval_s")) < 1
+
+
+def test_later_runs_kill_all_nodes_during_stalls_and_after_maintenance():
+    later = {"already_tried": ("focus: basics",) * 10, "virtual_time": True, "replicas": 3}
+    by_kinds = {run.options.drawn_faults: run for run in runs(Declaring, **later)}
+    plan = by_kinds["stall-threads", "kill-all"].plan
+    for stall, kill in zip(plan[::2], plan[1::2], strict=True):
+        assert stall.start_s < kill.start_s < stall.end_s < kill.end_s
+    assert by_kinds["kill-after-maintenance",].options.settings
+    spared = runs(Declaring, nemesis="all,-kill-all", **later)
+    assert not {"kill-all", "kill-after-maintenance"} & kinds_of(spared)
+
+
+@pytest.mark.parametrize(
+    ("traffic", "virtual_time", "goes_on"),
+    [((0, 0), True, False), ((0,), True, True), ((0, 5, 0), True, True), ((0, 0), False, True)],
+)
+def test_a_search_stops_partitioning_nodes_that_never_talk(traffic, virtual_time, goes_on):
+    options, tried = RunOptions(seed=1, network="proxies", virtual_time=virtual_time), []
+    for count in traffic:
+        stats = FaultStats(effects={"partition-one": count}, traits=KINDS)
+        tried += with_injected({"nodes: 3": True}, [], nodes_talk=do_nodes_talk(options, stats))
+    kinds = kinds_of(runs(already_tried=tuple(tried)))
+    assert bool(kinds & {"partition-one", "partition-new-leaders"}) == goes_on
 
 
 def test_some_runs_keep_all_defaults_however_many_settings_there_are():
@@ -248,7 +276,7 @@ def test_rare_faults_get_a_modest_share_and_only_if_the_test_allows_them():
     rare = {"stall-threads", "starve-thread", "kill-for-minutes"}
     prepared, _ = searched(Server, 80)
     assert rare <= kinds_of(prepared)
-    assert sum(bool(rare & {*run.kinds}) for run in prepared) < 20
+    assert sum(bool(rare & {*run.kinds}) for run in prepared) < 30
     for given in (
         {"nemesis": "all,-kill,-pause"},
         {"max_unavailable_s": 9.0},
