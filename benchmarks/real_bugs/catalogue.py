@@ -13,7 +13,7 @@ TESTS: Final = {
     "nats": ["--system=nats:leader", "--faults=all,-power-cut"],
     "sqlite": ["--system=sqlite"],
     "pysyncobj": [
-        f"--system={_EXAMPLES}/pysyncobj_raft.py:PySyncObj",
+        f"--system={_EXAMPLES}/pysyncobj_raft.py:WithRareSnapshots",
         "--workload=append-list",
         "--faults=all,-power-cut",
     ],
@@ -52,7 +52,15 @@ _VIOLATION: Final = r"^violation"
 _NO_WATCH: Final = r"^violation: (?!.*(watch|event))"
 _IN_DEFRAGMENTATION: Final = r"snap/db\.tmp"
 """A crash point names the temporary file of a defragmentation."""
-_NO_DEFRAGMENTATION: Final = rf"(?s)\A(?!.*{_IN_DEFRAGMENTATION})"
+_LOST_REVISION: Final = "compaction encountered error"
+"""etcd logs this if it recovers with a revision below that of an unfinished compaction."""
+LOG_TEXTS: Final = (_LOST_REVISION,)
+"""The description of a failure includes those of these texts that a server has logged."""
+
+
+def _without(*patterns: str) -> str:
+    return rf"\A(?!(?s:.*)({'|'.join(patterns)}))"
+
 
 BUGS: Final = (
     Bug(
@@ -66,19 +74,24 @@ BUGS: Final = (
         "etcd-13766",
         "A member skips a write.",
         *_ETCD,
-        (_NO_WATCH, _CLUSTER, _CRASH, "^maintenance: $", "^workload: (?!watch)"),
+        (_NO_WATCH, _CLUSTER, _CRASH, "^maintenance: $", _without(_LOST_REVISION)),
     ),
     Bug(
         "etcd-14370",
         "A single node loses an acknowledged write.",
         *_ETCD,
-        (_NO_WATCH, "^nodes: 1$", _CRASH),
+        (
+            _NO_WATCH,
+            "^nodes: 1$",
+            _CRASH,
+            _without(_LOST_REVISION, _IN_DEFRAGMENTATION, "stall-threads|after-maintenance"),
+        ),
     ),
     Bug(
         "etcd-14685",
         "Revisions differ after a crash in a defragmentation.",
         *_ETCD,
-        (_NO_WATCH, _CLUSTER, _IN_DEFRAGMENTATION, "revision|version"),
+        (_NO_WATCH, _CLUSTER, _IN_DEFRAGMENTATION, "revision|version", _without(_LOST_REVISION)),
     ),
     Bug(
         "etcd-15271",
@@ -94,7 +107,7 @@ BUGS: Final = (
         "etcd-17780",
         "The revision decreases after a crash in a compaction.",
         *_ETCD,
-        (_NO_WATCH, _CLUSTER, _CRASH, "^maintenance: compact", "revision", _NO_DEFRAGMENTATION),
+        (_NO_WATCH, _CLUSTER, _CRASH, "^maintenance: compact$", "revision", _LOST_REVISION),
     ),
     Bug(
         "etcd-18089",
@@ -128,7 +141,7 @@ BUGS: Final = (
         "A checkpoint races with a reset of the log.",
         Release("conda", "libsqlite", "3.51.2"),
         Release("conda", "libsqlite", "3.53.0"),
-        (r"^violation|malformed",),
+        (r"^violation|malformed", _without("^faults: .*(disk|crash|power)")),
     ),
     Bug(
         "pysyncobj-201",
@@ -148,8 +161,7 @@ BUGS: Final = (
         "dqlite-323",
         "A node aborts after a change of membership.",
         Release("debian", "go-dqlite", "bookworm", ("libdqlite0", "libraft2", "libuv1")),
-        # This release needs glibc 2.38, so it does not run on Debian 12.
-        Release("debian", "go-dqlite", "trixie", ("libdqlite0", "libuv1t64")),
+        Release("debian", "go-dqlite", "sid", ("libdqlite0", "libuv1t64", "libsqlite3-0", "libc6")),
         (r"membership\w*\.c.*Assertion",),
     ),
 )

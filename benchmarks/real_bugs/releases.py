@@ -1,6 +1,7 @@
 """Install releases side by side, from the package sources that this machine is configured with."""
 
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -24,7 +25,7 @@ class Release(NamedTuple):
     version: str
     """For Debian, this is a suite."""
     libraries: tuple[str, ...] = ()
-    """Further packages of that suite."""
+    """Further packages of that suite. With `libc6`, the programs also run on an older Debian."""
 
     def __str__(self) -> str:
         return f"{self.source}-{self.package}-{self.version}"
@@ -52,7 +53,7 @@ class Release(NamedTuple):
         first = {"PATH": [*place.glob("*/*bin"), place / "bin"]}
         if self.source == "pypi":
             first["PYTHONPATH"] = [place]
-        elif self.libraries or self.package.startswith("lib"):
+        elif (self.libraries and "libc6" not in self.libraries) or self.package.startswith("lib"):
             first["LD_LIBRARY_PATH"] = [place / "lib", *place.glob("usr/lib/*-linux-gnu")]
         return os.environ | {
             name: os.pathsep.join(map(str, filter(None, [*paths, os.environ.get(name)])))
@@ -81,7 +82,18 @@ class Release(NamedTuple):
         _run(*apt, "download", *packages, cwd=place)
         for file in place.glob("*.deb"):
             _run("dpkg-deb", "--extract", file, place)
+        if "libc6" in self.libraries:
+            _use_own_loader(place)
         return _run("dpkg-deb", "--field", *place.glob(f"{self.package}_*.deb"), "Version").strip()
+
+
+def _use_own_loader(place: Path) -> None:
+    """Wrap each program, because on LD_LIBRARY_PATH this C library would break all others."""
+    (loader,) = place.glob("usr/lib/*-linux-gnu/ld-linux*")
+    for program in [*place.glob("usr/bin/*")]:
+        words = loader, "--library-path", loader.parent, program.rename(f"{program}.real")
+        program.write_text(f'#!/bin/sh\nexec {shlex.join(map(str, words))} "$@"\n')
+        program.chmod(0o755)
 
 
 def _run(*command: str | Path, cwd: Path | None = None) -> str:

@@ -14,6 +14,7 @@ import msgspec
 from msgspec import Struct
 
 from benchmarks.real_bugs import logged_search
+from benchmarks.real_bugs.catalogue import LOG_TEXTS
 
 _POLL_S: Final = 1.0
 _WALL_FACTOR: Final = 20
@@ -68,6 +69,8 @@ def describe(run: Path) -> str:
     ]
     if found := result["counterexample"]:
         lines += [f"violation: {found['anomaly']}", found["explanation"]]
+    logs = [log.read_bytes() for log in run.glob("logs/*.log")]
+    lines += [f"log: {text}" for text in LOG_TEXTS if any(text.encode() in log for log in logs)]
     return "\n".join(lines)
 
 

@@ -69,7 +69,8 @@ def serve(host, port, own_address, *peers):
     conf = SyncObjConf(
         journalFile="journal",
         fullDumpFile="dump",
-        logCompactionMinEntries=10,  # a short run must see many snapshots
+        # A short run must see many snapshots.
+        logCompactionMinEntries=int(os.environ.get("SNAPSHOT_ENTRIES", "10")),
         connectionRetryTime=0.5,
         autoTick=False,  # a thread could load the dump before `data` is set
     )
@@ -125,6 +126,13 @@ class PySyncObj(gong.System):
 class WithLargeState(PySyncObj):
     def environment(self, node):
         return {"LARGE_STATE": "1"}
+
+
+class WithRareSnapshots(PySyncObj):
+    """Uses the library's default, so that the bugs in snapshots do not hide others."""
+
+    def environment(self, node):
+        return {"SNAPSHOT_ENTRIES": "5000"}
 
 
 test = gong.Test(
