@@ -1,13 +1,16 @@
 """Starved threads, long outages and maintenance, and a search that cannot use virtual time."""
 
 import platform
+import signal
 import sys
 import time
 
 import pytest
 
 import gong
+from gong.harness.faults.fault import Need
 from gong.harness.virtual.supervisor import why_not
+from tests.support.disks import need_disks
 from tests.support.needed import is_missing
 
 pytestmark = pytest.mark.process
@@ -104,6 +107,32 @@ class Compacting(Ticking):
         return super().command(node)
 
 
+class Mapping(Ticking):
+    """It keeps reading a mapped page that is not in the cache."""
+
+    program = """
+import mmap, os, time
+file = os.open("file", os.O_RDWR | os.O_CREAT)
+os.ftruncate(file, 4096)
+while True:
+    time.sleep(0.1)
+    os.posix_fadvise(file, 0, 0, os.POSIX_FADV_DONTNEED)
+    if not os.fork():
+        os._exit(mmap.mmap(file, 0)[0])
+    print(os.waitstatus_to_exitcode(os.wait()[1]), flush=True)
+"""
+
+
+class Unreadable(gong.Fault):
+    needs = (Need.DISK,)
+
+    async def inject(self, cluster, random):
+        await cluster.disks(1)[0].inject("read-error")
+
+    async def heal(self, cluster):
+        await cluster.disks(1)[0].heal("read-error")
+
+
 class Refused(Ticking):
     """It takes a priority-inheriting futex, which virtual time does not support."""
 
@@ -159,6 +188,13 @@ def test_a_thread_also_stalls_within_a_computation(tmp_path):
     )
     log = (result.path / "logs/n1.log").read_text()
     assert 0 < 5 * log.count("clock") < log.count("unmap")
+
+
+def test_an_unreadable_page_ends_in_a_bus_error(tmp_path):
+    need_disks()
+    test = small(Mapping, Unreadable, virtual_time=True, fault_interval_s=0.6, time_limit_s=0.8)
+    log = (gong.run(test, out=tmp_path).path / "logs/n1.log").read_text()
+    assert {*map(int, log.split())} == {0, -signal.SIGBUS}
 
 
 def test_no_request_comes_between_the_maintenance_and_its_kill(tmp_path):

@@ -102,6 +102,8 @@ void leave_in_kernel(World& world, Thread& thread) {
   world.trace.log(world.now(), thread, "sleep_in_kernel");
   thread.place = Thread::Place::kInKernel;
   thread.spin.is_suspected = false;
+  if (thread.is_stepping) return;
+  ++thread.sleeps;
   ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
 }
 

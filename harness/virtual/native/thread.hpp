@@ -149,9 +149,11 @@ struct Thread {
   bool is_blocked = false;
   Time latency = 0;  // how long after its deadline it runs
   std::vector<Watched> watched;
-  pid_t vfork_child = 0;  // the thread cannot run until this child has called `execve` or has ended
-  int spins = 0;          // the number of calls in a row that only looked for something to do
-  int slow_reads = 0;     // how many of its next reads of the clock are system calls
+  pid_t vfork_child = 0;     // the thread cannot run until this child has called `execve` or has ended
+  int spins = 0;             // the number of calls in a row that only looked for something to do
+  int slow_reads = 0;        // how many of its next reads of the clock are system calls
+  int sleeps = 0;            // how often it was left in the kernel since its last call
+  bool is_stepping = false;  // it stops by itself after one instruction
   Spin spin;
   Random timing;                    // decides its costs and latencies, and with them the order of the threads
   mutable Descriptor wait_channel;  // /proc/ID/wchan, once it was needed

@@ -110,13 +110,15 @@ class Turn {
     forget_requests(world_);
     restore_signal_mask();
     if (thread_.process->has_spun) hurry_watchdog();
+    const auto how = call_.finish ? kResumeAttempt : begin_step_over_fault() ? PTRACE_SINGLESTEP : PTRACE_CONT;
     // This fails if the thread was killed from outside the run, and the wait then reports its end.
-    ptrace(call_.finish ? kResumeAttempt : PTRACE_CONT, thread_.id, 0, std::exchange(signal_, 0));
+    ptrace(how, thread_.id, 0, std::exchange(signal_, 0));
     // `execve` waits until the other threads of the process have ended, and gives the thread the ID of the process.
     const bool is_exec = call_.registers.number() == SYS_execve || call_.registers.number() == SYS_execveat;
+    const Waiting waiting = thread_.is_stepping ? Waiting::kForKernel : Waiting::kForProgram;
     while (true) {
       int status;
-      const pid_t id = await_change(world_, thread_, is_exec ? -1 : thread_.id, status, Waiting::kForProgram);
+      const pid_t id = await_change(world_, thread_, is_exec ? -1 : thread_.id, status, waiting);
       if (id == 0) return std::nullopt;
       if (status >> 16 == PTRACE_EVENT_EXEC) thread_.id = id;
       if (id == thread_.id) return status;
@@ -124,11 +126,23 @@ class Turn {
     }
   }
 
+  // The kernel sends SIGBUS only if a page is still unreadable at its second attempt, which the interruption in
+  // `leave_in_kernel` prevents. The thread would fault forever, so it takes a single step, which needs no interruption.
+  bool begin_step_over_fault() {
+    if (thread_.sleeps < 2) return false;
+    thread_.sleeps = 0;
+    if (signal_ != 0 || !thread_.proc("syscall").starts_with("-1") || !can_single_step(thread_)) return false;
+    thread_.spin.signal_mask = thread_.signal_mask();  // the kernel would remove the handler of a blocked SIGTRAP
+    thread_.set_signal_mask(*thread_.spin.signal_mask & ~signal_bit(SIGTRAP));
+    return thread_.is_stepping = true;
+  }
+
   void restore_signal_mask() {
     if (const auto mask = std::exchange(thread_.spin.signal_mask, {})) thread_.set_signal_mask(*mask);
   }
 
   bool on_stop(int status) {
+    if (std::exchange(thread_.is_stepping, false) && status == W_STOPCODE(SIGTRAP)) return true;
     // The watchdog interrupts at a moment of real time, so that stop must leave no trace. Any other stop replaces it.
     thread_.spin.is_suspected &= status == kInterrupted && !call_.finish && !call_.is_restarting;
     if (thread_.spin.is_suspected) return true;
@@ -171,6 +185,7 @@ class Turn {
       if (!is_starved(*thread_.process) || !unmaps_file(thread_)) return true;
       cost = Cost::kCall;
     }
+    thread_.sleeps = 0;
     if (cost != Cost::kSpin) thread_.spin = {};
     const bool is_last_read = renew_reads() && call_.type->number == SYS_clock_gettime;
     thread_.must_stall = std::exchange(stalls_at_read_, false) && is_last_read;
