@@ -62,7 +62,7 @@ class StackRun(ApplicationRun):
         """Record the work after healing, such as a retry, but not all the polls of a long wait."""
         if isinstance(network := self.cluster.network, Proxies) and (calls := network.calls):
             limit = calls.seen.total() + _LAST_CALLS
-            while calls.seen.total() < limit:  # noqa: ASYNC110 - at a call, its connection is busy
+            while calls.seen.total() < limit:  # noqa: ASYNC110 - calls are counted in batches
                 await trio.sleep(_COUNT_EVERY_S)
             network.stop_following_calls()
             if calls.journal:

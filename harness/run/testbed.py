@@ -74,6 +74,7 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
             finally:
                 observed.final_log_sizes = log_sizes(run / "logs")
                 if calls and calls.journal:
+                    calls.catch_up()
                     calls.journal.write(run, (CLIENT, *layout.names))
 
 

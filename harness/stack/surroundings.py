@@ -53,7 +53,8 @@ class Surroundings:
             self.variables |= certificates.TRUSTING
             (context := SSLContext(PROTOCOL_TLS_SERVER)).load_cert_chain(certificates.SERVER)
             of_http = (role for role, part in secure.items() if part.url.startswith("http"))
-            self.network.decrypted = dict.fromkeys(wiring.layout.nodes_in(of_http), context)
+            for node in wiring.layout.nodes_in(of_http):
+                self.network.decrypt(node, context)
 
 
 @asynccontextmanager

@@ -6,12 +6,16 @@ import socket
 import struct
 import subprocess
 import sys
+import time
 from contextlib import suppress
 from inspect import iscoroutinefunction
+from pathlib import Path
 from random import Random
 
 import trio
 
+from gong.harness.cluster.network.call_journal import Journal, read_calls
+from gong.harness.cluster.network.calls import Calls
 from gong.harness.cluster.network.interface import CLIENTS
 from gong.harness.cluster.network.proxies import open_proxies
 from gong.harness.cluster.network.routed import RoutedProxies
@@ -227,6 +231,83 @@ async def traffic_that_no_fault_reaches_is_reported(network, nodes):
     nodes.run(1, sender, f"s.sendto(b'a', ('127.255.255.255', {receiver.getsockname()[1]}))")
     await trio.sleep(1)
     assert "A used UDP to the group 127.255.255.255" in network.bypasses.warnings("ABC")[0]
+
+
+class Followed:
+    """A new connection whose calls are followed."""
+
+    def __init__(self, network, nodes):
+        if network.calls is None:
+            network.follow_calls(Calls(str))
+        self.calls = network.calls
+        self.calls.forget()
+        self.calls.journal = Journal()
+        self.caller, self.callee = nodes.connect(1, 2)
+
+    async def stop(self, side, request=b"GET it"):
+        self.caller.send(request)
+        if side == "response":
+            assert heard(self.callee) == request
+            self.callee.send(b"done")
+        with trio.fail_after(1):
+            return await self.calls.stop_at(lambda _, at: at == side)
+
+    def stored(self):
+        self.calls.catch_up()
+        self.calls.journal.write(Path("/dev/shm"), "0ABC")
+        return read_calls(Path("/dev/shm")).calls
+
+
+async def calls_are_recorded_with_their_times_while_no_task_runs(network, nodes):
+    link, times = Followed(network, nodes), []
+    for _ in range(200):  # these do not fit into the channel
+        link.caller.send(b"GET it".ljust(3000))
+        times.append(time.monotonic_ns())
+        assert len(heard(link.callee)) == 3000
+        link.callee.send(b"done")
+        assert heard(link.caller) == b"done"
+    assert (link.calls.seen.total(), link.calls.responses) == (200, {"2": 200})
+    for call, sent, following in zip(link.stored(), times, times[1:], strict=False):
+        assert (call.request, call.response) == ("GET it", "done")
+        assert sent <= call.start < call.end < following
+
+
+async def a_held_request_keeps_its_place_while_other_connections_go_on(network, nodes):
+    link, (other, its_callee) = Followed(network, nodes), nodes.connect(3, 2)
+    stop = await link.stop("request")
+    for end in link.caller, other:
+        end.send(b" now")
+    assert (heard(link.callee), heard(its_callee)) == (None, b" now")
+    stop.released.set()
+    await trio.sleep(1)
+    assert heard(link.callee) == b"GET it now"
+    assert link.stored()[0].held
+
+
+async def a_held_response_is_lost_however_its_connection_ends(network, nodes):
+    for end, expected in (
+        (lambda stop: stop.connection.reset(), "reset"),
+        (lambda stop: stop.connection.answer(b"busy"), b"busy"),
+        (lambda _: network.break_connections(1, 2), "reset"),
+    ):
+        link = Followed(network, nodes)
+        end(stop := await link.stop("response"))
+        await trio.sleep(1)
+        stop.released.set()
+        await trio.sleep(1)
+        assert (heard(link.caller), heard(link.callee)) == (expected, "reset")
+        assert [(call.is_lost, bool(call.held)) for call in link.stored()] == [(True, True)]
+
+
+async def a_late_request_arrives_whole(network, nodes):
+    link, request = Followed(network, nodes), b"PUT it".ljust(20_000)
+    stop = await link.stop("request", request)
+    stop.connection.reset_caller(stop.held, stop.released)
+    await trio.sleep(1)
+    assert (heard(link.caller), heard(link.callee)) == ("reset", None)
+    stop.released.set()
+    await trio.sleep(1)
+    assert (heard(link.callee), heard(link.callee)) == (request, b"")
 
 
 async def main():

@@ -84,7 +84,8 @@ class Journal:
         """Store the calls in a run directory. `names` are those of the network's ends."""
         readers, calls, size = defaultdict[int, Reader](Reader), [], 0
         kinds: dict[str, int] = {}
-        for each in self._entries:
+        # The calls that gong decrypts are added at once, and the others in batches.
+        for each in sorted(self._entries, key=lambda entry: entry.start):
             request, status, response = (
                 (ENCRYPTED, "", "")
                 if each.name.words == ENCRYPTED

@@ -12,8 +12,10 @@ import os
 import re
 import time
 from collections import Counter, defaultdict
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import count
 from math import inf
 from typing import Final, Literal, NamedTuple, Protocol, TypeAlias
@@ -26,7 +28,7 @@ from gong.harness.secret_values import secrets_among
 from gong.harness.waiting import notify, until
 
 CALLS_MAX: Final = 300
-_PAUSE_S: Final = 0.02
+_PAUSE_NS: Final = 20_000_000
 """Bytes that follow others sooner than this continue the same request."""
 _SENT_BYTES_MAX: Final = 2048
 _REDIS_LOGIN: Final = re.compile(rb"(?is)(?<=\$4\r\nAUTH\r\n).*|(?<=\AAUTH ).*")
@@ -34,6 +36,8 @@ _OTHER: Final = Name(CUT)
 """The name of all further calls, once there are `CALLS_MAX`."""
 
 Side: TypeAlias = Literal["request", "response"]
+Hold: TypeAlias = Callable[[], Awaitable[None]]
+"""Waits until a fault releases some bytes. It must be cancelled if their connection ends."""
 
 
 class Call(NamedTuple):
@@ -65,6 +69,9 @@ class Connection(Protocol):
     def reset(self) -> None:
         """Discard the held bytes, and reset both ends."""
 
+    def answer(self, response: bytes) -> None:
+        """Discard the held bytes, respond in the callee's place, and end the connection."""
+
     def reset_caller(self, in_flight: bytes, arrives: trio.Event) -> None:
         """Reset the caller's end now. The callee still gets these bytes once `arrives` is set."""
 
@@ -85,23 +92,58 @@ class Calls:
     """The calls of all links."""
 
     def __init__(self, role_of: Callable[[int], str]) -> None:
-        self.seen: Counter[Call] = Counter()
-        self.links: dict[Call, set[tuple[int, int]]] = defaultdict(set)
-        """The source and the target of each call's requests."""
-        self.responses: Counter[str] = Counter()
-        """The number of responses from each role."""
+        self._seen: Counter[Call] = Counter()
+        self._links: dict[Call, set[tuple[int, int]]] = defaultdict(set)
+        self._responses: Counter[str] = Counter()
         self.journal: Journal | None = None
         self.connection_numbers = count()
         self._secrets = [*map(os.fsencode, secrets_among(os.environ.items()))]
+        self.needed_bytes = _SENT_BYTES_MAX + max(map(len, self._secrets), default=0)
+        """How much of each chunk matters. A secret that is cut off could not be masked."""
+        self.catch_up: Callable[[], None] = lambda: None
+        """Makes the network report the calls so far, and tells it whether there are holders."""
         self._role_of = role_of
         self._vocabularies: dict[tuple[str, str], Vocabulary] = defaultdict(Vocabulary)
         self.holders: list[Callable[[Stop], bool]] = []
-        """Each is offered every request and response. If it returns true, it must release the stop."""
+
+    @property
+    def seen(self) -> Counter[Call]:
+        """The number of requests of each call."""
+        self._update()
+        return self._seen
+
+    @property
+    def links(self) -> dict[Call, set[tuple[int, int]]]:
+        """The source and the target of each call's requests."""
+        self._update()
+        return self._links
+
+    @property
+    def responses(self) -> Counter[str]:
+        """The number of responses from each role."""
+        self._update()
+        return self._responses
+
+    def _update(self) -> None:
+        if not self.holders:  # otherwise the network reports each call at once
+            self.catch_up()
 
     def forget(self) -> None:
         """Forget the calls so far, such as those of a migration."""
-        for learned in self.seen, self.links, self._vocabularies:
+        self._update()
+        for learned in self._seen, self._links, self._vocabularies:
             learned.clear()
+
+    @contextmanager
+    def offering(self, holds: Callable[[Stop], bool]) -> Iterator[None]:
+        """Offer a holder each request and response. If it returns true, it must release the stop."""
+        self.holders.append(holds)
+        try:
+            self.catch_up()
+            yield
+        finally:
+            self.holders.remove(holds)
+            self.catch_up()
 
     async def stop_at(self, wants: Callable[[Request, Side], bool]) -> Stop:
         """Hold the first request or response that is wanted. The fault must release or reset it."""
@@ -113,15 +155,13 @@ class Calls:
                 notify()
             return is_wanted
 
-        self.holders.append(holds)
         try:
-            await until(lambda: stops)
+            with self.offering(holds):
+                await until(lambda: stops)
         except trio.Cancelled:
             for stop in stops:
                 stop.released.set()
             raise
-        finally:
-            self.holders.remove(holds)
         return stops[0]
 
     def masked(self, data: bytes) -> bytes:
@@ -134,11 +174,17 @@ class Calls:
         """Count a request."""
         roles = self._role_of(source), self._role_of(target)
         call = Call(*roles, self._vocabularies[roles].bounded(name))
-        if call not in self.seen and len(self.seen) >= CALLS_MAX:
+        if call not in self._seen and len(self._seen) >= CALLS_MAX:
             call = Call(*roles, _OTHER)
-        self.seen[call] += 1
-        self.links[call].add((source, target))
+        self._seen[call] += 1
+        self._links[call].add((source, target))
         return Request(call, source, target, name, bytearray())
+
+    def count_response(self, request: Request) -> None:
+        """Count the response to a request."""
+        self._responses[request.call.callee] += 1
+        if self.holders:
+            notify()
 
 
 class Conversation:
@@ -154,50 +200,65 @@ class Conversation:
 
     async def from_caller(self, data: bytes) -> None:
         """Wait until these bytes may go to the callee. No bytes mean that the caller has closed."""
-        shown = self._calls.masked(data)
-        if not data:
-            self._unanswered = None
-        elif self._unanswered is None or trio.current_time() - self._sent_at > _PAUSE_S:
-            request = self._calls.count(*self._link, self._namer.name(shown))
-            request.sent.extend(shown)
-            self._entry = Entry(self._link, self._number, request.full_name, request.sent)
-            if self._calls.journal is not None:
-                self._calls.journal.add(self._entry)
-            await self._let_pass(request, "request", data, self._entry)
-            self._unanswered = request
-        else:
-            self._unanswered.sent.extend(shown[: _SENT_BYTES_MAX - len(self._unanswered.sent)])
-        self._sent_at = trio.current_time()
+        if hold := self.note_request(data, time.monotonic_ns(), may_hold=True):
+            await hold()
 
     async def from_callee(self, data: bytes) -> None:
         """Wait until these bytes may go to the caller."""
+        if hold := self.note_response(data, time.monotonic_ns(), may_hold=True):
+            await hold()
+
+    def note_request(self, data: bytes, now: int, *, may_hold: bool) -> Hold | None:
+        """Note the bytes that the caller sent at the time `now`."""
+        shown, pause, self._sent_at = self._calls.masked(data), now - self._sent_at, now
+        if not data:
+            self._unanswered = None
+        elif self._unanswered is None or pause > _PAUSE_NS:
+            request = self._calls.count(*self._link, self._namer.name(shown))
+            request.sent.extend(shown)
+            entry = self._add_entry(request.full_name, request.sent, now)
+            if may_hold and (hold := self._offer(request, "request", data, entry)):
+                return hold
+            self._unanswered = request
+        else:
+            self._unanswered.sent.extend(shown[: _SENT_BYTES_MAX - len(self._unanswered.sent)])
+        return None
+
+    def note_response(self, data: bytes, now: int, *, may_hold: bool) -> Hold | None:
+        """Note the bytes that the callee sent at the time `now`."""
         request, self._unanswered = self._unanswered, None
         if not data or (entry := self._entry) is None:
-            return
-        now = time.monotonic_ns()
-        if entry.end is not None and now - entry.end > _PAUSE_S * 1e9:
+            return None
+        if entry.end is not None and now - entry.end > _PAUSE_NS:
             # The callee speaks unasked, as a broker does when it delivers a message.
-            entry = self._entry = Entry(
-                self._link, self._number, entry.name, bytearray(), start=now
-            )
-            if self._calls.journal is not None:
-                self._calls.journal.add(entry)
+            entry = self._add_entry(entry.name, bytearray(), now)
         entry.end = entry.end or now
         entry.received.extend(self._calls.masked(data)[: _SENT_BYTES_MAX - len(entry.received)])
         if request is not None:
-            entry.is_lost = True  # a reset cancels the wait
-            await self._let_pass(request, "response", data, entry)
-            entry.is_lost = False
-            self._calls.responses[request.call.callee] += 1
-            notify()
+            if may_hold and (hold := self._offer(request, "response", data, entry)):
+                entry.is_lost = True  # until it is released
+                return hold
+            self._calls.count_response(request)
+        return None
 
-    async def _let_pass(self, request: Request, side: Side, data: bytes, entry: Entry) -> None:
-        """Return at once, unless a fault wants to hold the connection here."""
-        if self._calls.holders:
-            stop = Stop(request, side, self._connection, data)
-            if any(holds(stop) for holds in self._calls.holders):
-                began = time.monotonic_ns()
-                try:
-                    await stop.released.wait()
-                finally:
-                    entry.held = began, time.monotonic_ns()
+    def _add_entry(self, name: Name, sent: bytearray, now: int) -> Entry:
+        self._entry = Entry(self._link, self._number, name, sent, start=now)
+        if self._calls.journal is not None:
+            self._calls.journal.add(self._entry)
+        return self._entry
+
+    def _offer(self, request: Request, side: Side, data: bytes, entry: Entry) -> Hold | None:
+        stop = Stop(request, side, self._connection, data)
+        is_held = any(holds(stop) for holds in self._calls.holders)
+        return partial(self._hold, stop, entry, time.monotonic_ns()) if is_held else None
+
+    async def _hold(self, stop: Stop, entry: Entry, began: int) -> None:
+        try:
+            await stop.released.wait()
+        finally:
+            entry.held = began, time.monotonic_ns()
+        if stop.side == "request":
+            self._unanswered, self._sent_at = stop.request, time.monotonic_ns()
+        else:
+            entry.is_lost = False
+            self._calls.count_response(stop.request)

@@ -227,8 +227,7 @@ class RelayedConnection:
         self._forward = forward
         self._backward = backward
         self._carrying = trio.CancelScope()
-        self._directions: list[_Direction] = []
-        self._is_broken = self._is_given_up = False
+        self._is_broken = False
         self._in_flight: tuple[bytes, trio.Event] | None = None
         self._answer = b""
 
@@ -252,23 +251,16 @@ class RelayedConnection:
         self._in_flight = in_flight, arrives
         self.reset()
 
-    def give_up(self) -> tuple[socket.socket, ...]:
-        """Stop relaying if no bytes are in transit, and then return the sockets, which soon close."""
-        if self._carrying.cancel_called or sum(each.is_idle for each in self._directions) < 2:
-            return ()
-        self._carrying.cancel()
-        self._is_given_up = True
-        return self._initiator, self._target
-
     async def run(self, follow: Follow) -> None:
         """Relay until both ends finish or the connection breaks. The caller closes the sockets."""
         calls, initiator, target = follow(self), self._initiator, self._target
         requests, responses = (calls.from_caller, calls.from_callee) if calls else (None, None)
         with self._carrying:
+            await trio.lowlevel.checkpoint_if_cancelled()  # `follow` may have ended the connection
             async with trio.open_nursery() as directions:
                 directions.start_soon(self._carry, initiator, target, self._forward, requests)
                 directions.start_soon(self._carry, target, initiator, self._backward, responses)
-        if self._is_broken and not self._is_given_up:
+        if self._is_broken:
             async with trio.open_nursery() as resets:
                 resets.start_soon(self._end_initiator)
                 resets.start_soon(self._end_target)
@@ -299,7 +291,6 @@ class RelayedConnection:
         self, source: socket.socket, target: socket.socket, link: Link, gate: _Gate | None
     ) -> None:
         direction = _Direction(source, target, link, self._mover, fail=self.reset, gate=gate)
-        self._directions.append(direction)
         try:
             await direction.carry()
         except OSError:
@@ -331,8 +322,6 @@ class _Direction:
         stream."""
         self._held_bytes = 0
         self._has_ended = False
-        self.is_idle = False
-        """Whether a cancellation would leave all unsent bytes in the source."""
 
     async def carry(self) -> None:
         """Relay everything until the source finishes sending."""
@@ -351,10 +340,9 @@ class _Direction:
         if self._gate is None:
             rest = await self._mover.move(self._source, self._target, self._link, fail=self._fail)
         else:
-            rest, self.is_idle = None, True
+            rest = None
             await trio.lowlevel.wait_readable(self._source)
             await trio.lowlevel.checkpoint_if_cancelled()  # it may have come after the wake-up
-            self.is_idle = False
         if rest is None:
             await self._link.wait_open()
             self._receive()

@@ -2,8 +2,8 @@
 
 The supervisor knows which node has bound each port, so servers use each other's own addresses, as
 they do in namespaces. It relays their TCP connections, and applies the faults to those and to UDP;
-see `harness/virtual/native/network_links.hpp`. This process sees no traffic, unless it follows calls.
-The supervisor then hands it both sockets of each new connection.
+see `harness/virtual/native/network_links.hpp`. This process sees no traffic, unless it follows calls
+(see `capture`). It then relays only the connections that it must decrypt.
 """
 
 import socket
@@ -19,22 +19,31 @@ from typing import Final
 import trio
 
 from gong.harness.cluster.network.calls import Calls
+from gong.harness.cluster.network.capture import Capture
 from gong.harness.cluster.network.decryption import decrypted
 from gong.harness.cluster.network.direct import LOOPBACK
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.network.proxies import Proxies
-from gong.harness.cluster.network.relay import RelayedConnection
+from gong.harness.cluster.network.relay import Follow, RelayedConnection
 from gong.harness.cluster.network.relay_fast_path import Mover
+from gong.harness.cluster.network.threads import on_trio
 from gong.harness.cluster.network.traffic import Tap
 
 _LEVEL: Final = int.from_bytes(b"gong")
 """The level of the socket options through which the supervisor takes orders."""
 _Order = IntEnum(
-    "_Order", "OPEN CLOSE ALIAS WATCH CUT SLOW BREAK HEAL TAKE_BACK NAME MOVE PUBLISH", start=0
+    "_Order",
+    "OPEN CLOSE ALIAS WATCH CUT SLOW BREAK HEAL NAME MOVE PUBLISH DECRYPT FLUSH PASS HAND_OVER",
+    start=0,
 )
-_Notice = IntEnum("_Notice", "CONNECTED DELAYED BYPASSED UNANSWERED LISTENING", start=0)
+_Notice = IntEnum(
+    "_Notice", "CONNECTED DELAYED BYPASSED UNANSWERED LISTENING CAPTURED HANDED_OVER", start=0
+)
 _NOTICE_HEAD: Final = struct.Struct("3i")
-_NOTICE_BYTES_MAX: Final = 4096
+_NOTICE_BYTES_MAX: Final = 100 * 1024
+"""A batch of the capture has less than 32 KiB before its last chunk, which has up to 64 KiB."""
+_CATCH_UP_MAX: Final = 300
+"""This exceeds the supervisor's backlog of batches. Busy links may add further ones forever."""
 _COUNTED: Final = (Ability.CUT, Ability.SLOW, Ability.BREAK)
 _HITS: Final = struct.Struct("3Q")
 
@@ -67,8 +76,8 @@ class RoutedProxies(Proxies):
         """Each caller, host and port of a connection that led nowhere. The host 0 is localhost."""
         self.listening: list[tuple[int, int]] = []
         """Each node and real port on which it has listened. Both lists need named hosts."""
-        self.decrypted: dict[int, SSLContext] = {}
-        """The nodes that also accept plain text, each with the certificate that gong has made."""
+        self._decrypted: dict[int, SSLContext] = {}
+        self._capture: Capture | None = None
         self._waiting = 0
         self._hits: dict[Ability, int] = {}
         self._is_open = True
@@ -115,6 +124,11 @@ class RoutedProxies(Proxies):
         """Lead a port of localhost to a fixed port of a host, unless a process listens on it."""
         self._order(_Order.PUBLISH, port, host, fixed)
 
+    def decrypt(self, node: int, context: SSLContext) -> None:
+        """End the TLS of calls to a node that also accepts plain text, with gong's certificate."""
+        self._decrypted[node] = context
+        self._order(_Order.DECRYPT, node)
+
     def cut(self, source: int, target: int) -> None:
         """Hold back the streams from `source`, and drop its datagrams."""
         super().cut(source, target)
@@ -139,17 +153,21 @@ class RoutedProxies(Proxies):
         self._order(_Order.HEAL)
 
     def follow_calls(self, calls: Calls) -> None:
-        """Relay the connections that are opened from now on in this process."""
+        """Capture the connections that are opened from now on."""
         super().follow_calls(calls)
+        self._capture = Capture(
+            calls,
+            self._nursery,
+            let_pass=partial(self._order, _Order.PASS),
+            hand_over=partial(self._order, _Order.HAND_OVER),
+        )
+        calls.catch_up = partial(on_trio, self._trio, self._catch_up)
         self._tell_interests()
 
     def stop_following_calls(self) -> None:
-        """Also return the idle connections to the supervisor, so that polls cost this process nothing."""
+        """End the capture, so that polls cost this process nothing."""
         super().stop_following_calls()
-        self._tell_interests()
-        for connection, link in self._relayed.items():
-            if link[1] not in self.decrypted and (ends := connection.give_up()):
-                self._order(_Order.TAKE_BACK, *link, *(end.fileno() for end in ends))
+        self._catch_up()
 
     async def wait_connection(self) -> None:
         """Wait until a connection is opened over any link."""
@@ -162,7 +180,15 @@ class RoutedProxies(Proxies):
             self._tell_interests()
 
     def _tell_interests(self) -> None:
-        self._order(_Order.WATCH, len(self.taps), self._waiting, self.calls is not None)
+        capture = (self.calls.needed_bytes, len(self.calls.holders)) if self.calls else ()
+        self._order(_Order.WATCH, len(self.taps), self._waiting, *capture)
+
+    def _catch_up(self) -> None:
+        self._tell_interests()
+        for _ in range(_CATCH_UP_MAX if self._is_open else 0):
+            self._order(_Order.FLUSH)
+            if not self._take_notice():
+                break
 
     def _order(self, order: _Order, *numbers: int) -> None:
         if self._is_open:
@@ -177,40 +203,65 @@ class RoutedProxies(Proxies):
         try:
             while True:
                 await trio.lowlevel.wait_readable(self._channel)
-                notice, sockets, _, _ = socket.recv_fds(self._channel, _NOTICE_BYTES_MAX, 2)
-                kind, source, target = _NOTICE_HEAD.unpack_from(notice)
-                if kind == _Notice.DELAYED:
-                    self._tell_taps(source, target)
-                elif kind == _Notice.BYPASSED:
-                    how = notice[_NOTICE_HEAD.size :].decode(errors="replace")
-                    self.bypasses.note(source, target, how)
-                elif kind == _Notice.UNANSWERED:
-                    self.unanswered.append((source, target, int(notice[_NOTICE_HEAD.size :])))
-                elif kind == _Notice.LISTENING:
-                    self.listening.append((source, int(notice[_NOTICE_HEAD.size :])))
-                elif sockets:
-                    self._nursery.start_soon(self._relay, (source, target), sockets)
-                else:
-                    self._note_connection((source, target))
+                self._take_notice()
         finally:
+            if self.calls is not None:
+                self._catch_up()  # an interrupted run has yet to store its calls
             self._fetch_hits()
             self._order(_Order.CLOSE)
             self._is_open = False
             for each in (self._channel, *self._aliases.values()):
                 each.close()
 
-    async def _relay(self, link: tuple[int, int], sockets: list[int]) -> None:
+    def _take_notice(self) -> bool:
+        """Act on the next notice, and return whether there was one."""
+        try:
+            notice, sockets, _, _ = socket.recv_fds(self._channel, _NOTICE_BYTES_MAX, 2)
+        except BlockingIOError:
+            return False
+        kind, source, target = _NOTICE_HEAD.unpack_from(notice)
+        body = notice[_NOTICE_HEAD.size :]
+        if kind == _Notice.CAPTURED:
+            assert self._capture is not None
+            self._capture.read(body)
+        elif kind == _Notice.DELAYED:
+            self._tell_taps(source, target)
+        elif kind == _Notice.BYPASSED:
+            self.bypasses.note(source, target, body.decode(errors="replace"))
+        elif kind == _Notice.UNANSWERED:
+            self.unanswered.append((source, target, int(body)))
+        elif kind == _Notice.LISTENING:
+            self.listening.append((source, int(body)))
+        elif kind == _Notice.HANDED_OVER:
+            assert self._capture is not None
+            end = partial(self._capture.end, int(body))
+            self._nursery.start_soon(self._relay, (source, target), sockets, end)
+        elif sockets:
+            follow = partial(self._follow, (source, target))
+            context = self._decrypted[target]
+            self._nursery.start_soon(self._relay, (source, target), sockets, follow, context)
+        else:
+            self._note_connection((source, target))
+        return True
+
+    async def _relay(
+        self,
+        link: tuple[int, int],
+        sockets: list[int],
+        follow: Follow,
+        context: SSLContext | None = None,
+    ) -> None:
         async with AsyncExitStack() as closing:
             caller, callee = (closing.enter_context(socket.socket(fileno=each)) for each in sockets)
             for end in caller, callee:
                 end.setblocking(False)
                 end.set_inheritable(False)
-            if context := self.decrypted.get(link[1]):
+            if context:
                 caller = await closing.enter_async_context(decrypted(caller, context))
             forward, backward = self._links[link], self._links[link[::-1]]
             connection = RelayedConnection(self._mover, caller, callee, forward, backward)
             self._relayed[connection] = link
             try:
-                await connection.run(partial(self._follow, link))
+                await connection.run(follow)
             finally:
                 del self._relayed[connection]

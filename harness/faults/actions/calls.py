@@ -12,7 +12,6 @@ from gong.harness.cluster.network.call_names import is_http
 from gong.harness.cluster.network.call_texts import public_ids
 from gong.harness.cluster.network.calls import Stop
 from gong.harness.cluster.network.interface import CLIENTS
-from gong.harness.cluster.network.relay import RelayedConnection
 from gong.harness.errors import UserCodeError
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.coverage.calls import LONG_PAUSE, point_of
@@ -77,11 +76,12 @@ async def _pause_caller(cluster: ClusterControl, _random: Random) -> None:
 async def _hold_request(cluster: ClusterControl, _random: Random) -> None:
     call, seconds = _HeldCall(cluster, "hold-request"), cluster.length_s
     call.begin(f"when {call.sent}, the request was held back for {seconds:g} s", effects=0)
-    responses, callee = calls_of(cluster.network).responses, call.stop.request.call.callee
-    before = responses[callee]
+    calls, callee = calls_of(cluster.network), call.stop.request.call.callee
+    before = calls.responses[callee]
     await cluster.sleep(seconds)
-    with trio.move_on_at(min(cluster.deadline, trio.current_time() + _OVERTAKE_S)):
-        await until(lambda: responses[callee] > before)
+    deadline = min(cluster.deadline, trio.current_time() + _OVERTAKE_S)
+    with trio.move_on_at(deadline), calls.offering(lambda _: False):  # this keeps the count current
+        await until(lambda: calls.responses[callee] > before)
         cluster.count_effect()
 
 
@@ -110,7 +110,6 @@ async def _answer(status: HTTPStatus, cluster: ClusterControl, _random: Random) 
     head = [f"HTTP/1.1 {line}", "Connection: close", *["Retry-After: 1"] * (not is_late)]
     head += "Content-Type: application/json", f"Content-Length: {len(body)}"
     body = "" if stop.request.sent.startswith(b"HEAD") else body
-    assert isinstance(stop.connection, RelayedConnection)
     stop.connection.answer("\r\n".join((*head, "", body)).encode())
 
 

@@ -48,9 +48,10 @@ async def watch_calls(side: Side, watch: Watch, *, task_status: trio.TaskStatus[
         return stop.side == side and watch.offer(Event(side, node, str(request.call), stop))
 
     try:
-        with added(holds, calls_of(watch.run.cluster.network).holders):
+        with calls_of(watch.run.cluster.network).offering(holds):
             task_status.started()
-            await trio.sleep_forever()
+            await watch.is_over.wait()
+        await trio.sleep_forever()
     finally:
         if watch.event and watch.event.stop:
             watch.event.stop.released.set()

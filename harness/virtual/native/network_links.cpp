@@ -9,7 +9,23 @@
 namespace gong {
 namespace {
 
-enum class Order { kOpen, kClose, kAlias, kWatch, kCut, kSlow, kBreak, kHeal, kTakeBack, kName, kMove, kPublish };
+enum class Order {
+  kOpen,
+  kClose,
+  kAlias,
+  kWatch,
+  kCut,
+  kSlow,
+  kBreak,
+  kHeal,
+  kName,
+  kMove,
+  kPublish,
+  kDecrypt,
+  kFlush,
+  kPass,
+  kHandOver
+};
 
 constexpr size_t kNotedMax = 1000;
 
@@ -88,6 +104,11 @@ void Relay::announce(Notice::Kind kind, const Link& link, const std::string& tex
   send_notices(*this);
 }
 
+void Relay::send_capture() {
+  if (!capture.empty()) announce(Notice::kCaptured, {kClients, kClients}, std::exchange(capture, ""));
+  send_notices(*this);
+}
+
 void Relay::note_once(Notice::Kind kind, int source, int target, const std::string& text) {
   if (noted.size() < kNotedMax && noted.insert(bytes_of(kind) + bytes_of(source) + bytes_of(target) + text).second)
     announce(kind, {source, target}, text);
@@ -142,13 +163,13 @@ Action on_order(World& world, Thread& thread) {
     case Order::kMove: relay.moved_ports[{first, second}] = third; break;
     case Order::kPublish: relay.published_ports[first] = {second, third}; break;
     case Order::kWatch:
-      relay.announces_delays = first, relay.announces_connections = second, relay.hands_over = third;
+      relay.announces_delays = first, relay.announces_connections = second;
+      relay.captured_bytes = third, relay.stops_chunks = fourth;
       break;
-    case Order::kTakeBack:
-      if (first == second) return respond(-EINVAL);
-      take_back(world, relay, *relay.link(first, second), thread.process->copy_descriptor(third),
-                thread.process->copy_descriptor(fourth));
-      break;
+    case Order::kDecrypt: relay.decrypted.insert(first); break;
+    case Order::kFlush: relay.send_capture(); break;
+    case Order::kPass: let_pass(relay, first, second); break;
+    case Order::kHandOver: hand_over(relay, first); break;
     default:
       if (first == second && order != Order::kHeal) return respond(-EINVAL);
       change_links(relay, order, relay.link(first, second), third, fourth);

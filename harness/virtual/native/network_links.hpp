@@ -31,6 +31,7 @@ struct Direction {
     Time due;
     std::string bytes;  // is empty at the end of the stream
     bool is_reset = false;
+    bool was_captured = false;
   };
 
   Link* link;
@@ -41,6 +42,7 @@ struct Direction {
   bool has_failed = false;   // the kernel reports an error only once, and then the end of the stream
   bool has_ended = false;    // nothing more is read
   bool was_counted = false;  // as a hit of the present cut
+  bool is_stopped = false;   // the first chunk waits until gong lets it pass
   Time unacknowledged_since = kNever;
 };
 
@@ -50,6 +52,7 @@ struct Connection {
   ino_t caller_socket;
   bool is_open = false;  // the handshake has reached the callee
   bool is_broken = false;
+  bool is_captured = false;
   Time cut_since = kNever;
 };
 
@@ -61,9 +64,20 @@ struct Datagram {
 
 // A message for gong.
 struct Notice {
-  enum Kind { kConnected, kDelayed, kBypassed, kUnanswered, kListening };
+  enum Kind { kConnected, kDelayed, kBypassed, kUnanswered, kListening, kCaptured, kHandedOver };
   std::string bytes;
   Descriptor sockets[2];
+};
+
+// The head of an entry in the capture; see gong.harness.cluster.network.capture. The first bytes of a chunk follow it.
+struct Captured {
+  enum Kind : uint16_t { kPassed, kStopped, kEnded };
+  uint64_t connection;
+  Time time;
+  int caller, callee;
+  Kind kind;
+  uint16_t side;
+  uint32_t size;
 };
 
 struct Relay {
@@ -72,7 +86,10 @@ struct Relay {
   std::deque<Notice> notices;  // those for which the channel has had no room
   std::set<std::string> noted;
   bool announces_delays = false, announces_connections = false;
-  bool hands_over = false;  // gong relays new connections itself, because it follows their calls
+  size_t captured_bytes = 0;  // of each chunk; it is 0 unless gong follows calls
+  bool stops_chunks = false;  // a fault waits for a call
+  std::string capture;        // the entries that have not been sent yet
+  std::set<int> decrypted;    // gong relays the connections to these nodes itself while it follows calls
 
   std::map<std::pair<int, int>, Link> links;
   bool has_faults = false;
@@ -103,6 +120,7 @@ struct Relay {
   Time draw_due(World& world, const Link& link);
   void announce(Notice::Kind kind, const Link& link, const std::string& text = "", Descriptor caller = Descriptor(),
                 Descriptor callee = Descriptor());
+  void send_capture();
   void note_once(Notice::Kind kind, int source, int target, const std::string& text);
   void note_bypass(int source, int target, const std::string& how);
 };
@@ -110,8 +128,9 @@ struct Relay {
 // network_streams.cpp
 void open_listeners(World& world, Relay& relay);
 void break_connections(Relay& relay, int first, int second);
-// Relays a connection again that was handed over to gong.
-void take_back(World& world, Relay& relay, Link& link, Descriptor caller, Descriptor callee);
+void let_pass(Relay& relay, uint64_t id, bool side);
+// Discards the chunks of a connection, and gives gong its sockets.
+void hand_over(Relay& relay, uint64_t id);
 void move_streams(World& world, Relay& relay);
 
 // network_datagrams.cpp

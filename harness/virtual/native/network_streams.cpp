@@ -11,6 +11,8 @@ namespace gong {
 namespace {
 
 constexpr size_t kHeldBytesMax = 1 << 20;  // for one direction of a connection
+constexpr size_t kCaptureBytes = 1 << 15;  // a capture of this size is sent to gong
+constexpr size_t kNoticesMax = 256;        // if gong is this far behind, chunks wait for it
 
 // Returns a socket for IPv6 and IPv4, or only for IPv4 if the machine has nothing else.
 Descriptor open_listener(World& world) {
@@ -55,7 +57,8 @@ bool open_connection(World& world, Relay& relay, uint64_t id, Connection& connec
     reset_socket(forward.source);
     return false;
   }
-  if (relay.hands_over) {
+  connection.is_captured = relay.captured_bytes > 0;
+  if (connection.is_captured && relay.decrypted.contains(forward.link->target)) {
     relay.announce(Notice::kConnected, *forward.link, "", std::move(forward.source), std::move(backward.source));
     return false;
   }
@@ -97,10 +100,33 @@ bool take_chunk(World& world, Relay& relay, Direction& direction) {
   return true;
 }
 
-// Delivers some of the first chunk if that is due, and returns whether anything has changed.
+void capture(World& world, Relay& relay, uint64_t id, const Connection& connection, Captured::Kind kind,
+             uint16_t side = 0, std::string_view bytes = "") {
+  const auto& [forward, backward] = connection.directions;
+  relay.capture += bytes_of(Captured{id, world.now(), forward.link->source, forward.link->target, kind, side,
+                                     static_cast<uint32_t>(bytes.size())});
+  relay.capture += bytes;
+  if (forward.is_stopped || backward.is_stopped || relay.capture.size() >= kCaptureBytes) relay.send_capture();
+}
+
+// Returns whether the first chunk may be delivered now. It is captured when it becomes due.
+bool admit_chunk(World& world, Relay& relay, uint64_t id, Connection& connection, int side) {
+  Direction& direction = connection.directions[side];
+  if (direction.held.empty() || direction.held.front().due > world.now()) return false;
+  Direction::Chunk& chunk = direction.held.front();
+  if (chunk.is_reset) return true;
+  if (connection.is_captured && relay.captured_bytes > 0 && !std::exchange(chunk.was_captured, true)) {
+    const std::string_view bytes = chunk.bytes;
+    direction.is_stopped = !bytes.empty() && (relay.stops_chunks || relay.notices.size() >= kNoticesMax);
+    capture(world, relay, id, connection, direction.is_stopped ? Captured::kStopped : Captured::kPassed, side,
+            direction.is_stopped ? bytes : bytes.substr(0, relay.captured_bytes));
+  }
+  return !direction.is_stopped;
+}
+
+// Delivers some of the first chunk, and returns whether anything has changed.
 bool deliver_chunk(World& world, Connection& connection, int side) {
   Direction &direction = connection.directions[side], &opposite = connection.directions[1 - side];
-  if (direction.held.empty() || direction.held.front().due > world.now()) return false;
   Direction::Chunk& chunk = direction.held.front();
   note_moment(world);
   if (chunk.is_reset) {
@@ -124,7 +150,7 @@ bool deliver_chunk(World& world, Connection& connection, int side) {
 }
 
 // Returns whether anything has changed.
-bool advance_direction(World& world, Relay& relay, Connection& connection, int side) {
+bool advance_direction(World& world, Relay& relay, uint64_t id, Connection& connection, int side) {
   Direction& direction = connection.directions[side];
   if (direction.link->is_cut) {
     const bool has_data = !direction.held.empty() || (direction.may_read && !direction.has_ended);
@@ -132,7 +158,8 @@ bool advance_direction(World& world, Relay& relay, Connection& connection, int s
     return false;
   }
   direction.was_counted = false;
-  return deliver_chunk(world, connection, side) || take_chunk(world, relay, direction);
+  return (admit_chunk(world, relay, id, connection, side) && deliver_chunk(world, connection, side)) ||
+         take_chunk(world, relay, direction);
 }
 
 // Resets an end whose TCP_USER_TIMEOUT or keepalive probes have run out during a cut.
@@ -164,7 +191,7 @@ void enforce_timeouts(World& world, Relay& relay, uint64_t id, Connection& conne
 bool advance_connection(World& world, Relay& relay, uint64_t id, Connection& connection) {
   if (!connection.is_open) return is_cut(connection) || open_connection(world, relay, id, connection);
   enforce_timeouts(world, relay, id, connection);
-  while (advance_direction(world, relay, connection, 0) || advance_direction(world, relay, connection, 1)) {
+  while (advance_direction(world, relay, id, connection, 0) || advance_direction(world, relay, id, connection, 1)) {
   }
   bool exists = false;
   for (const Direction& direction : connection.directions) {
@@ -172,6 +199,9 @@ bool advance_connection(World& world, Relay& relay, uint64_t id, Connection& con
     if (!direction.held.empty() && direction.held.front().due > world.now()) {
       relay.alarms.emplace(direction.held.front().due, id);
     }
+  }
+  if ((!exists || connection.is_broken) && std::exchange(connection.is_captured, false)) {
+    capture(world, relay, id, connection, Captured::kEnded);
   }
   return exists;
 }
@@ -185,7 +215,7 @@ long connect_over(World& world, Relay& relay, Link& link, const Descriptor& sock
     if (!backward.source) return start_connecting(socket, callee);  // the kernel refuses this too
   }
   // As in real time, a proxy stands before the clients and before followed calls, and it accepts during a cut.
-  const bool is_accepted = !is_cut(connection) || link.source == kClients || relay.hands_over;
+  const bool is_accepted = !is_cut(connection) || link.source == kClients || relay.captured_bytes > 0;
   const Descriptor& listener = is_accepted ? relay.entrance : relay.dead_end;
   const long result = start_connecting(socket, callee.with_port(Address::of(listener).port()));
   if (result != -EINPROGRESS) return result;
@@ -212,15 +242,24 @@ void open_listeners(World& world, Relay& relay) {
   check(set_socket_option(relay.dead_end, SO_ATTACH_FILTER, sock_fprog{1, &drop}), "filter a socket");
 }
 
-void take_back(World& world, Relay& relay, Link& link, Descriptor caller, Descriptor callee) {
-  Connection connection{{{&link}, {relay.link(link.target, link.source)}},
-                        Address::of(caller, getpeername),
-                        Address::of(callee, getpeername),
-                        0};
-  connection.directions[0].source = std::move(caller);
-  connection.directions[1].source = std::move(callee);
-  const uint64_t id = ++world.last_id;
-  if (open_connection(world, relay, id, connection)) relay.connections.emplace(id, std::move(connection));
+void let_pass(Relay& relay, uint64_t id, bool side) {
+  const auto entry = relay.connections.find(id);
+  if (entry == relay.connections.end()) return;
+  entry->second.directions[side].is_stopped = false;
+  relay.alarms.emplace(0, id);
+}
+
+void hand_over(Relay& relay, uint64_t id) {
+  const auto entry = relay.connections.find(id);
+  if (entry == relay.connections.end() || entry->second.is_broken) return;
+  auto& [forward, backward] = entry->second.directions;
+  for (const int socket : {*forward.source, *backward.source}) {
+    check(epoll_ctl(*relay.events, EPOLL_CTL_DEL, socket, nullptr), "stop watching a socket");
+  }
+  relay.send_capture();
+  relay.announce(Notice::kHandedOver, *forward.link, std::to_string(id), std::move(forward.source),
+                 std::move(backward.source));
+  relay.connections.erase(entry);
 }
 
 long route_connection(World& world, const Thread& thread, const Descriptor& socket, Address address) {
