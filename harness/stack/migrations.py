@@ -69,6 +69,7 @@ def _tar(*arguments: object) -> None:
     options = (
         f"--file={ARCHIVE}",
         "--absolute-names",
+        "--record-size=256K",  # each read and each write stops at the supervisor
         "--xattrs",
         "--xattrs-include=*.overlay.opaque",
     )

@@ -7,6 +7,7 @@ or too often. It never changes the bytes that are relayed.
 
 import re
 from collections import Counter
+from functools import lru_cache
 from typing import Final, NamedTuple
 
 from gong.harness.cluster.network.amqp_names import GREETING, amqp_words
@@ -109,13 +110,13 @@ class Namer:
     def _words(self, request: bytes) -> str:
         self._is_amqp |= request.startswith(GREETING)
         if self._is_amqp:
-            return _first_words([amqp_words(request)])
+            return _first_words(amqp_words(request))
         texts = [text.decode() for text in _TEXT.findall(_HEADER.sub(b"", request[:_BYTES_MAX]))]
         if not (texts and _HANDLE.fullmatch(handle := texts[0])):
-            return _first_words(texts)
+            return _first_words(*texts)
         if handle in self._statements:
             return self._statements[handle]
-        words = _first_words(texts[1:])
+        words = _first_words(*texts[1:])
         if len(self._statements) == _STATEMENTS_MAX:
             del self._statements[next(iter(self._statements))]
         self._statements[handle] = words
@@ -135,7 +136,8 @@ def ids_in(request: bytes) -> list[str]:
     return ids[:_IDS_MAX]
 
 
-def _first_words(texts: list[str]) -> str:
+@lru_cache(maxsize=256)  # most calls are those of workers that poll
+def _first_words(*texts: str) -> str:
     """Join texts until they have two words, and keep the first few of those."""
     joined = ""
     for text in texts:
@@ -157,6 +159,8 @@ class Vocabulary:
     def __init__(self) -> None:
         self._following: dict[str, set[str]] = {}
         self._refused: Counter[str] = Counter()
+        self._whole: set[str] = set()
+        """The words that have been kept in full, and therefore always will be."""
 
     def bounded(self, name: Name) -> Name:
         """Return the name, or the part of it that the link still has room for."""
@@ -165,6 +169,8 @@ class Vocabulary:
         return name._replace(words=self._cut(name.words), after=self._cut(name.after))
 
     def _cut(self, words: str) -> str:
+        if words in self._whole:
+            return words
         start = 0
         # What follows the last word can vary too, such as the length of a list of numbers.
         for end in sorted({len(words), *(word.end() for word in _WORD.finditer(words))}):
@@ -174,6 +180,7 @@ class Vocabulary:
                     return words[:start] + CUT
                 self._following[words[:start]] = known | {step}
             start = end
+        self._whole.add(words)
         return words
 
     def _has_room(self, words: str, alternatives: int, *, is_first: bool) -> bool:

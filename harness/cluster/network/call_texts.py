@@ -109,6 +109,7 @@ def _messages(data: bytes) -> Iterator[tuple[bytes, bytes]]:
         data = data[1 + length :]
 
 
+@lru_cache(maxsize=256)
 def _sql_result(response: bytes) -> tuple[str, str]:
     tags, rows = [], []
     for kind, body in _messages(response):
@@ -145,6 +146,7 @@ def _literal(value: bytes) -> str:
     return f"'{_strings(value)}'" if len(value) > 8 else f"0x{value.hex()}"
 
 
+@lru_cache(maxsize=256)
 def _redis(data: bytes) -> str:
     words = _REDIS_FRAMING.sub(b"", _REDIS_NULL.sub(b"nil\r\n", data))
     return " ".join(map(_readable, words.split(b"\r\n")))

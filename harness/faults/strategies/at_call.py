@@ -146,7 +146,7 @@ class AtCall(Strategy):
         is_spared = source == CLIENTS or (callers and source not in callers)
         # To gong's own clients, an error status means no more than a lost response.
         has_statuses = _HTTP_CALL.match(call.name.words) and (
-            source != CLIENTS or not self.in_stacks
+            source != CLIENTS or isinstance(self, _OneAction)
         )
         excluded = (*(_OF_CALLERS if is_spared else ()), *(() if has_statuses else _OF_HTTP))
         return [each for each in self.choices if each not in excluded]
