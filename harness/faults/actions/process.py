@@ -105,7 +105,8 @@ class KillLeader(NodeFault):
 class KillAll(KillOne):
     """Kills all nodes at once, so that only the state on disk survives."""
 
-    role, nodes_min, placement = Role.CLUSTER, 2, ()
+    role, nodes_min = Role.CLUSTER, 2
+    placement: tuple[Placement, ...] = ()
     in_stacks = True
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
