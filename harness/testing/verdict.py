@@ -46,9 +46,6 @@ class _ByHand(Adapted):
         assert isinstance(test.system, System)
         super().__init__(test, test.system)  # the test may look at the adapter, so it is not copied
 
-    def _recommended(self) -> Mapping[str, Any]:
-        return {}
-
     def configure(self, given: Mapping[str, Any]) -> RunOptions:
         return replace(super().configure(given), workload="pytest", write_once_keys=None)
 
