@@ -23,10 +23,11 @@ from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.choices import FAULT, FOCUS, Choices
 from gong.harness.run.definition import Test
 from gong.harness.run.fault_selection import OF_PACKETS
+from gong.harness.run.focus import LONG_OUTAGE
 from gong.harness.run.options import RunOptions
 from gong.harness.run.result import FindingKind
 from gong.harness.run.stack_run import StackRun
-from gong.harness.run.variation import LONG_OUTAGE, between, leaves_room, pool_of, rare_focus
+from gong.harness.run.variation import between, leaves_room, pool_of, rare_focus
 from gong.harness.stack.stack import Stack
 
 _RATES: Final = (2.5, 3.5, 5.0)

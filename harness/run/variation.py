@@ -1,13 +1,10 @@
 """Draw from the seed the options that a run with `--vary` was not given.
 
-No single configuration suits all bugs. A bug in an election needs few requests, because each one
-repairs the logs. A bug in a store needs many, so that it rolls its log and compacts. A run therefore
-draws a *focus* first, which decides its faults, its rate and its length. It then also pays for
-proxies or for gong's file system only if its own faults need them.
+The first draw is the `Focus`, on which most others depend.
 """
 
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from random import Random
 from typing import Any, Final
 
@@ -28,135 +25,27 @@ from gong.harness.run.choices import (
     tries_of,
 )
 from gong.harness.run.fault_selection import available_kinds, registry_for
+from gong.harness.run.focus import (
+    BASICS,
+    CONTENTION,
+    ELECTIONS,
+    IDLE_MAINTENANCE,
+    LIGHT_CONTENTION,
+    LONG_OUTAGE,
+    MAINTENANCE,
+    OTHERS,
+    PROGRESS,
+    STALLED_KILLS,
+    STARVATION,
+    STORAGE,
+    TRANSACTIONS,
+    Focus,
+)
 from gong.harness.run.options import OPTIONS, RunOptions, validate
 from gong.harness.run.system_under_test import SystemFactory
 from gong.harness.streams import stream
 from gong.harness.workloads.write_once import count_for
 
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Focus:
-    """A group of faults, and the load that suits them."""
-
-    name: str
-    weight: float
-    has: Callable[[Kind], bool]
-    """Whether a kind of fault belongs to the group."""
-    kinds_max: int
-    rate: tuple[float, float]
-    length_s: tuple[float, float]
-    clients_per_node: tuple[int, ...] = (2, 4)
-    """A burst of requests needs a free client for each."""
-    keys: tuple[int, ...] = (2, 4, 10)
-    writes_per_key: tuple[int | None, ...] = (None,)
-    maintenance_share: float = 0.5
-    """The share of the adapter's methods of maintenance that a run calls."""
-    after_runs: int = 0
-    """A search draws the focus only after so many runs, because cheaper runs find more at first."""
-
-
-_ELECTIONS: Final = _Focus(
-    name="elections",
-    weight=2,
-    has=lambda kind: Placement.AT_ROLE_CHANGES in kind.placement,
-    kinds_max=1,
-    rate=(1, 6),
-    length_s=(25, 45),
-    clients_per_node=(12, 24),
-    keys=(1, 2, 3),
-)
-_STORAGE: Final = _Focus(
-    name="storage",
-    weight=1,
-    has=lambda kind: Need.DISK in kind.needs,
-    kinds_max=2,
-    rate=(30, 100),
-    length_s=(10, 25),
-)
-_OTHERS: Final = _Focus(
-    name="others",
-    weight=1,
-    has=lambda kind: not (_ELECTIONS.has(kind) or _STORAGE.has(kind)),
-    kinds_max=4,
-    rate=(10, 40),
-    length_s=(15, 30),
-)
-_PROGRESS: Final = _Focus(
-    name="progress",
-    weight=1,
-    has=lambda kind: kind.role is Role.NODE and kind.is_confined and _OTHERS.has(kind),
-    kinds_max=2,
-    rate=(40, 80),
-    length_s=(25, 30),
-)
-"""It lets a node fall far behind, and leaves the time to confirm a stall."""
-_MAINTENANCE: Final = replace(
-    _STORAGE,
-    name="maintenance",
-    weight=1.5,
-    maintenance_share=1.0,
-    has=lambda kind: _STORAGE.has(kind) and Placement.EVERY_ROUND in kind.placement,
-)
-"""It calls all of the adapter's maintenance, and crashes the nodes in the middle of it."""
-_MAINTENANCE_INTERVAL_S: Final = 0.3
-"""A crash waits only a few seconds for a rare point, and then takes one of the ordinary writes."""
-_BASICS: Final = replace(_OTHERS, name="basics", has=is_basic, length_s=(10, 15))
-_CONTENTION: Final = _Focus(
-    name="contention",
-    weight=0.08,
-    has=lambda kind: Placement.CONTINUOUS in kind.placement,
-    kinds_max=1,
-    rate=(300, 600),
-    length_s=(2, 2),
-    clients_per_node=(4, 8),
-    keys=(2, 3, 3, 5),
-    writes_per_key=(2, 2, 2, 4, 1000),
-)
-_LIGHT_CONTENTION: Final = replace(
-    _CONTENTION, rate=(30, 50), length_s=(10, 10), writes_per_key=(None,), maintenance_share=0.8
-)
-"""Stalls saturate a server at the usual rate, and some maintenance finishes only in an idle moment."""
-_STARVATION: Final = _Focus(
-    name="starvation",
-    weight=0.05,
-    has=lambda kind: {Need.VIRTUAL_TIME, Need.CLOCK} <= {*kind.needs} and kind.role is Role.NODE,
-    kinds_max=1,
-    rate=(20, 60),
-    length_s=(10, 20),
-    after_runs=4,
-)
-LONG_OUTAGE: Final = _Focus(
-    name="long outage",
-    weight=0.04,
-    has=lambda kind: Placement.LAST in kind.placement,
-    kinds_max=1,
-    rate=(20, 60),
-    length_s=(8, 8),
-    after_runs=8,
-)
-_STALLED_KILLS: Final = _Focus(
-    name="kills during stalls",
-    weight=0.12,
-    has=_CONTENTION.has,
-    kinds_max=1,
-    rate=(80, 150),
-    length_s=(12, 16),
-    maintenance_share=0.0,
-    after_runs=8,
-)
-"""A race may store a wrong state that the next write repairs, so that only a crash reveals it."""
-_IDLE_MAINTENANCE: Final = _Focus(
-    name="kills after maintenance",
-    weight=0.12,
-    has=lambda kind: kind in (KillAll, KillOne),
-    kinds_max=1,
-    rate=(10, 30),
-    length_s=(12, 16),
-    after_runs=8,
-)
-"""It has all of the settings, which make the maintenance work in many steps even on little data."""
-_TRANSACTIONS: Final = replace(_CONTENTION, weight=0.7, length_s=(4, 4))
-"""Most anomalies of isolation need no fault, but many transactions that overlap."""
 _BASICS_AFTER_RUNS: Final = 3
 _SETTING_SHARES: Final = (0.0, 0.5, 0.5)
 """The share of the settings that a run changes. Any of them may also hide a bug."""
@@ -219,15 +108,15 @@ def _draw_run(
     # Maintenance that began on a failing disk may rightly crash the server after that fault.
     registry = registry_for(options, system.test.own_faults, system.topology)
     may_crash = any(registry[name].excuses_crashes for name in (*kinds, *options.named_faults))
-    if declared and focus.name == _IDLE_MAINTENANCE.name:
+    if declared and focus.name == IDLE_MAINTENANCE.name:
         chosen |= _draw_settings(declared, fixed, 1.0, choices)
         chosen["maintenance"] = (choices.pick("kill after", declared.maintenance),)
     elif declared and not (may_crash or options.max_unavailable_s):
         groups = [[name] for name in declared.maintenance]
         share = focus.maintenance_share
         chosen["maintenance"] = tuple(choices.some("maintenance", groups, share))
-        if focus is _MAINTENANCE:
-            chosen["maintenance_interval_s"] = _MAINTENANCE_INTERVAL_S
+        if focus.maintenance_interval_s:
+            chosen["maintenance_interval_s"] = focus.maintenance_interval_s
     return chosen
 
 
@@ -246,20 +135,12 @@ def _draw_settings(
 
 def _with_load(
     given: Mapping[str, Any],
-    focus: _Focus,
+    focus: Focus,
     options: RunOptions,
     advice: Mapping[str, Any],
     random: Random,
 ) -> dict[str, Any]:
-    if _has_transactions(options) and focus.name in {
-        _OTHERS.name,
-        _MAINTENANCE.name,
-        _BASICS.name,
-        _STARVATION.name,
-        LONG_OUTAGE.name,
-        _IDLE_MAINTENANCE.name,
-    }:
-        # At a lower rate, too few transactions overlap for a verdict.
+    if _has_transactions(options) and focus.adapts_to_transactions:
         focus = replace(focus, rate=(80, 120), length_s=(8, 12), keys=(2, 4))
     drawn: dict[str, Any] = {
         "rate": between(focus.rate, random),
@@ -322,22 +203,22 @@ def _useful(kinds: list[Kind], choices: Choices) -> list[Kind]:
 
 def _draw_rare(
     options: RunOptions, declared: Declared, pool: Sequence[Kind], choices: Choices
-) -> tuple[_Focus, list[str]] | None:
+) -> tuple[Focus, list[str]] | None:
     """Return a focus and its kinds if the run has none of the usual ones."""
     runs, faults = (tries_of(each, choices.already_tried) for each in (FOCUS, FAULT))
-    if runs.total() >= _BASICS_AFTER_RUNS and not runs[_BASICS.name]:
+    if runs.total() >= _BASICS_AFTER_RUNS and not runs[BASICS.name]:
         met = {need for kind in pool if faults[kind.name] for need in kind.needs}
         owed = {k.needs[0]: k.name for k in reversed(pool) if is_basic(k) and k.needs[0] not in met}
         if owed:
-            return _BASICS, [*owed.values()]
-    contention = _TRANSACTIONS if _has_transactions(options) else _CONTENTION
-    foci = [contention] * (options.rate is None) + [_STARVATION]
+            return BASICS, [*owed.values()]
+    contention = TRANSACTIONS if _has_transactions(options) else CONTENTION
+    foci = [contention] * (options.rate is None) + [STARVATION]
     foci += [LONG_OUTAGE] * (options.replicas > 1)  # otherwise no node would notice it
     # With a kill of one node, the other replicas would usually hide what it has stored.
     kill = KillAll if options.replicas > 1 else KillOne
     if kill in pool:
         is_excluded = {f"-{KillAfterMaintenance.name}", f"-{KillAll.name}"} & {*options.nemesis}
-        kills = [_STALLED_KILLS] + [_IDLE_MAINTENANCE] * bool(
+        kills = [STALLED_KILLS] + [IDLE_MAINTENANCE] * bool(
             declared.maintenance and not is_excluded
         )
         foci += [replace(each, weight=each.weight * (1 - contention.weight)) for each in kills]
@@ -347,16 +228,16 @@ def _draw_rare(
         if (drawn := choices.random.random()) >= _STALLS_SHARE:
             return focus, []
         if drawn < _LIGHT_SHARE and declared.maintenance and any(map(focus.has, pool)):
-            focus = _LIGHT_CONTENTION
-    if focus.name == _IDLE_MAINTENANCE.name:
+            focus = LIGHT_CONTENTION
+    if focus.name == IDLE_MAINTENANCE.name:
         return focus, [KillAfterMaintenance.name]
     kinds = [kind.name for kind in pool if focus.has(kind)][: focus.kinds_max]
-    return focus, kinds + [kill.name] * (focus.name == _STALLED_KILLS.name)
+    return focus, kinds + [kill.name] * (focus.name == STALLED_KILLS.name)
 
 
-def rare_focus(foci: Sequence[_Focus], pool: Sequence[Kind], choices: Choices) -> _Focus | None:
+def rare_focus(foci: Sequence[Focus], pool: Sequence[Kind], choices: Choices) -> Focus | None:
     """Draw one of the foci, whose weights are their shares of all runs, or none."""
-    foci = [each for each in foci if each.name == _CONTENTION.name or any(map(each.has, pool))]
+    foci = [each for each in foci if each.name == CONTENTION.name or any(map(each.has, pool))]
     choices.note(FOCUS, [each.name for each in foci])
     runs = (tries := tries_of(FOCUS, choices.already_tried)).total()
     if overdue := [each for each in foci if each.weight * runs >= tries[each.name] + 1]:
@@ -376,7 +257,7 @@ def _draw_faults(
     network: NetworkKind | None,
     random: Random,
     choices: Choices,
-) -> tuple[_Focus, list[str]]:
+) -> tuple[Focus, list[str]]:
     """Return the focus of the run, and the kinds that it injects in addition to the named ones."""
     registry = registry_for(options, system.test.own_faults, system.topology)
     named = [registry[name] for name in requested(options.named_faults, registry)]
@@ -389,25 +270,25 @@ def _draw_faults(
             if kind.variant_of in options.named_faults and Need.KILL not in kind.needs
         ]
         kinds = available_kinds(aimed, options, system, network)
-        if kinds or (named and all(map(_ELECTIONS.has, named))):
-            return _ELECTIONS, [kind.name for kind in kinds]
-        return (_STORAGE if any(map(_STORAGE.has, named)) else _OTHERS), []
+        if kinds or (named and all(map(ELECTIONS.has, named))):
+            return ELECTIONS, [kind.name for kind in kinds]
+        return (STORAGE if any(map(STORAGE.has, named)) else OTHERS), []
     exclusions = [name for name in options.nemesis if name.startswith("-")]
     pool = [registry[name] for name in requested([SWARM, *exclusions], registry)]
     pool = [kind for kind in pool if kind not in named]
-    foci = [_ELECTIONS, _STORAGE, _OTHERS]
+    foci = [ELECTIONS, STORAGE, OTHERS]
     if options.progress_within_s and options.replicas > 2:
-        foci.append(_PROGRESS)
+        foci.append(PROGRESS)
     if (declared := system.declared()) and declared.maintenance and not options.max_unavailable_s:
-        foci.append(_MAINTENANCE)
+        foci.append(MAINTENANCE)
     pool = _useful(available_kinds(pool, options, system, network), choices)
     if not (usable := [each for each in foci if any(map(each.has, pool))]):
-        return _OTHERS, []
+        return OTHERS, []
     weights = {each.name: each.weight for each in usable}
     weights[usable[0].name] += sum(each.weight for each in foci if each not in usable)
-    if _ELECTIONS in usable and _STORAGE in usable and all(k.role is not Role.LEADER for k in pool):
+    if ELECTIONS in usable and STORAGE in usable and all(k.role is not Role.LEADER for k in pool):
         # gong cannot tell which node leads, and the system may have no elections at all.
-        weights |= {_ELECTIONS.name: _STORAGE.weight, _STORAGE.name: _ELECTIONS.weight}
+        weights |= {ELECTIONS.name: STORAGE.weight, STORAGE.name: ELECTIONS.weight}
     (focus,) = random.choices(usable, [*choices.in_rotation(FOCUS, weights).values()])
     return focus, _some([*filter(focus.has, pool)], focus.kinds_max, random, choices)
 
