@@ -21,6 +21,10 @@ class StartError(Exception):
     """A server process did not start. The message names it and quotes its log."""
 
 
+class NeverHealthy(StartError):
+    """A server kept running, but did not become healthy in time."""
+
+
 class UserCodeError(Exception):
     """A user's workload, model or fault has a bug. The message gives its file and line."""
 

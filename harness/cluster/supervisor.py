@@ -19,7 +19,7 @@ from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.log_excerpt import Exit, LastWords
 from gong.harness.cluster.polling import polling
 from gong.harness.cluster.servers import LocalServer, Server
-from gong.harness.errors import StartError
+from gong.harness.errors import NeverHealthy, StartError
 from gong.harness.plurals import times
 from gong.harness.virtual.supervisor import is_supervised
 from gong.harness.waiting import note_disturbance, until
@@ -133,7 +133,7 @@ class Supervisor(ABC):
         if member.is_restarted:
             return  # another fault may keep it from starting, so only healing sets a limit
         why = f" ({reason})" if (reason := await self._why_not_ready(node)) else ""
-        raise StartError(
+        raise NeverHealthy(
             f"{member.name} was not healthy within {limit_s:.0f} s{why}: {self._quote(member)}"
         )
 

@@ -100,6 +100,8 @@ class Observed:
     """Why the run ended early. Such a run cannot pass."""
     needs_real_time: bool = False
     """Whether the problem is that a program cannot run in virtual time."""
+    was_never_healthy: bool = False
+    """Whether the problem is that a server ran, but did not become healthy at its first start."""
     stuck: str | None = None
     """What did not recover after the cluster was healed."""
     quiet: Quiet | None = None

@@ -35,6 +35,7 @@ class FindingKind(StrEnum):
     UNAVAILABLE = "unavailable"
     NO_PROGRESS = "no progress"
     NO_RECOVERY = "no recovery"
+    NEVER_HEALTHY = "never healthy"
     CUT_SHORT = "cut short"
     NEEDS_REAL_TIME = "needs real time"
     NOT_CHECKED = "not checked"

@@ -19,7 +19,7 @@ import trio
 
 from gong.harness.cluster.disk.mount import DiskError
 from gong.harness.cluster.hosts.shell import HostError
-from gong.harness.errors import StartError, UserCodeError
+from gong.harness.errors import NeverHealthy, StartError, UserCodeError
 from gong.harness.faults import Target
 from gong.harness.faults.aimed import confined_needs
 from gong.harness.faults.execution.progress import ProgressWait
@@ -200,6 +200,7 @@ class _Run:
             self._startup_s = self._topology.restart_guess_s(trio.current_time() - began)
         except StartError as error:
             self._observed.problem = str(error)
+            self._observed.was_never_healthy = isinstance(error, NeverHealthy)
             return
         async with self._tested.watched():
             self._observed.problem = problem or await self._tested.wait_ready()

@@ -27,7 +27,7 @@ from gong.harness.search.tally import Failure, Tally
 from gong.harness.suite.execution import Performer
 from gong.node.runtime.nursery import bare_errors
 
-_EXITED: Final = "a server exited at its start in virtual time, but not without it"
+_NO_START: Final = "a server did not start in virtual time, but did without it"
 _STORED_SHARE: Final = 0.5
 _STORED_RUNS_MAX: Final = 30
 """Stored failures get this share of the time, but at least one run each, and at most so many."""
@@ -138,8 +138,9 @@ class Search:
             return None
         signs = [FindingKind.NEEDS_REAL_TIME]
         # A server exits at its start if it has no fallback for a call that virtual time lacks.
+        # If a wrapper then restarts it, it never becomes healthy.
         if not result.operations:
-            signs.append(FindingKind.SERVER_EXITED)
+            signs += FindingKind.SERVER_EXITED, FindingKind.NEVER_HEALTHY
         found = {each.kind for each in result.findings}
         return next((sign for sign in signs if sign in found), None)
 
@@ -155,7 +156,7 @@ class Search:
             is_refused = sign is FindingKind.NEEDS_REAL_TIME
             if not (is_refused or real.ok):
                 return None
-            self._why_real_time = result.reason if is_refused else _EXITED
+            self._why_real_time = result.reason if is_refused else _NO_START
             return real
 
     def _next_retry(self, elapsed_s: float) -> Retry | None:

@@ -156,6 +156,10 @@ class NeedsAio(Ticking):
         return (node.data / "ready").exists()
 
 
+class WaitsForAio(NeedsAio):
+    program = NeedsAio.program.replace("assert get_errno() != 38", "get_errno() != 38 or c.pause()")
+
+
 class Broken(NeedsAio):
     program = "raise SystemExit(1)"
 
@@ -222,8 +226,10 @@ def test_a_search_changes_to_real_time_unless_it_was_told_not_to(tmp_path, virtu
     )
 
 
-@pytest.mark.parametrize(("system", "outcome"), [(NeedsAio, "passed"), (Broken, "undecided")])
+@pytest.mark.parametrize(
+    ("system", "outcome"), [(NeedsAio, "passed"), (WaitsForAio, "passed"), (Broken, "undecided")]
+)
 def test_a_search_changes_to_real_time_if_a_server_starts_only_there(tmp_path, system, outcome):
     result = gong.search(small(system), 0.1, out=tmp_path)
     assert result.outcome == outcome
-    assert ("changed to real time" in str(result.result["warnings"])) == (system is NeedsAio)
+    assert ("changed to real time" in str(result.result["warnings"])) == (system is not Broken)
