@@ -39,6 +39,13 @@ class Record(Struct):
     undecided: int = 0
     failures: list[Failure] = []
 
+    @property
+    def outcome(self) -> str:
+        """Whether the search has failed or passed, or is undecided."""
+        if self.failures:
+            return "failed"
+        return "passed" if self.runs and 2 * self.undecided <= self.runs else "undecided"
+
     @classmethod
     def read(cls, file: Path) -> Self:
         """Return the record that `write` has stored."""
@@ -83,12 +90,13 @@ def search(
     out: Path,
     is_done: Callable[[Record], bool],
     python: str = sys.executable,
+    subcommand: Sequence[str] = ("run",),
 ) -> None:
     """Fill in the record, until its budget is spent or `is_done`. Raises RuntimeError."""
     shutil.rmtree(out, ignore_errors=True)
     out.mkdir(parents=True)
     (log := out / "runs.jsonl").touch()
-    command = [python, "-P", logged_search.__file__, str(log), "run", *arguments]
+    command = [python, "-P", logged_search.__file__, str(log), *subcommand, *arguments]
     command += [f"--seed={seed}", f"--out={out}", f"--search={_WALL_FACTOR * record.budget_s}"]
     command += ["--jobs=1"]
     with (

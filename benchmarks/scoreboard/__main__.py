@@ -85,17 +85,11 @@ def _measure(python: str, name: str, number: int, options: argparse.Namespace) -
         python=python,
     )
     record.write(file)
-    print(f"{name}, search {number}: {_outcome(record)} ({out})", file=sys.stderr)
-
-
-def _outcome(record: Record) -> str:
-    if record.failures:
-        return "failed"
-    return "passed" if record.runs and 2 * record.undecided <= record.runs else "undecided"
+    print(f"{name}, search {number}: {record.outcome} ({out})", file=sys.stderr)
 
 
 def _meets_target(name: str, records: Sequence[Record]) -> bool:
-    outcomes = [*map(_outcome, records)]
+    outcomes = [each.outcome for each in records]
     if name in CORRECT:
         return all(each == "passed" for each in outcomes)
     return outcomes.count("failed") >= FOUND_SHARE_MIN * len(outcomes)
@@ -106,7 +100,7 @@ def _cells(name: str, records: Sequence[Record]) -> list[str]:
     if not records:
         return ["not measured", "-", "-"]
     found = [each.failures[0] for each in records if each.failures]
-    undecided = [*map(_outcome, records)].count("undecided")
+    undecided = [each.outcome for each in records].count("undecided")
     count = f"{len(found)} of {len(records)}" + f", {undecided} undecided" * bool(undecided)
     if name in CORRECT:
         runs = sum(each.runs - each.undecided for each in records)
