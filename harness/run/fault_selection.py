@@ -179,6 +179,8 @@ def _lacks(
         lacks.setdefault(Need.VIRTUAL_TIME, "it needs virtual time; pass --virtual-time")
     if options.replicas < 3:
         lacks.setdefault(Need.MEMBERSHIP, "at least 3 nodes are needed; raise --nodes")
+    if Need.MAINTENANCE in needs and not ((declared := system.declared()) and declared.maintenance):
+        lacks[Need.MAINTENANCE] = "the system needs an adapter that declares `varied_maintenance`"
     probes = {Need.DISK: lambda: why_no_disks(options.out), Need.CLOCK: why_no_clocks}
     if is_supervised():  # the process that has prepared the run has already mounted a disk
         del probes[Need.DISK]

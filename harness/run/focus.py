@@ -10,7 +10,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Final
 
-from gong.harness.faults.actions.process import KillAll, KillOne
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.faults.strategies.planning import is_basic
 
@@ -30,6 +29,11 @@ class Focus:
     """A burst of requests needs a free client for each."""
     keys: tuple[int, ...] = (2, 4, 10)
     writes_per_key: tuple[int | None, ...] = (None,)
+    has_main_workload: bool = False
+    """Whether it gets the workload that the adapter lists most often. Its runs are too few to try
+    each workload, and that one should reveal the most."""
+    has_all_settings: bool = False
+    """The declared settings make maintenance work in many steps, even on little data."""
     maintenance_share: float = 0.5
     """The share of the adapter's methods of maintenance that a run calls."""
     maintenance_interval_s: float | None = None
@@ -99,7 +103,13 @@ CONTENTION: Final = Focus(
     writes_per_key=(2, 2, 2, 4, 1000),
 )
 LIGHT_CONTENTION: Final = replace(
-    CONTENTION, rate=(30, 50), length_s=(10, 10), writes_per_key=(None,), maintenance_share=0.8
+    CONTENTION,
+    rate=(30, 50),
+    length_s=(10, 10),
+    writes_per_key=(None,),
+    maintenance_share=0.8,
+    has_main_workload=True,
+    has_all_settings=True,
 )
 """Stalls saturate a server at the usual rate, and some maintenance finishes only in an idle moment."""
 STARVATION: Final = Focus(
@@ -129,6 +139,7 @@ STALLED_KILLS: Final = Focus(
     kinds_max=1,
     rate=(80, 150),
     length_s=(12, 16),
+    has_main_workload=True,
     maintenance_share=0.0,
     after_runs=8,
 )
@@ -136,13 +147,14 @@ STALLED_KILLS: Final = Focus(
 IDLE_MAINTENANCE: Final = Focus(
     name="kills after maintenance",
     weight=0.12,
-    has=lambda kind: kind in (KillAll, KillOne),
+    has=lambda kind: Need.MAINTENANCE in kind.needs,
     kinds_max=1,
     rate=(10, 30),
     length_s=(12, 16),
     after_runs=8,
     adapts_to_transactions=True,
+    has_main_workload=True,
+    has_all_settings=True,
 )
-"""It has all of the settings, which make the maintenance work in many steps even on little data."""
 TRANSACTIONS: Final = replace(CONTENTION, weight=0.7, length_s=(4, 4))
 """Most anomalies of isolation need no fault, but many transactions that overlap."""

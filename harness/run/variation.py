@@ -9,7 +9,6 @@ from random import Random
 from typing import Any, Final
 
 from gong.harness.cluster.network.opening import Kind as NetworkKind
-from gong.harness.faults.actions.maintenance import KillAfterMaintenance
 from gong.harness.faults.actions.process import KillAll, KillOne
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.faults.selection import SWARM, requested
@@ -81,10 +80,11 @@ def _draw_run(
     if "nemesis" not in given and not ("nemesis" in advice and _follows(given, system, random)):
         given["nemesis"] = system.varied_faults
     fixed = given.get("settings", advice.get("settings", ()))
+    # A guarantee or a number of keys was chosen with one workload in mind.
+    has_workload = given.keys() & {"workload", "consistency", "keys"}
+    if workloads := declared.workloads if declared and not has_workload else ():
+        given["workload"] = choices.pick("workload", workloads)
     if declared:
-        # A guarantee or a number of keys was chosen with one workload in mind.
-        if declared.workloads and not given.keys() & {"workload", "consistency", "keys"}:
-            given["workload"] = choices.pick("workload", declared.workloads)
         given |= _draw_settings(declared, fixed, choices.random.choice(_SETTING_SHARES), choices)
     options = system.configure(given)
     if "replicas" in given and not has_size:
@@ -99,6 +99,12 @@ def _draw_run(
     rare = _draw_rare(options, declared, pool, choices) if declared and is_free else None
     focus, kinds = rare or _draw_faults(options, system, given.get("network"), random, choices)
     choices.note(FOCUS, [focus.name], focus.name)
+    if workloads and focus.has_main_workload:
+        given["workload"] = max((given["workload"], *workloads), key=workloads.count)
+        choices.note("workload", workloads, given["workload"])
+        options = replace(options, workload=given["workload"])
+    if declared and focus.has_all_settings:
+        given |= _draw_settings(declared, fixed, 1.0, choices)
     chosen = _with_load(given, focus, options, advice, random) | {"drawn_faults": tuple(kinds)}
     if rare and not kinds:
         chosen["nemesis"] = ()
@@ -108,16 +114,18 @@ def _draw_run(
     # Maintenance that began on a failing disk may rightly crash the server after that fault.
     registry = registry_for(options, system.test.own_faults, system.topology)
     may_crash = any(registry[name].excuses_crashes for name in (*kinds, *options.named_faults))
-    if declared and focus.name == IDLE_MAINTENANCE.name:
-        chosen |= _draw_settings(declared, fixed, 1.0, choices)
-        chosen["maintenance"] = (choices.pick("kill after", declared.maintenance),)
-    elif declared and not (may_crash or options.max_unavailable_s):
-        groups = [[name] for name in declared.maintenance]
-        share = focus.maintenance_share
-        chosen["maintenance"] = tuple(choices.some("maintenance", groups, share))
-        if focus.maintenance_interval_s:
-            chosen["maintenance_interval_s"] = focus.maintenance_interval_s
+    if declared and not (may_crash or options.max_unavailable_s):
+        chosen |= _draw_maintenance(declared.maintenance, focus, choices)
     return chosen
+
+
+def _draw_maintenance(names: Sequence[str], focus: Focus, choices: Choices) -> dict[str, Any]:
+    if focus.name == IDLE_MAINTENANCE.name:
+        return {"maintenance": (choices.pick("kill after", names),)}
+    groups = [[name] for name in names]
+    drawn = {"maintenance": tuple(choices.some("maintenance", groups, focus.maintenance_share))}
+    interval_s = focus.maintenance_interval_s
+    return {**drawn, "maintenance_interval_s": interval_s} if interval_s else drawn
 
 
 def _draw_settings(
@@ -186,7 +194,7 @@ def pool_of(
         for name, kind in registry.items()
         if name in usual
         or (
-            Need.VIRTUAL_TIME in kind.needs
+            {Need.VIRTUAL_TIME, Need.MAINTENANCE} & {*kind.needs}
             and not {f"-{name}", f"-{kind.variant_of}"} & {*exclusions}
         )
     ]
@@ -217,10 +225,7 @@ def _draw_rare(
     # With a kill of one node, the other replicas would usually hide what it has stored.
     kill = KillAll if options.replicas > 1 else KillOne
     if kill in pool:
-        is_excluded = {f"-{KillAfterMaintenance.name}", f"-{KillAll.name}"} & {*options.nemesis}
-        kills = [STALLED_KILLS] + [IDLE_MAINTENANCE] * bool(
-            declared.maintenance and not is_excluded
-        )
+        kills = STALLED_KILLS, IDLE_MAINTENANCE
         foci += [replace(each, weight=each.weight * (1 - contention.weight)) for each in kills]
     if (focus := rare_focus(foci, pool, choices)) is None:
         return None
@@ -229,8 +234,6 @@ def _draw_rare(
             return focus, []
         if drawn < _LIGHT_SHARE and declared.maintenance and any(map(focus.has, pool)):
             focus = LIGHT_CONTENTION
-    if focus.name == IDLE_MAINTENANCE.name:
-        return focus, [KillAfterMaintenance.name]
     kinds = [kind.name for kind in pool if focus.has(kind)][: focus.kinds_max]
     return focus, kinds + [kill.name] * (focus.name == STALLED_KILLS.name)
 

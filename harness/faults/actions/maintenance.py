@@ -76,6 +76,7 @@ class KillAfterMaintenance(KillAll):
     write would store their counters again, and would flush what the maintenance had not.
     """
 
+    needs = (Need.KILL, Need.MAINTENANCE)
     nodes_min, placement, variant_of = 1, (Placement.ALONE,), KillAll.name
     in_all = in_stacks = tests_failover = False
     affects = "completed maintenance"
@@ -85,9 +86,7 @@ class KillAfterMaintenance(KillAll):
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Kill the nodes even if the maintenance is refused, but count that as no effect."""
-        if not (names := cluster.maintenance):
-            raise UserCodeError(f"{self.name} needs an adapter that declares `varied_maintenance`")
-        name = cluster.results["maintenance"] = random.choice(names)
+        name = cluster.results["maintenance"] = random.choice(cluster.maintenance)
         with cluster.steering.taken_over(is_quiet=True):
             await trio.sleep(_DRAIN_S)
             try:

@@ -33,8 +33,8 @@ constexpr Time kTimerSlackMax = 2 * kMillisecond;
 
 int free_reads(const Thread& thread) { return thread.slow_reads > 0 ? 0 : kClockReadsMax; }
 
-// Programs read the clock far more often than they make calls, so a read is this many times less likely to stall.
-constexpr int kReadsPerCall = 4;
+// Programs read the clock more often than they make calls, so a read is this many times less likely to stall.
+constexpr int kReadsPerCall = 2;
 
 // Other memory is left out, because the moment at which an allocator returns it can differ between two runs.
 bool unmaps_file(const Thread& thread) {

@@ -226,6 +226,8 @@ def test_later_runs_kill_all_nodes_during_stalls_and_after_maintenance():
     for stall, kill in zip(plan[::2], plan[1::2], strict=True):
         assert stall.start_s < kill.start_s < stall.end_s < kill.end_s
     assert by_kinds["kill-after-maintenance",].options.settings
+    weighted = type("Weighted", (Declaring,), {"varied_workloads": ("kv", "set", "set")})
+    assert values(runs(weighted, **later), "workload") == {"set"}
     spared = runs(Declaring, nemesis="all,-kill-all", **later)
     assert not {"kill-all", "kill-after-maintenance"} & kinds_of(spared)
 
