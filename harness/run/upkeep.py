@@ -11,6 +11,7 @@ from gong.harness.cluster.interface import DEFECTS
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.servers import prepare
 from gong.harness.errors import StartError
+from gong.harness.faults.traits import Need
 from gong.harness.plurals import times
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.streams import stream
@@ -52,6 +53,9 @@ async def maintaining(
         yield
         nursery.cancel_scope.cancel()
     observed.notes += [f"The maintenance {n} ran {times(count)}." for n, count in done.items()]
+    stats = observed.fault_stats
+    if any(Need.MAINTENANCE in stats.traits[n].needs for n in stats.traits if stats.effects.get(n)):
+        return  # a fault has called it with success, and has kept the nodes down for these calls
     observed.warnings += [
         f"the maintenance {n} never succeeded: {why}" for n, why in errors.items() if not done[n]
     ]
