@@ -123,6 +123,12 @@ while True:
 """
 
 
+class Populating(Mapping):
+    program = Mapping.program.replace(
+        "file, 0)[0]", "file, 0, mmap.MAP_SHARED | mmap.MAP_POPULATE)[0]"
+    )
+
+
 class Unreadable(gong.Fault):
     needs = (Need.DISK,)
 
@@ -130,7 +136,7 @@ class Unreadable(gong.Fault):
         await cluster.disks(1)[0].inject("read-error")
 
     async def heal(self, cluster):
-        await cluster.disks(1)[0].heal("read-error")
+        cluster.count_effect(await cluster.disks(1)[0].heal("read-error"))
 
 
 class Refused(Ticking):
@@ -199,6 +205,12 @@ def test_an_unreadable_page_ends_in_a_bus_error(tmp_path):
     test = small(Mapping, Unreadable, virtual_time=True, fault_interval_s=0.6, time_limit_s=0.8)
     log = (gong.run(test, out=tmp_path).path / "logs/n1.log").read_text()
     assert {*map(int, log.split())} == {0, -signal.SIGBUS}
+
+
+def test_endless_retries_of_a_read_are_slow(tmp_path):
+    need_disks()
+    test = small(Populating, Unreadable, virtual_time=True, fault_interval_s=0.6, time_limit_s=0.8)
+    assert 0 < gong.run(test, out=tmp_path).result["bites"]["unreadable"] < 50
 
 
 def test_no_request_comes_between_the_maintenance_and_its_kill(tmp_path):

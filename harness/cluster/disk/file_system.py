@@ -23,6 +23,11 @@ _HOLD_MAX_S: Final = 20.0
 _CLOSE_MAX_S: Final = 2.0
 """The time for a dead server's files to be released. Another process may keep one open."""
 
+_QUICK_BAD_READS: Final = 20
+_BAD_READ_S: Final = 0.05
+"""After so many failures, each read takes this long, as on a real disk. Linux retries without end
+for `MAP_POPULATE`, which would otherwise cost many CPU seconds for each virtual second."""
+
 
 class FileSystem:
     """A mounted volume. One thread calls `serve`, and another calls `obey`."""
@@ -55,8 +60,15 @@ class FileSystem:
                     case "fsync" if (slow := self._failures.get("slow")) and slow.strikes():
                         # Each of these threads stands for a blocked thread of the server.
                         threading.Thread(target=self._delay, args=(request, slow.delay_s)).start()
+                    case "read" if self._are_reads_slow():
+                        self._healed.wait_for(lambda: not self._are_reads_slow(), _BAD_READ_S)
+                        self._execute(request)
                     case _:
                         self._execute(request)
+
+    def _are_reads_slow(self) -> bool:
+        failure = self._failures.get("read-error")
+        return failure is not None and failure.is_active and failure.hits >= _QUICK_BAD_READS
 
     def _delay(self, request: Request, delay_s: float) -> None:
         """Execute a slow sync. This needs a thread of its own, whose end releases the caller.
