@@ -299,6 +299,19 @@ async def a_held_response_is_lost_however_its_connection_ends(network, nodes):
         assert [(call.is_lost, bool(call.held)) for call in link.stored()] == [(True, True)]
 
 
+async def jitter_splits_neither_a_request_nor_its_response(network, nodes):
+    link = Followed(network, nodes)
+    for ends in (1, 2), (2, 1):
+        network.slow(*ends, delay_s=0.1, jitter_s=0.5)
+    for sender, receiver in [(link.caller, link.callee), (link.callee, link.caller)] * 10:
+        sender.send(b"head ")
+        await trio.sleep(0.002)
+        sender.send(b"body")
+        await trio.sleep(1)
+        assert heard(receiver) == b"head body"
+    assert [(call.request, call.response) for call in link.stored()] == [("head body",) * 2] * 10
+
+
 async def a_late_request_arrives_whole(network, nodes):
     link, request = Followed(network, nodes), b"PUT it".ljust(20_000)
     stop = await link.stop("request", request)

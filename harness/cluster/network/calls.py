@@ -29,7 +29,7 @@ from gong.harness.waiting import notify, until
 
 CALLS_MAX: Final = 300
 _PAUSE_NS: Final = 20_000_000
-"""Bytes that follow others sooner than this continue the same request."""
+"""Bytes that are sent sooner than this after others continue the same request or response."""
 _SENT_BYTES_MAX: Final = 2048
 _REDIS_LOGIN: Final = re.compile(rb"(?is)(?<=\$4\r\nAUTH\r\n).*|(?<=\AAUTH ).*")
 _OTHER: Final = Name(CUT)
@@ -194,23 +194,23 @@ class Conversation:
         self._calls, self._link, self._connection = calls, link, connection
         self._namer = Namer()
         self._unanswered: Request | None = None
-        self._sent_at = -inf
+        self._sent_at = self._answered_at = -inf
         self._number = next(calls.connection_numbers)
         self._entry: Entry | None = None
 
-    async def from_caller(self, data: bytes) -> None:
+    async def from_caller(self, data: bytes, sent: int) -> None:
         """Wait until these bytes may go to the callee. No bytes mean that the caller has closed."""
-        if hold := self.note_request(data, time.monotonic_ns(), may_hold=True):
+        if hold := self.note_request(data, sent, time.monotonic_ns(), may_hold=True):
             await hold()
 
-    async def from_callee(self, data: bytes) -> None:
+    async def from_callee(self, data: bytes, sent: int) -> None:
         """Wait until these bytes may go to the caller."""
-        if hold := self.note_response(data, time.monotonic_ns(), may_hold=True):
+        if hold := self.note_response(data, sent, time.monotonic_ns(), may_hold=True):
             await hold()
 
-    def note_request(self, data: bytes, now: int, *, may_hold: bool) -> Hold | None:
-        """Note the bytes that the caller sent at the time `now`."""
-        shown, pause, self._sent_at = self._calls.masked(data), now - self._sent_at, now
+    def note_request(self, data: bytes, sent: int, now: int, *, may_hold: bool) -> Hold | None:
+        """Note the bytes that the caller sent at the time `sent`, and that arrive `now`."""
+        shown, pause, self._sent_at = self._calls.masked(data), sent - self._sent_at, sent
         if not data:
             self._unanswered = None
         elif self._unanswered is None or pause > _PAUSE_NS:
@@ -224,15 +224,16 @@ class Conversation:
             self._unanswered.sent.extend(shown[: _SENT_BYTES_MAX - len(self._unanswered.sent)])
         return None
 
-    def note_response(self, data: bytes, now: int, *, may_hold: bool) -> Hold | None:
-        """Note the bytes that the callee sent at the time `now`."""
+    def note_response(self, data: bytes, sent: int, now: int, *, may_hold: bool) -> Hold | None:
+        """Note the bytes that the callee sent at the time `sent`, and that arrive `now`."""
         request, self._unanswered = self._unanswered, None
         if not data or (entry := self._entry) is None:
             return None
-        if entry.end is not None and now - entry.end > _PAUSE_NS:
+        if entry.end is not None and sent - self._answered_at > _PAUSE_NS:
             # The callee speaks unasked, as a broker does when it delivers a message.
             entry = self._add_entry(entry.name, bytearray(), now)
-        entry.end = entry.end or now
+        if entry.end is None:
+            entry.end, self._answered_at = now, sent
         entry.received.extend(self._calls.masked(data)[: _SENT_BYTES_MAX - len(entry.received)])
         if request is not None:
             if may_hold and (hold := self._offer(request, "response", data, entry)):

@@ -15,7 +15,7 @@ import trio
 
 from gong.harness.cluster.network.calls import Calls, Connection, Conversation, Hold
 
-_HEAD: Final = struct.Struct("Qq2i2HI")
+_HEAD: Final = struct.Struct("Q2q2i2HI")
 """The struct `Captured` of `network_links.hpp`."""
 _Kind = IntEnum("_Kind", "PASSED STOPPED ENDED", start=0)
 
@@ -67,7 +67,7 @@ class Capture:
         """Note a batch of entries, and let each stopped chunk pass unless a fault holds it."""
         end = 0
         while end < len(batch):
-            number, time, caller, callee, kind, side, size = _HEAD.unpack_from(batch, end)
+            number, sent, time, caller, callee, kind, side, size = _HEAD.unpack_from(batch, end)
             end += _HEAD.size + size
             if number not in self._open:
                 new = _CapturedConnection(partial(self._hand_over, number))
@@ -79,7 +79,7 @@ class Capture:
                 continue
             is_stopped = kind == _Kind.STOPPED and connection.ending is None
             note = conversation.note_response if side else conversation.note_request
-            if hold := note(batch[end - size : end], time, may_hold=is_stopped):
+            if hold := note(batch[end - size : end], sent, time, may_hold=is_stopped):
                 scope = connection.holds[side] = trio.CancelScope()
                 self._nursery.start_soon(self._pass_after, hold, scope, number, side)
             elif is_stopped:

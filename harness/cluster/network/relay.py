@@ -15,6 +15,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from random import Random
+from time import monotonic_ns
 from typing import Final, TypeAlias
 
 import trio
@@ -38,7 +39,8 @@ _ABORT: Final = struct.pack("ii", 1, 0)
 
 Follow: TypeAlias = Callable[[Connection], Conversation | None]
 """Given a new connection, returns what follows its calls, if anything."""
-_Gate: TypeAlias = Callable[[bytes], Awaitable[None]]
+_Gate: TypeAlias = Callable[[bytes, int], Awaitable[None]]
+"""Takes a chunk, and the `monotonic_ns` at which it was sent."""
 
 
 class Link:
@@ -317,9 +319,9 @@ class _Direction:
         self._target = target
         self._link = link
         self._mover = mover
-        self._held: deque[tuple[float, bytes]] = deque()
-        """The delayed chunks, each with its delivery time. An empty chunk marks the end of the
-        stream."""
+        self._held: deque[tuple[float, bytes, int]] = deque()
+        """The delayed chunks, each between the times of its delivery and its sending. An empty
+        chunk marks the end of the stream."""
         self._held_bytes = 0
         self._has_ended = False
 
@@ -331,8 +333,11 @@ class _Direction:
             else:
                 await self._move()
             while self._held and self._held[0][0] <= trio.current_time():
-                _, data = self._held.popleft()
+                _, data, sent = self._held.popleft()
                 self._held_bytes -= len(data)
+                if self._gate is not None:
+                    await self._gate(data, sent)
+                    await trio.lowlevel.checkpoint_if_cancelled()  # a reset discards what was held
                 await self._send(data)
 
     async def _move(self) -> None:
@@ -374,14 +379,11 @@ class _Direction:
             due += self._link.draw_delay_s()
         if self._held:
             due = max(due, self._held[-1][0])  # jitter must not reorder the stream
-        self._held.append((due, data))
+        self._held.append((due, data, monotonic_ns()))
         self._held_bytes += len(data)
 
     async def _send(self, data: bytes) -> None:
         """Send all of `data`. Empty data means the end of the stream."""
-        if self._gate is not None:
-            await self._gate(data)
-            await trio.lowlevel.checkpoint_if_cancelled()  # a reset discards what was held
         await self._link.wait_open()
         if not data:
             # A reset looks like EOF here if the other direction consumed the error. That direction

@@ -31,6 +31,7 @@ struct Direction {
     Time due;
     std::string bytes;  // is empty at the end of the stream
     bool is_reset = false;
+    Time sent = 0;
     bool was_captured = false;
   };
 
@@ -73,7 +74,7 @@ struct Notice {
 struct Captured {
   enum Kind : uint16_t { kPassed, kStopped, kEnded };
   uint64_t connection;
-  Time time;
+  Time sent, time;
   int caller, callee;
   Kind kind;
   uint16_t side;

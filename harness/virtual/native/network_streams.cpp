@@ -95,15 +95,15 @@ bool take_chunk(World& world, Relay& relay, Direction& direction) {
   if (size < 0 && errno == EAGAIN) return direction.may_read = false;
   direction.has_ended = size <= 0;
   direction.held.push_back({relay.draw_due(world, *direction.link), std::string(buffer, std::max<ssize_t>(size, 0)),
-                            size < 0 || (size == 0 && direction.has_failed)});
+                            size < 0 || (size == 0 && direction.has_failed), world.now()});
   direction.held_bytes += direction.held.back().bytes.size();
   return true;
 }
 
 void capture(World& world, Relay& relay, uint64_t id, const Connection& connection, Captured::Kind kind,
-             uint16_t side = 0, std::string_view bytes = "") {
+             uint16_t side = 0, Time sent = 0, std::string_view bytes = "") {
   const auto& [forward, backward] = connection.directions;
-  relay.capture += bytes_of(Captured{id, world.now(), forward.link->source, forward.link->target, kind, side,
+  relay.capture += bytes_of(Captured{id, sent, world.now(), forward.link->source, forward.link->target, kind, side,
                                      static_cast<uint32_t>(bytes.size())});
   relay.capture += bytes;
   if (forward.is_stopped || backward.is_stopped || relay.capture.size() >= kCaptureBytes) relay.send_capture();
@@ -119,7 +119,7 @@ bool admit_chunk(World& world, Relay& relay, uint64_t id, Connection& connection
     const std::string_view bytes = chunk.bytes;
     direction.is_stopped = !bytes.empty() && (relay.stops_chunks || relay.notices.size() >= kNoticesMax);
     capture(world, relay, id, connection, direction.is_stopped ? Captured::kStopped : Captured::kPassed, side,
-            direction.is_stopped ? bytes : bytes.substr(0, relay.captured_bytes));
+            chunk.sent, direction.is_stopped ? bytes : bytes.substr(0, relay.captured_bytes));
   }
   return !direction.is_stopped;
 }

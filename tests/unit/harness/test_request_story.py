@@ -192,8 +192,8 @@ async def test_a_secret_of_the_shell_is_in_no_name_and_no_record(monkeypatch, tm
     calls.journal = Journal()
     conversation = Conversation(calls, (0, 1), None)
     for sent, received in (b"GET hunter\r\n", b"+hunter\r\n"), (b"AUTH other\r\n", b":1\r\n"):
-        await conversation.from_caller(sent)
-        await conversation.from_callee(received)
+        await conversation.from_caller(sent, 0)
+        await conversation.from_callee(received, 0)
     calls.journal.write(tmp_path, "ab")
     stored = f"{calls.seen} {(tmp_path / CALLS_FILE).read_text()}"
     assert "hunter" not in stored
