@@ -105,7 +105,13 @@ def _locate(store: object) -> tuple[str, str, str]:
     """Return the file, the module and the name of the store's class, or raise StartError."""
     if isinstance(store, str) and ".py:" in store:
         file, _, name = store.rpartition(":")
-        return file, Path(file).stem, name
+        # The directory of the test file is on sys.path.
+        for path in (Path(folder, file) for folder in (".", *sys.path)):
+            if path.is_file():
+                return str(path), path.stem, name
+        raise StartError(
+            f"`store`: there is no {file} in the working directory or next to the test"
+        )
     if not inspect.isclass(store) or "<locals>" in store.__qualname__:
         raise StartError(
             f"`store` must be a class at the top level of a module, or FILE.py:CLASS, not {store!r}"

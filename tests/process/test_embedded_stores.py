@@ -234,3 +234,11 @@ def test_the_scans_of_lmdb_have_no_phantoms(tmp_path):
     command = [sys.executable, "-m", "gong", "run", example, "--time-limit", "3", "--out", tmp_path]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+async def test_the_file_of_a_store_is_found_from_another_directory(tmp_path, monkeypatch):
+    store = f"{Path(__file__).name}:Files"
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(Path(__file__).parent)
+    async with started(tmp_path, store=store) as (_, client):
+        assert client.is_on_its_thread()
