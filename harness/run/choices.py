@@ -54,7 +54,8 @@ def declared_by(adapter: System) -> Declared:
     elif not all(isinstance(each, tuple | list) and each for each in settings.values()):
         problem = f"`varied_settings` is {settings!r}; expected a list of values for each name"
     elif settings and fixed is None:
-        problem = "`varied_settings` cannot be used, because the adapter takes no settings"
+        problem = "`varied_settings` cannot be used, because the adapter takes no settings; "
+        problem += "derive it from `Configurable`, and give it `settings = {}`"
     else:
         free = {name: each for name, each in settings.items() if name not in (fixed or ())}
         return Declared(workloads, free, maintenance)
