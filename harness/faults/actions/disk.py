@@ -14,7 +14,7 @@ from gong.harness.cluster.disk.failures import DiskFault
 from gong.harness.errors import StartError
 from gong.harness.faults.actions.process import KillAll, KillOne, NodeFault
 from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.fault import Fault, Need, Needs, Role
+from gong.harness.faults.fault import Fault, Need, Needs, Placement, Role
 from gong.harness.faults.moments.watch import FILE
 
 _SYNC_DELAYS_S: Final = (0.02, 0.05, 0.15, 0.5)
@@ -29,7 +29,8 @@ class PowerCut(KillOne):
     """Kills a node and discards some or all of what it had not synced."""
 
     needs: Needs = (Need.KILL, Need.DISK)
-    placement, family = (), "disk"
+    placement: tuple[Placement, ...] = ()
+    family = "disk"
     during = "disk-slow"  # the power then fails in the middle of a sync
 
     def __init__(self, *, loses_all: bool = False) -> None:
