@@ -9,7 +9,6 @@ from random import Random
 from typing import Any, Final
 
 from gong.harness.cluster.network.opening import Kind as NetworkKind
-from gong.harness.faults.actions.process import KillAll, KillOne
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.faults.selection import SWARM, requested
 from gong.harness.faults.strategies.planning import is_basic, log_uniform
@@ -223,8 +222,9 @@ def _draw_rare(
     foci = [contention] * (options.rate is None) + [STARVATION]
     foci += [LONG_OUTAGE] * (options.replicas > 1)  # otherwise no node would notice it
     # With a kill of one node, the other replicas would usually hide what it has stored.
-    kill = KillAll if options.replicas > 1 else KillOne
-    if kill in pool:
+    role = Role.CLUSTER if options.replicas > 1 else Role.NODE
+    plain = [k.name for k in pool if k.in_all and k.role is role and {*k.needs} == {Need.KILL}]
+    if plain:
         kills = STALLED_KILLS, IDLE_MAINTENANCE
         foci += [replace(each, weight=each.weight * (1 - contention.weight)) for each in kills]
     if (focus := rare_focus(foci, pool, choices)) is None:
@@ -235,7 +235,7 @@ def _draw_rare(
         if drawn < _LIGHT_SHARE and declared.maintenance and any(map(focus.has, pool)):
             focus = LIGHT_CONTENTION
     kinds = [kind.name for kind in pool if focus.has(kind)][: focus.kinds_max]
-    return focus, kinds + [kill.name] * (focus.name == STALLED_KILLS.name)
+    return focus, kinds + plain[:1] * (focus.name == STALLED_KILLS.name)
 
 
 def rare_focus(foci: Sequence[Focus], pool: Sequence[Kind], choices: Choices) -> Focus | None:
