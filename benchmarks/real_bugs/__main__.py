@@ -76,7 +76,7 @@ def _measure(
         record,
         [*TESTS[bugs[0].test], "--keep-going"],
         environment=release.environment(options.releases),
-        seed=number * _SEEDS_APART,
+        seed=options.seed + number * _SEEDS_APART,
         out=out,
         is_done=is_done,
     )
@@ -95,7 +95,10 @@ def _options() -> argparse.Namespace:
         "--total", type=float, default=4 * 3600, help="CPU seconds for this command"
     )
     parser.add_argument("--searches", type=int, default=3, help="searches of each buggy release")
-    parser.add_argument("--out", type=Path, default=Path("runs/real-bugs"))
+    parser.add_argument("--seed", type=int, default=0, help="added to the seed of each search")
+    parser.add_argument(
+        "--out", type=Path, default=Path("runs/real-bugs"), help="where to keep the searches"
+    )
     parser.add_argument(
         "--releases", type=Path, default=Path("build/releases"), help="where to install"
     )
