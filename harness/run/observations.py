@@ -7,7 +7,7 @@ from typing import Final, Literal
 from gong.harness.client_errors import Tracebacks
 from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.faults.interface import FaultStats
-from gong.harness.run.result import VirtualTime
+from gong.harness.run.result import FindingKind, VirtualTime
 from gong.harness.waiting import notify
 
 DRAINING: Final = "draining"
@@ -98,10 +98,7 @@ class Observed:
     """The signal that interrupted the run."""
     problem: str | None = None
     """Why the run ended early. Such a run cannot pass."""
-    needs_real_time: bool = False
-    """Whether the problem is that a program cannot run in virtual time."""
-    was_never_healthy: bool = False
-    """Whether the problem is that a server ran, but did not become healthy at its first start."""
+    problem_kind: FindingKind = FindingKind.CUT_SHORT
     stuck: str | None = None
     """What did not recover after the cluster was healed."""
     quiet: Quiet | None = None

@@ -33,6 +33,7 @@ from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fail_fast import Watch, open_watch
 from gong.harness.run.observations import DRAINING, Observed, Progress
 from gong.harness.run.preparation import PreparedRun
+from gong.harness.run.result import FindingKind
 from gong.harness.run.system_under_test import NodePlace, RunContext
 from gong.harness.run.testbed import Testbed, open_testbed
 from gong.harness.streams import stream
@@ -200,7 +201,8 @@ class _Run:
             self._startup_s = self._topology.restart_guess_s(trio.current_time() - began)
         except StartError as error:
             self._observed.problem = str(error)
-            self._observed.was_never_healthy = isinstance(error, NeverHealthy)
+            if isinstance(error, NeverHealthy):
+                self._observed.problem_kind = FindingKind.NEVER_HEALTHY
             return
         async with self._tested.watched():
             self._observed.problem = problem or await self._tested.wait_ready()

@@ -29,7 +29,7 @@ from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import REFRESH_S
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.result import VirtualTime
+from gong.harness.run.result import FindingKind, VirtualTime
 from gong.harness.stored_json import read_json
 from gong.harness.virtual import supervisor
 from gong.harness.virtual.fingerprint import (
@@ -140,7 +140,8 @@ async def run_virtually(
     report, ending = supervisor.read_report(folder / _REPORT), child.read_ending(directory.path)
     if ending is None:
         observed = Observed(problem=_why_unfinished(report, folder))
-        observed.needs_real_time = report is not None and report.problem is not None
+        if report is not None and report.problem is not None:
+            observed.problem_kind = FindingKind.NEEDS_REAL_TIME
     else:
         observed = ending.observed
     if ending is None or not directory.history.exists():

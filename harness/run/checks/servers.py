@@ -8,9 +8,7 @@ from gong.harness.run.result import FindingKind
 
 def check_completion(run: EndedRun) -> Iterator[Finding]:
     """The run must have reached its end, with a working adapter."""
-    kind = FindingKind.NEVER_HEALTHY if run.observed.was_never_healthy else FindingKind.CUT_SHORT
-    kind = FindingKind.NEEDS_REAL_TIME if run.observed.needs_real_time else kind
-    yield from findings(Level.INCOMPLETE, [run.observed.problem], kind=kind)
+    yield from findings(Level.INCOMPLETE, [run.observed.problem], kind=run.observed.problem_kind)
     if defects := run.observed.defects:
         yield Finding(
             Level.INCOMPLETE,
