@@ -61,8 +61,9 @@ class Topology:
         )
 
     def suspects(self, faults: Plan, traced: Plan) -> Plan:
-        """Return the faults of a failed run that shrinking tries alone, before anything else.
+        """Return the faults of a failed run that shrinking tries alone, with the likeliest first.
 
+        The final one is tried only after the run has been cut down to the last fault that matters.
         `traced` are those that hit the calls of the failure. Replicas usually survive a single fault.
         """
         del faults, traced

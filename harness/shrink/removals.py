@@ -105,10 +105,11 @@ class Parts:
         yield Removal(frozenset(faults), self._end_after(0), is_guess=True)
         if len(faults) == 1:
             return
-        yield from map(self._all_but, self.suspects[:-1])
+        *likely, least_likely = self.suspects
+        yield from map(self._all_but, likely)
         # An earlier end changes nothing before it, so a bisection finds the last fault that matters.
         yield from (_ending(f.start_s - 2 * _STEP_S) for f in _middles(self.faults[1:]))
-        yield self._all_but(self.suspects[-1])
+        yield self._all_but(least_likely)
         yield from _halves(faults)
 
     def _of_faults(self) -> Iterator[Removal]:
