@@ -15,6 +15,7 @@ import pytest
 import trio
 import trio.testing
 
+from gong.harness.cluster.network.calls import Calls, Conversation
 from gong.harness.cluster.network.interface import CLIENTS, Ability, Network
 from gong.harness.cluster.network.opening import open_network
 from gong.node.runtime.nursery import bare_errors
@@ -189,6 +190,19 @@ async def test_a_slow_link_takes_its_time_and_keeps_the_order() -> None:
         await stream.send_all(b"last")
         assert await _read(stream, 164) == b"".join(words) + b"last"
         assert network.hits > 20
+
+
+async def test_a_delayed_request_keeps_the_time_at_which_it_was_sent(monkeypatch):
+    """These times separate the calls, so that jitter cannot split one."""
+    delays_ns = []
+    monkeypatch.setattr(
+        Conversation, "note_request", lambda _, __, sent, now, **___: delays_ns.append(now - sent)
+    )
+    async with _proxies() as (network, callers), _echo() as port:
+        network.follow_calls(Calls(str))
+        network.slow(1, 2, delay_s=0.2)
+        await _ask(await callers.connect(network.way(1, 2, port)), b"slow")
+        assert delays_ns[0] > 20_000_000
 
 
 @pytest.mark.parametrize("is_slow", [False, True])
