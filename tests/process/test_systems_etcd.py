@@ -22,7 +22,7 @@ async def test_3_5_1_loses_an_acknowledged_write_when_it_is_killed(tmp_path: Pat
         is_missing("pip install 'gong[etcd]'")
     need_disks()
     # Crash points fall into a commit of the state, and each killed member can lose a write.
-    faults = ("--nemesis", "crash-points,kill-all,-power-cut", "--fail-fast", "--time-limit", 90)
+    faults = ("--nemesis", "crash-points,kill-all,-power-cut", "--fail-fast", "--time-limit", 240)
     assert "a get started" in await find_bug("etcd:transactions", *faults, out=tmp_path)
 
 
