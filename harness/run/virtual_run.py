@@ -138,12 +138,7 @@ async def run_virtually(
         (folder / name).unlink(missing_ok=True)
 
     report, ending = supervisor.read_report(folder / _REPORT), child.read_ending(directory.path)
-    if ending is None:
-        observed = Observed(problem=_why_unfinished(report, folder))
-        if report is not None and report.problem is not None:
-            observed.problem_kind = FindingKind.NEEDS_REAL_TIME
-    else:
-        observed = ending.observed
+    observed = _unfinished(report, folder) if ending is None else ending.observed
     if ending is None or not directory.history.exists():
         _repair(directory, run)
     else:
@@ -290,14 +285,15 @@ async def _show(folder: Path, printed: BinaryIO, progress: Progress) -> None:
         await trio.sleep(REFRESH_S)
 
 
-def _why_unfinished(report: supervisor.Report | None, folder: Path) -> str:
+def _unfinished(report: supervisor.Report | None, folder: Path) -> Observed:
     if report is not None and report.problem is not None:
-        return f"the run cannot go on in virtual time: {report.problem}"
+        problem = f"the run cannot go on in virtual time: {report.problem}"
+        return Observed(problem=problem, problem_kind=FindingKind.NEEDS_REAL_TIME)
     who = "the supervisor" if report is None else f"gong's runner (status {report.status})"
     # The traceback of an exception group ends with the frame that Python draws around it.
     printed = (folder / _OUTPUT).read_text(errors="replace").rstrip("+- \n")
     last = printed.rpartition("\n")[2].lstrip("| ")
-    return f"{who} ended unexpectedly in virtual time" + f": {last}" * bool(last)
+    return Observed(problem=f"{who} ended unexpectedly in virtual time" + f": {last}" * bool(last))
 
 
 def _repair(directory: RunDirectory, run: PreparedRun) -> None:
