@@ -26,6 +26,7 @@ async function main(directory) {
   for (const path of paths) {
     const server = spawn("redis-server", ["--port", "0", "--unixsocket", path, "--save", ""]);
     process.on("exit", () => server.kill("SIGKILL"));
+    server.on("exit", () => fail(new Error("redis-server has exited")));
     while (!/ready to accept/i.test(await once(server.stdout, "data")));
   }
   let holders = 0;

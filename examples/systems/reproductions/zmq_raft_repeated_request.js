@@ -69,6 +69,7 @@ async function main() {
   await client.requestUpdate(raft.utils.id.genIdent(), Buffer.from("an update"), 60000);
   const error = await runFollower();
   console.log(`First start: ${error ?? "n3 keeps running"}`);
+  if (error !== null && !error.includes("refusing to truncate")) throw new Error(error);
   if (error) console.log(`Second start: ${(await runFollower()) ?? "n3 keeps running"}`);
   process.exit(error ? 1 : 0);
 }
