@@ -68,7 +68,9 @@ class Options:
         maximum=15,
     )
     time_limit_s: float = option(
-        20.0, COMMON, "The duration of the workload in seconds, counted from the first response."
+        20.0,
+        COMMON,
+        "The duration of the workload in seconds, counted from the first successful response.",
     )
     seed: int = option(
         lambda: SystemRandom().randrange(1_000_000),
