@@ -28,10 +28,12 @@ class Client:
         self.connection.request(method, f"/{key}", body)
         response = self.connection.getresponse()
         text = response.read().decode().strip()
-        if text == "sql: no rows in result set":
+        # go-dqlite 1.11 reports an error with this prefix and the status 200.
+        error = text.removeprefix("Error: ")
+        if error == "sql: no rows in result set":
             return "null"
-        if response.status != HTTPStatus.OK:
-            raise RuntimeError(text)
+        if response.status != HTTPStatus.OK or error != text:
+            raise RuntimeError(error)
         return text
 
     def get(self, key):
