@@ -9,7 +9,7 @@ from gong.harness.cluster.network.call_names import Namer
 from gong.harness.cluster.network.call_texts import Reader, public_ids
 from gong.harness.cluster.network.calls import Calls, Conversation
 from gong.harness.report.attribution import pattern_for, set_up_of
-from gong.harness.report.sequence import request_story
+from gong.harness.report.sequence import RequestStory, Row, request_story
 from gong.harness.run.display import summary
 from gong.harness.run.result import RunResult
 from gong.history import load
@@ -224,3 +224,11 @@ def test_a_fault_at_a_call_stores_no_secret(sent, ids):
 
 def test_the_name_of_a_call_does_not_depend_on_the_length_of_a_masked_value():
     assert len({Namer().name(b"GET /a?k=%s HTTP/1.1\r\n" % (b"*" * n)) for n in (6, 9)}) == 1
+
+
+def test_a_shortened_story_keeps_both_calls_of_a_duplicate():
+    texts = ["POST /charges", *(f"GET /{n}" for n in range(20)), "POST /charges"]
+    rows = [Row(style="call", at_s=0, source="a", target="b", text=text) for text in texts]
+    lines = RequestStory(title="Order", rows=rows, ids=["7"], faults=(), remarks=()).lines()
+    assert "of 22 events" in lines[0]
+    assert sum("POST /charges" in line for line in lines) == 2
