@@ -95,7 +95,7 @@ def _options() -> argparse.Namespace:
         "--total", type=float, default=4 * 3600, help="CPU seconds for this command"
     )
     parser.add_argument("--searches", type=int, default=3, help="searches of each buggy release")
-    parser.add_argument("--seed", type=int, default=0, help="added to the seed of each search")
+    parser.add_argument("--seed", type=int, default=0, help="added to each seed; needs a new --out")
     parser.add_argument(
         "--out", type=Path, default=Path("runs/real-bugs"), help="where to keep the searches"
     )
