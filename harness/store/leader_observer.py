@@ -88,11 +88,20 @@ class Observer:
         assert seen.leader is not None
         return seen.leader
 
+    def all_run(self) -> bool:
+        """Whether every replica runs its protocol.
+
+        A replica that is still finding its identity responds too, but without an incarnation. It
+        will close its ports and open them again.
+        """
+        running = sum(bool(status.incarnation) for status in self.statuses.values())
+        return running == len(self._config.replicas)
+
     def all_led(self) -> bool:
-        """Whether every shard has a leader or, in a leaderless protocol, every replica responds."""
+        """Whether every shard has a leader or, in a leaderless protocol, every replica runs."""
         if self._config.rules.has_leader:
             return all(seen.leader is not None for seen in self.shards)
-        return len(self.statuses) == len(self._config.replicas)
+        return self.all_run()
 
     def all_serve(self) -> bool:
         """Whether every replica responds and has caught up.
@@ -106,7 +115,7 @@ class Observer:
         if not self._config.rules.has_leader:
             found = [self.statuses[replica] for replica in group if replica in self.statuses]
             upto = max((status.chosen_upto for status in found), default=0)
-            return len(found) == len(group) and all(s.executed_upto >= upto for s in found)
+            return self.all_run() and all(s.executed_upto >= upto for s in found)
         leader = self.statuses.get(seen.leader) if seen.leader is not None else None
         return leader is not None and all(
             replica in self.statuses

@@ -211,7 +211,7 @@ async def running_cluster(
         async with trio.open_nursery() as watching:
             watching.start_soon(observer.run)
             with trio.fail_after(TIMEOUT_S):
-                await observer.wait(observer.all_led)
+                await observer.wait(lambda: observer.all_run() and observer.all_led())
             yield Running(cluster, observer)
             watching.cancel_scope.cancel()
     assert not processes_naming(directory)

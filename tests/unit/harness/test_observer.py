@@ -2,8 +2,10 @@
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 
+import msgspec
 import pytest
 import trio
 from trio.testing import MockClock
@@ -160,3 +162,14 @@ async def test_a_replica_that_stops_answering_is_not_counted_on(
         one.is_silent = True
         await trio.sleep(2 * ANSWER_TIMEOUT_S)
         assert observer.statuses == {}
+
+
+@pytest.mark.parametrize("protocol", ["epaxos", "spaxos"])
+def test_a_leaderless_cluster_is_not_ready_while_a_replica_finds_its_identity(protocol):
+    observer = Observer(msgspec.structs.replace(CONFIG, protocol=protocol))
+    one, two = (status(each, leader=None, ballot=NO_BALLOT) for each in (ONE, TWO))
+    observer._on_status(replace(one, incarnation=7))
+    observer._on_status(two)
+    assert (observer.all_led(), observer.all_serve()) == (False, False)
+    observer._on_status(replace(two, incarnation=8))
+    assert (observer.all_led(), observer.all_serve()) == (True, True)
