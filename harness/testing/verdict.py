@@ -156,6 +156,7 @@ class ManualRun:
             "model": model_name(recording.model) or UNNAMED,
             "consistency": recording.consistency,
             "seed": self.context.options.seed,
+            "nodes": self.context.options.replicas,
         }
         history = replace(history, header={**history.header, **named})
         try:
@@ -167,6 +168,7 @@ class ManualRun:
                 )
                 for o in history.operations
             ]
-            save_history(path, replace(history, operations=shown, header={"model": UNNAMED}))
+            header = {"model": UNNAMED, "nodes": named["nodes"]}
+            save_history(path, replace(history, operations=shown, header=header))
             self.context.observed.notes.append("The history shows Python values by their repr.")
         return history

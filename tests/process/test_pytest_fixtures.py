@@ -298,3 +298,22 @@ def test_nothing_is_left_after_an_interrupt(suite: pytest.Pytester) -> None:
             running.kill()  # does nothing to one that has ended
     assert b"KeyboardInterrupt" in said
     assert servers(suite.path) == []
+
+
+@pytest.mark.parametrize("nodes", [1, 2])
+def test_no_success_is_expected_while_the_only_node_is_down(suite, nodes):
+    suite.makepyfile(
+        test_it=f"""
+        from adapter import System
+
+        def test_crash(system):
+            store = system(System, nodes={nodes})
+            store.client(1).put("x", 1)
+            store.kill(1)
+            store.start()
+            assert store.client(1).get("x") == 1
+        """
+    )
+    done = suite.runpytest_subprocess(*PLUGIN, timeout=TIMEOUT_S)
+    done.assert_outcomes(passed=1)
+    assert ("succeeded while it lasted" in done.stdout.str()) == (nodes > 1)

@@ -283,7 +283,7 @@ def _missing_operations(faults: Sequence[Coverage], names: set[str]) -> list[str
     if not reads and names & reads_among(names) - {"final-read", "final-poll"}:
         return ["no read succeeded while it lasted, so a stale read could not show"]
     if not writes and names - reads_among(names):
-        return ["no write succeeded while it lasted, so nothing could be lost or become stale"]
+        return ["no write succeeded while it lasted, so only earlier writes were at risk"]
     return []
 
 
