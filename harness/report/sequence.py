@@ -77,17 +77,20 @@ class RequestStory:
         return max(len(self.rows) - _ROWS_MAX, 0)
 
     def _best(self, count: int) -> list[Row]:
-        """Within a rank, prefer the calls that were made twice, which may be a duplicate effect.
+        """Within a rank, prefer the first and last of equal calls, which may be a duplicate effect.
 
         Then prefer what is close to the likeliest cause, or else to the end.
         """
-        calls = [(row.target, row.text) for row in self.rows]
-        twice = {call for call, times in Counter(calls).items() if call[0] and times == 2}
+        calls: dict[tuple[str, str], list[int]] = {}
+        for n, row in enumerate(self.rows):
+            if row.target:
+                calls.setdefault((row.target, row.text), []).append(n)
+        repeated = {n for same in calls.values() if len(same) > 1 for n in (same[0], same[-1])}
         faults = [n for n, row in enumerate(self.rows) if row.style == "fault"]
         centre = min(faults, key=lambda n: self.rows[n].rank, default=len(self.rows))
         order = sorted(
             range(len(self.rows)),
-            key=lambda n: (self.rows[n].rank, calls[n] not in twice, abs(n - centre)),
+            key=lambda n: (self.rows[n].rank, n not in repeated, abs(n - centre)),
         )
         return [self.rows[n] for n in sorted(order[:count])]
 

@@ -226,8 +226,9 @@ def test_the_name_of_a_call_does_not_depend_on_the_length_of_a_masked_value():
     assert len({Namer().name(b"GET /a?k=%s HTTP/1.1\r\n" % (b"*" * n)) for n in (6, 9)}) == 1
 
 
-def test_a_shortened_story_keeps_both_calls_of_a_duplicate():
-    texts = ["POST /charges", *(f"GET /{n}" for n in range(20)), "POST /charges"]
+@pytest.mark.parametrize("times", [2, 3, 10])
+def test_a_shortened_story_keeps_two_calls_of_a_duplicate(times):
+    texts = ["POST /charges"] * times + [f"GET /{n}" for n in range(22 - times)]
     rows = [Row(style="call", at_s=0, source="a", target="b", text=text) for text in texts]
     lines = RequestStory(title="Order", rows=rows, ids=["7"], faults=(), remarks=()).lines()
     assert "of 22 events" in lines[0]
