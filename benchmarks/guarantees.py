@@ -1,6 +1,6 @@
 """The CPU time and peak memory of `gong check` for the models with weaker guarantees.
 
-    python benchmarks/guarantees.py --operations 1000000 [--edn] [MODEL…]
+    python -m benchmarks.guarantees --operations 1000000 [--edn] [--write PAGE] [MODEL…]
 
 Each history is valid, has 20 concurrent clients, and is read from a file of JSON lines, or with
 `--edn` from Jepsen's format. The figures cover the whole command. `register` is measured too, as the
@@ -18,6 +18,7 @@ from typing import Any, Final
 
 import msgspec
 
+from benchmarks.tables import add_write_option, table_head, table_row, write_table
 from gong.history.formats import edn
 
 Step = tuple[str, Any, Any, Any]
@@ -114,8 +115,8 @@ def write_edn(path: Path, steps: Iterator[Step]) -> None:
                 print(edn.write_one(event), file=file)
 
 
-def measure(path: Path, name: str) -> str:
-    """Check a history in a new process, and return its figures."""
+def measure(path: Path, name: str) -> tuple[str, str]:
+    """Check a history in a new process, and return its CPU time and its peak memory."""
     gong = Path(sys.executable).with_name("gong")
     before = os.times()
     done = subprocess.run(  # noqa: S603 - it runs gong
@@ -124,21 +125,28 @@ def measure(path: Path, name: str) -> str:
         check=True,
     )
     seconds = sum(os.times()[2:4]) - sum(before[2:4])
-    return f"{name:32}{seconds:6.1f} s{msgspec.json.decode(done.stdout)['peak_rss_mb']:7.0f} MB"
+    return f"{seconds:.1f} s", f"{msgspec.json.decode(done.stdout)['peak_rss_mb']:,.0f} MB"
 
 
 def main() -> None:
-    """Print one line for each model."""
+    """Print a table with one row for each model."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--operations", type=int, default=1_000_000)
     parser.add_argument("--edn", action="store_true")
     parser.add_argument("models", nargs="*", default=[*HISTORIES])
+    add_write_option(parser, "History")
     arguments = parser.parse_args()
+    if unknown := [name for name in arguments.models if name not in HISTORIES]:
+        parser.error(f"there is no history for {unknown[0]!r}; expected {', '.join(HISTORIES)}")
+    print(table := table_head(["History", "CPU time", "Peak memory"]))
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory) / "history"
         for name in arguments.models:
             (write_edn if arguments.edn else write)(path, HISTORIES[name](arguments.operations))
-            print(measure(path, name), flush=True)
+            print(row := table_row([f"`{name}`", *measure(path, name)]), flush=True)
+            table += f"\n{row}"
+    if arguments.write:
+        write_table(arguments.write, table)
 
 
 if __name__ == "__main__":

@@ -24,8 +24,13 @@ HEADING: Final = (
 )
 
 
-def _records(out: Path, release: Release) -> list[Record]:
-    return Record.all_in(out / str(release))
+def _folder(options: argparse.Namespace, release: Release) -> Path:
+    """Return the directory of a release's searches. Each `--seed` has its own."""
+    return Path(options.out, f"seed-{options.seed}" if options.seed else "", str(release))
+
+
+def _records(options: argparse.Namespace, release: Release) -> list[Record]:
+    return Record.all_in(_folder(options, release))
 
 
 def _finds(bug: Bug, records: Sequence[Record]) -> list[Failure]:
@@ -57,21 +62,21 @@ def row(bug: Bug, buggy: Sequence[Record], fixed: Sequence[Record]) -> str:
 
 
 def _measure(
-    release: Release, bugs: Sequence[Bug], number: int, options: argparse.Namespace
+    release: Release, bugs: Sequence[Bug], number: int, cpu_s: float, options: argparse.Namespace
 ) -> float:
     """Perform one search for these bugs unless it is on record, and return its CPU time."""
-    out = options.out / str(release) / str(number)
+    out = _folder(options, release) / str(number)
     is_fixed, file = release == bugs[0].fixed, out.with_suffix(".json")
 
     def is_done(record: Record) -> bool:
         return not is_fixed and all(_finds(bug, [record]) for bug in bugs)
 
-    if file.exists() and (is_done(old := Record.read(file)) or old.budget_s >= options.cpu):
+    if file.exists() and (is_done(old := Record.read(file)) or old.budget_s >= cpu_s):
         return 0.0
-    if is_fixed and not any(_finds(bug, _records(options.out, bug.buggy)) for bug in bugs):
+    if is_fixed and not any(_finds(bug, _records(options, bug.buggy)) for bug in bugs):
         return 0.0  # there is nothing to confirm
     print(f"{release}, search {number}", file=sys.stderr)
-    record = Record(release.install(options.releases), options.cpu)
+    record = Record(release.install(options.releases), cpu_s)
     search(
         record,
         [*TESTS[bugs[0].test], "--keep-going"],
@@ -91,11 +96,12 @@ def _options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("names", nargs="*", default=names, metavar="NAME", help=", ".join(names))
     parser.add_argument("--cpu", type=float, default=600, help="CPU seconds for each search")
+    parser.add_argument("--fixed-cpu", type=float, help="replaces --cpu for the fixed versions")
     parser.add_argument(
         "--total", type=float, default=4 * 3600, help="CPU seconds for this command"
     )
     parser.add_argument("--searches", type=int, default=3, help="searches of each buggy release")
-    parser.add_argument("--seed", type=int, default=0, help="added to each seed; needs a new --out")
+    parser.add_argument("--seed", type=int, default=0, help="added to each seed")
     parser.add_argument(
         "--out", type=Path, default=Path("runs/real-bugs"), help="where to keep the searches"
     )
@@ -106,8 +112,10 @@ def _options() -> argparse.Namespace:
     options = parser.parse_args()
     if unknown := [name for name in options.names if name not in names]:
         parser.error(f"there is no system or bug {unknown[0]!r}; expected {', '.join(names)}")
-    if not options.cpu > 0:
-        parser.error("--cpu must be greater than 0")
+    if options.fixed_cpu is None:
+        options.fixed_cpu = options.cpu
+    if not (options.cpu > 0 and options.fixed_cpu > 0):
+        parser.error("--cpu and --fixed-cpu must be greater than 0")
     options.releases = options.releases.resolve()
     return options
 
@@ -121,16 +129,16 @@ def main() -> int:
         releases.setdefault(release, []).append(bug)
     for number in range(1, options.searches + 1):
         for release, bugs in releases.items():
-            if release in broken or spent_s + options.cpu > options.total:
+            is_fixed = release == bugs[0].fixed
+            cpu_s = options.fixed_cpu if is_fixed else options.cpu
+            if release in broken or spent_s + cpu_s > options.total:
                 continue
             try:
-                spent_s += _measure(
-                    release, bugs, 1 if release == bugs[0].fixed else number, options
-                )
+                spent_s += _measure(release, bugs, 1 if is_fixed else number, cpu_s, options)
             except (NotInstalled, RuntimeError) as why:
                 print(f"{release} was not measured: {why}", file=sys.stderr)
                 broken.add(release)
-    rows = (row(b, _records(options.out, b.buggy), _records(options.out, b.fixed)) for b in BUGS)
+    rows = (row(b, _records(options, b.buggy), _records(options, b.fixed)) for b in BUGS)
     print(table := "\n".join((HEADING, "|---" * 7 + "|", *rows)))
     if options.write:
         write_table(options.write, table)

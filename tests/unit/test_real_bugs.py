@@ -38,3 +38,8 @@ def test_a_second_command_performs_only_the_missing_searches(monkeypatch, tmp_pa
     assert (benchmark.main(), searched) == (0, ["12.3", "13.2", "12.3", "12.3"])
     assert "| 3 of 3 |" in page.read_text()
     assert page.read_text().endswith("not measured |\n\nThe rest.\n")
+
+    monkeypatch.setattr(sys, "argv", ["", *words, "--seed=5", "--fixed-cpu=4"])
+    assert (benchmark.main(), searched[4:]) == (0, ["12.3", "13.2"])
+    assert "| 1 of 1 |" in page.read_text()
+    assert [each.budget_s for each in Record.all_in(tmp_path / f"seed-5/{BUGS[0].fixed}")] == [4]
