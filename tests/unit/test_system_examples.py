@@ -2,6 +2,7 @@
 
 import ast
 import runpy
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -11,6 +12,7 @@ import pytest
 
 import gong
 from gong.harness.suite.definition import read_suite_file
+from tests.support.needed import is_missing
 
 ROOT = Path(__file__).parents[2]
 SYSTEMS = ROOT / "examples" / "systems"
@@ -84,3 +86,30 @@ def test_a_reproduction_without_its_packages_and_programs_does_not_claim_the_bug
     done = subprocess.run(command, env=empty, capture_output=True, timeout=60, check=False)
     assert done.returncode == 2
     assert b"Traceback" in done.stderr
+
+
+BROKEN_SERVERS = {
+    "redis-server": "#!/bin/sh\nexit 1",
+    "ioredis.js": "",
+    "redis-semaphore.js": "",
+    "zmq-raft/bin/zmq-raft.js": "throw new Error('the server has exited')",
+    "zmq-raft/index.js": """
+        require("net").createServer = () => ({ listen() {} }); // the relay has a fixed port
+        exports.client = { ZmqRaftClient: class { requestUpdate() {} } };
+        exports.utils = { id: { genIdent() {} } };
+    """,
+}
+
+
+@pytest.mark.slow
+@each("reproductions/*.js")
+def test_a_reproduction_whose_server_does_not_start_gives_no_verdict(file, tmp_path):
+    node = shutil.which("node") or is_missing("install Node.js: apt install nodejs")
+    for name, text in BROKEN_SERVERS.items():
+        (path := tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        path.chmod(0o755)
+    paths = dict.fromkeys(["PATH", "NODE_PATH"], str(tmp_path))
+    done = subprocess.run([node, file], env=paths, capture_output=True, timeout=60, check=False)
+    assert done.returncode == 2
+    assert b"server has exited" in done.stderr
