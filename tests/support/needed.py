@@ -5,11 +5,13 @@ PYTEST_DONT_REWRITE, because conftest.py imports this module before pytest loads
 
 import os
 import re
+from pathlib import Path
 from typing import NoReturn
 
 import pytest
 
 _MISSING_PACKAGE = re.compile(r"\binstall|could not import|no native|nothing native")
+_ALL_SKIPPED = os.environ.pop("GONG_ALL_SKIPPED", None)  # a nested pytest must not inherit it
 
 
 def is_missing(why: str) -> NoReturn:
@@ -28,3 +30,9 @@ def pytest_runtest_makereport():
         if _MISSING_PACKAGE.search(reason):
             report.outcome, report.longrepr = "failed", f"GONG_NEEDS_ALL is set. {reason}"
     return report
+
+
+def pytest_terminal_summary(terminalreporter):
+    """Tell `.ci/run` if no test has passed."""
+    if _ALL_SKIPPED and not terminalreporter.stats.get("passed"):
+        Path(_ALL_SKIPPED).write_text("yes")

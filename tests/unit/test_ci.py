@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 
 import pytest
 
@@ -65,6 +66,15 @@ def test_a_stage_that_lacks_its_inputs_is_skipped_and_does_not_pass(ci):
     assert done.returncode == 0
     assert re.search(r"released +\d+:\d\d  skipped\ntotal.*skipped", done.stdout)
     assert ci("wheel", "released").returncode == 1
+
+
+@pytest.mark.slow
+def test_a_stage_whose_tests_all_skip_does_not_pass(ci, tmp_path):
+    (tmp_path / "test-browser.py").write_text("import pytest\ndef test(): pytest.skip('absent')")
+    (tmp_path / "test-store.py").write_text("def test(): pass")
+    command = f"PYTHONPATH='{TESTS.parent}' '{sys.executable}' -m pytest -p tests.support.needed"
+    (tmp_path / "make").write_text(f"#!/bin/sh\n{command} -n 1 $1.py\n")
+    assert re.search(r"browser +\S+  skipped\nstore +\S+  passed", ci("browser", "store").stdout)
 
 
 @pytest.mark.parametrize("arguments", ["slow", "--turn 0", "--turn", "--all docs", "--help"])
