@@ -11,6 +11,7 @@ primary has acknowledged.
 import errno
 import os
 import pwd
+import shlex
 import shutil
 import subprocess
 from collections.abc import Mapping, Sequence
@@ -326,4 +327,5 @@ def _run(command: Sequence[str]) -> None:
         command, capture_output=True, text=True, check=False, cwd="/"
     )
     if done.returncode:
-        raise StartError(done.stderr.strip())
+        ended = f"`{shlex.join(command)}` ended with status {done.returncode}"
+        raise StartError(done.stderr.strip() or ended)

@@ -143,7 +143,12 @@ async def _open_and_run(
                 finally:
                     run.halt_after_alarm()
     except _PROBLEMS as error:
-        context.observed.problem = str(error)
+        context.observed.problem = _message_of(error)
+
+
+def _message_of(error: Exception) -> str:
+    """The checks would take an empty message for the absence of a problem."""
+    return str(error) or f"the run ended with a {type(error).__name__} that has no message"
 
 
 class _Run:
@@ -200,7 +205,7 @@ class _Run:
             problem = await self._testbed.start()
             self._startup_s = self._topology.restart_guess_s(trio.current_time() - began)
         except StartError as error:
-            self._observed.problem = str(error)
+            self._observed.problem = _message_of(error)
             if isinstance(error, NeverHealthy):
                 self._observed.problem_kind = FindingKind.NEVER_HEALTHY
             return

@@ -36,7 +36,7 @@ from tests.support.streams import fake_network
 class Weather:
     """What the cluster of a test does wrong."""
 
-    fails_to_start: bool = False
+    start_error: str | None = None
     never_answers: bool = False
     fails_to_restart: bool = False
     stays_away: bool = False
@@ -60,8 +60,8 @@ class MemoryCluster:
         self._disk = FakeDisk()
 
     async def start_all(self) -> None:
-        if self._weather.fails_to_start:
-            raise StartError("replica-2 did not start: cannot listen")
+        if self._weather.start_error is not None:
+            raise StartError(self._weather.start_error)
         if not self._weather.never_answers:
             await self._start(*self.replicas)
 
@@ -166,10 +166,16 @@ async def run(
 async def test_a_cluster_that_does_not_start_is_a_problem_at_once(
     weather: Weather, autojump_clock: MockClock, tmp_path: Path
 ) -> None:
-    weather.fails_to_start = True
+    weather.start_error = "replica-2 did not start: cannot listen"
     observed, directory, _ = await run(tmp_path)
     assert observed.problem == "replica-2 did not start: cannot listen"
     assert load(directory.history).operations == []
+
+
+async def test_an_error_without_a_message_is_a_problem_too(weather, autojump_clock, tmp_path):
+    weather.start_error = ""
+    observed, *_ = await run(tmp_path)
+    assert "StartError" in observed.problem
 
 
 async def test_a_cluster_that_elects_no_leader_gets_no_load(
