@@ -1,5 +1,6 @@
 """`gong doctor`: make the checks of the machine that runs make, and show all their results."""
 
+import os
 import platform
 import subprocess
 import tempfile
@@ -16,6 +17,7 @@ from gong.harness.cluster import clocks
 from gong.harness.cluster.disk import mount
 from gong.harness.cluster.network import namespaces
 from gong.harness.virtual import supervisor
+from gong.native_parts import missing_parts
 
 _EPILOG = """\b
 Example:
@@ -24,6 +26,10 @@ Example:
 
 
 def _why_no_native_parts() -> str:
+    if missing := missing_parts():
+        first, *others = missing
+        also = f". These parts are missing too: {', '.join(others)}" * bool(others)
+        return f"the part {first} is missing: {missing[first]}{also}"
     try:
         for package in ("checker", "history", "node"):
             import_module(f"gong.{package}._native")
@@ -60,6 +66,7 @@ _TRAPPED: Final = "cntvct" if platform.machine() == "aarch64" else "cpuid"
 _FEATURES: Final[dict[str, tuple[str, Callable[[], str]]]] = {
     "native_parts": ("native parts", _why_no_native_parts),
     "virtual_time": ("virtual time", supervisor.why_not),
+    "other_users": ("other users in virtual time", supervisor.why_no_other_user),
     f"{_TRAPPED}_trap": (f"trapping {_TRAPPED}", _why_no_trap),
     "partitions": ("partitions in real time", namespaces.why_not),
     "clock_faults": ("clock faults in real time", clocks.why_not),
@@ -76,7 +83,8 @@ def command(*, is_json: bool) -> None:
     The command tries virtual time, network namespaces and gong's disk, and looks for the servers of
     the built-in adapters. Its exit status is 0 even if something is missing.
     """
-    features = {name: why_not() for name, (_, why_not) in _FEATURES.items()}
+    is_root = os.geteuid() == 0  # the servers of any other user keep that user
+    features = {n: why() for n, (_, why) in _FEATURES.items() if is_root or n != "other_users"}
     adapters = built_in_adapters().items()
     servers = {name: adapter().missing() for name, adapter in adapters if ":" not in name}
     if is_json:

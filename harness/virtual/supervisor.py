@@ -3,6 +3,7 @@
 import os
 import platform
 import re
+import shutil
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
@@ -120,10 +121,27 @@ def why_not() -> str:
     if sys.platform != "linux" or platform.machine() not in SUPERVISOR_MACHINES:
         machine = f"{platform.system()} on {platform.machine()}"
         return f"virtual time needs Linux on x86-64 or aarch64, and this is {machine}"
-    if (path := program()) is None:
+    if program() is None:
         return f"virtual time needs gong's supervisor, but {why_missing('supervisor')}"
+    return _try_shell()
+
+
+def why_no_other_user() -> str:
+    """Return why root cannot start a program as another user in virtual time, or ""."""
+    if why_not():
+        return "it needs virtual time"
+    if not shutil.which("setpriv"):
+        return "setpriv is missing: install the package util-linux"
+    return _try_shell("setpriv", "--reuid=65534") and (
+        "servers that refuse to run as root, such as PostgreSQL, cannot run in virtual time; in a "
+        "container, pass `--cap-add SYS_ADMIN --cap-add SYS_PTRACE`"
+    )
+
+
+def _try_shell(*wrapper: str) -> str:
+    path = program()
     # The shell reads from a pipe and waits for children, which tries what the supervisor relies on.
-    trial = [str(path), "--", "/bin/sh", "-c", "echo | read line"]
+    trial = [str(path), "--", *wrapper, "/bin/sh", "-c", "echo | read line"]
     try:
         tried = subprocess.run(trial, capture_output=True, text=True, check=False)  # noqa: S603
     except OSError as error:

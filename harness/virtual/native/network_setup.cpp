@@ -58,7 +58,7 @@ void configure_network() {
   ifreq loopback{};
   std::strcpy(loopback.ifr_name, "lo");
   loopback.ifr_flags = IFF_UP;
-  check(ioctl(*control, SIOCSIFFLAGS, &loopback), "start the loopback interface");
+  if (ioctl(*control, SIOCSIFFLAGS, &loopback) < 0) throw forbidden("start the loopback interface");
   for (const auto& [name, value] : kTcpSettings) write_file(std::string("/proc/sys/net/ipv4/") + name, value);
   write_file("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");  // as in a container
   tune_route(AF_INET, "127.0.0.0", 8);

@@ -9,11 +9,23 @@
 #include <algorithm>
 #include <csignal>
 
+#include "world.hpp"
+
 namespace gong {
+namespace {
+
+// Returns the result of an access to a process. Without CAP_SYS_PTRACE, it is denied once the process changes its user.
+long unless_denied(long result, const char* call, pid_t process) {
+  if (result >= 0 || errno != EPERM) return result;
+  throw forbidden("use " + std::string(call) + " on process " + std::to_string(process) +
+                  ", which may run as another user");
+}
+
+}  // namespace
 
 Descriptor Process::copy_descriptor(int number) const {
   if (!handle) throw Refusal{"the main thread of process " + std::to_string(id) + " has ended, which needs Linux 6.9"};
-  const long copy = syscall(SYS_pidfd_getfd, *handle, number, 0);
+  const long copy = unless_denied(syscall(SYS_pidfd_getfd, *handle, number, 0), "pidfd_getfd", id);
   if (copy < 0 && errno != EBADF) check(copy, "copy a descriptor of process " + std::to_string(id) + " (pidfd_getfd)");
   return Descriptor(copy);
 }
@@ -114,14 +126,16 @@ std::string Thread::on_file(int descriptor) const {
 std::string Thread::read_bytes(uint64_t address, size_t size) const {
   std::string bytes(size, '\0');
   const iovec local{bytes.data(), size}, remote{reinterpret_cast<void*>(address), size};
-  bytes.resize(std::max<ssize_t>(0, process_vm_readv(id, &local, 1, &remote, 1, 0)));
+  const long count = unless_denied(process_vm_readv(id, &local, 1, &remote, 1, 0), "process_vm_readv", id);
+  bytes.resize(std::max(0L, count));
   return bytes;
 }
 
 bool Thread::write_bytes(uint64_t address, std::string_view bytes) const {
   const iovec local{const_cast<char*>(bytes.data()), bytes.size()};
   const iovec remote{reinterpret_cast<void*>(address), bytes.size()};
-  return process_vm_writev(id, &local, 1, &remote, 1, 0) == static_cast<ssize_t>(bytes.size());
+  const long count = unless_denied(process_vm_writev(id, &local, 1, &remote, 1, 0), "process_vm_writev", id);
+  return count == static_cast<ssize_t>(bytes.size());
 }
 
 }  // namespace gong
