@@ -17,7 +17,7 @@ import time
 from collections.abc import Iterator
 from typing import Any, Final
 
-from gong.checker import UNKNOWN, Action, Model, find_model
+from gong.checker import UNKNOWN, Action, Model, find_model, peak_resident_mb
 from gong.checker.streaming.checker import StreamingChecker
 from gong.history import MISMATCH, Event, Fail, Info, Invocation, Ok
 from tests.support.strategies import ask_cas_register, ask_unique_register
@@ -81,7 +81,7 @@ def run_row(row: int, operations: int, keys: int) -> None:
                 size = max(size, checker.size)
     verdict = checker.finish()
     seconds = time.process_time() - started
-    peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
+    peak = peak_resident_mb()
     said = verdict.kind.value if row else "-"
     if verdict.reason:
         said += f": {verdict.reason}"

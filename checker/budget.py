@@ -9,7 +9,13 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.history.memory import MEGABYTE, limit_reason, peak_resident_mb, resident_mb
+from gong.history.memory import (
+    MEGABYTE,
+    limit_reason,
+    peak_resident_mb,
+    resident_bound_mb,
+    resident_mb,
+)
 
 __all__ = ["Budget", "Meter", "is_resident_below", "peak_resident_mb", "resident_mb"]
 
@@ -105,4 +111,4 @@ class Meter:
 
 def is_resident_below(limit_mb: float) -> bool:
     """Whether resident memory is below the limit. The peak is tried first, as it is cheaper."""
-    return peak_resident_mb() < limit_mb or resident_mb() < limit_mb
+    return resident_bound_mb() < limit_mb or resident_mb() < limit_mb

@@ -80,6 +80,8 @@ if sys.platform == "win32":
         """Return the peak resident memory of this process so far, in megabytes."""
         return float(psutil.Process().memory_info().peak_wset / MEGABYTE)
 
+    resident_bound_mb = peak_resident_mb
+
 else:
     try:
         import resource
@@ -108,6 +110,13 @@ else:
 
     def peak_resident_mb() -> float:
         """Return the peak resident memory of this process so far, in megabytes."""
+        try:
+            return _listed_mb("/proc/self/status", "VmHWM:")
+        except (OSError, IndexError):
+            return resident_bound_mb()
+
+    def resident_bound_mb() -> float:
+        """Return a cheap upper bound of the peak. On Linux, it starts at the peak of the parent."""
         if not _has_resource:
             return _listed_mb("/proc/self/status", "VmHWM:")
         peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
@@ -115,4 +124,4 @@ else:
         return peak / MEGABYTE if sys.platform == "darwin" else peak / 1024
 
     def _listed_mb(file: str, label: str) -> float:
-        return int(Path(file).read_text().partition(label)[2].split()[0]) / 1024
+        return int(Path(file).read_text("latin-1").partition(label)[2].split()[0]) / 1024

@@ -8,7 +8,6 @@ no client and takes no memory.
 """
 
 import os
-import resource
 import select
 import sys
 from collections.abc import Callable, Iterator
@@ -18,7 +17,7 @@ from typing import BinaryIO, Final
 
 import msgspec
 
-from gong.checker import CheckerError, StreamingChecker, find_model
+from gong.checker import CheckerError, StreamingChecker, find_model, peak_resident_mb
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.history import Fail, HistoryError, Info, Invocation, Ok
 
@@ -58,18 +57,13 @@ def follow(file: BinaryIO, checker: StreamingChecker, wait: Callable[[], bool]) 
         except (CheckerError, HistoryError, msgspec.DecodeError) as error:
             yield Report(offset=offset, operations=operations, gave_up=str(error))
             return
-        if _peak_mb() > MEMORY_MAX_MB:
+        if peak_resident_mb() > MEMORY_MAX_MB:
             why = f"it needed more than {MEMORY_MAX_MB} MB of memory"
             yield Report(offset=offset, operations=operations, gave_up=why)
             return
         if lines:
             doubt = next(iter(checker.doubts), None)
             yield Report(offset=offset, operations=operations, doubt=doubt)
-
-
-def _peak_mb() -> float:
-    peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-    return peak / (1 << 20 if sys.platform == "darwin" else 1 << 10)
 
 
 def _wait() -> bool:

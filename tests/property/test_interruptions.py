@@ -132,7 +132,7 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
         "search.culprit.time": clock,
         "limits.monotonic": fake.monotonic,
         "orders.judge.monotonic": fake.monotonic,
-        "budget.peak_resident_mb": lambda: math.inf,
+        "budget.resident_bound_mb": lambda: math.inf,
         "budget.resident_mb": fake.resident_mb,
         "budget._MEMORY_EVERY_S": 0.0,
         "limits._NATIVE_INTERVAL_NS": 0,

@@ -1,5 +1,7 @@
 """The meter: what it says when, and what it measures."""
 
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -38,4 +40,12 @@ def test_resident_memory_is_measured_with_and_without_proc(
 ) -> None:
     assert 1 < resident_mb() <= peak_resident_mb() + 1
     monkeypatch.setattr("gong.history.memory._STATM", Path("/nowhere/statm"))
-    assert resident_mb() == peak_resident_mb()
+    assert resident_mb() == pytest.approx(peak_resident_mb(), abs=1)
+
+
+@pytest.mark.slow
+def test_the_peak_does_not_include_the_memory_of_the_parent():
+    child = "import gong.checker; print(gong.checker.peak_resident_mb())"
+    parent = "import subprocess, sys; held = b'x' * (400 << 20); subprocess.run(sys.argv[1:])"
+    python = [sys.executable, "-c"]
+    assert 1 < float(subprocess.check_output([*python, parent, *python, child])) < 400
