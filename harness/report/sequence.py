@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Final, Literal
 
 from gong.harness.cluster.network.call_journal import CLIENT, Exchange, read_calls
+from gong.harness.faults.coverage.calls import READ
 from gong.harness.plurals import count_of
 from gong.harness.report import attribution
 from gong.harness.report.coverage import Fault, faults_of
@@ -35,6 +36,7 @@ _NUMBER: Final = re.compile(r"\d+")
 class _Rank(IntEnum):
     """The order in which rows get the available room."""
 
+    DUPLICATE = auto()
     AT_FAULT = auto()
     REQUEST = auto()
     FAULT = auto()
@@ -175,7 +177,8 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
         end = max(each.end or each.start for each in calls) + _SOON
         active = [each for each in everything if each.start <= end and calls[0].start <= each.end]
         faults = [(each, _Rank.CALL) for each in active[:_NEARBY_MAX]]
-    rows = [*_call_rows(calls, tag_of, origin), *_log_rows(run, calls, ids, origin)]
+    duplicate = _duplicate(calls, ids, cited) if len(subjects) == 1 else ()
+    rows = [*_call_rows(calls, tag_of, origin, duplicate), *_log_rows(run, calls, ids, origin)]
     rows += (_fault_row(fault, rank, tag_of, origin) for fault, rank in faults)
     if everything and all(rank is _Rank.CALL for _, rank in faults):
         remarks.append(
@@ -203,8 +206,24 @@ def _title(subjects: Sequence[Operation], tags: Mapping[int, str]) -> str:
     return f"What happened to {', '.join(others)} and {last}{', which overlapped' * overlap}"
 
 
+def _duplicate(
+    calls: Sequence[Exchange], ids: Sequence[str], cited: Sequence[Operation]
+) -> tuple[Exchange, ...]:
+    """Return the first and last try of a repeated write to a node that the evidence comes from."""
+    nodes, pattern = [each.node for each in cited], attribution.pattern_for(ids)
+    tries: dict[tuple[str, int], list[Exchange]] = {}
+    for call in calls:
+        if call.callee in nodes and pattern.search(call.request) and not READ.match(call.request):
+            tries.setdefault((call.callee, call.kind), []).append(call)
+    repeated = [(same[0], same[-1]) for same in tries.values() if len(same) > 1]
+    return next((pair for pair in repeated if pair[0].caller != CLIENT), ())
+
+
 def _call_rows(
-    calls: Sequence[Exchange], tag_of: Mapping[Exchange, str], origin: int
+    calls: Sequence[Exchange],
+    tag_of: Mapping[Exchange, str],
+    origin: int,
+    duplicate: Sequence[Exchange],
 ) -> Iterator[Row]:
     hit = {each.kind for each in calls if each.held or each.end is None}
     seen, totals = Counter[int](), Counter(each.kind for each in calls)
@@ -224,7 +243,7 @@ def _call_rows(
             target=visible(call.caller),
             text="no response" if call.end is None else "lost: " * call.is_lost + answer,
             tag=tag_of[call],
-            rank=rank,
+            rank=_Rank.DUPLICATE if call in duplicate else rank,
         )
         asked = replace(reply, style="call", source=reply.target, target=reply.source, reply=reply)
         at_s = (start - origin) / NS_PER_S

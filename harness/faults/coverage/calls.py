@@ -22,7 +22,7 @@ _HARMLESS: Final = re.compile(
 )
 """Requests that begin like this usually change nothing. They are only tried later than others."""
 _SAVEPOINT: Final = re.compile(r"(?:release )?savepoint\b", re.IGNORECASE)
-_READ: Final = re.compile(r"(?:exists|get|head|hget\w*|select)\b", re.IGNORECASE)
+READ: Final = re.compile(r"(?:exists|get|head|hget\w*|select)\b", re.IGNORECASE)
 _REPEAT_S: Final = 3.5
 """How long a call is spared while others have had fewer faults. Minor calls wait longer still."""
 _RARE_SHARE: Final = 0.05
@@ -89,7 +89,7 @@ class CallCoverage(PointCoverage):
                 self.calls[call] < _REGULAR,
                 self.tries(point_of(LONG_PAUSE, call)),
                 call.caller not in replicated,
-                not _READ.match(call.name.words),
+                not READ.match(call.name.words),
                 is_minor(call),
             )
 

@@ -25,6 +25,7 @@ def history_of(run, operations):
         for kind, time in zip(("invoke", "ok"), times, strict=True):
             events.append(
                 {"process": process, "type": kind, "f": f, "value": value, "time": time * MS}
+                | {"node": "bank" if f == "list" else "api"}
             )
     events.sort(key=lambda event: event["time"])
     (run / "history.jsonl").write_bytes(msgspec.json.Encoder().encode_lines(events))
@@ -233,3 +234,14 @@ def test_a_shortened_story_keeps_two_calls_of_a_duplicate(times):
     lines = RequestStory(title="Order", rows=rows, ids=["7"], faults=(), remarks=()).lines()
     assert "of 22 events" in lines[0]
     assert sum("POST /charges" in line for line in lines) == 2
+
+
+def test_calls_that_faults_hit_do_not_displace_the_duplicate(tmp_path):
+    texts = ["GET 50", "GET 50", "CHARGE 50 first", "CHARGE 50 again"]
+    calls = [call("worker bank", 140 + n, 141 + n, text) for n, text in enumerate(texts)]
+    for n in range(12):
+        calls.append(call("worker db", 150 + n, 151 + n, f"{chr(97 + n)}set 50"))
+        calls[-1].held = (calls[-1].start, calls[-1].end)
+    lines = told(tmp_path, ORDERS, calls, [0, 4]).lines()
+    assert "9 of 16 events" in lines[0]
+    assert sum("CHARGE" in line for line in lines) == 2
