@@ -18,6 +18,8 @@ from typing import Any, Final
 
 import msgspec
 
+sys.path.append(str(Path(__file__).parents[1]))  # this file also runs as a script
+
 from benchmarks.tables import add_write_option, table_head, table_row, write_table
 from gong.history.formats import edn
 

@@ -110,5 +110,5 @@ class Meter:
 
 
 def is_resident_below(limit_mb: float) -> bool:
-    """Whether resident memory is below the limit. The peak is tried first, as it is cheaper."""
+    """Whether resident memory is below the limit. A cheaper upper bound is tried first."""
     return resident_bound_mb() < limit_mb or resident_mb() < limit_mb

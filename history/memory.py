@@ -13,6 +13,7 @@ from typing import Final
 MEGABYTE: Final = 1 << 20
 
 _STATM: Final = "/proc/self/statm"
+_STATUS: Final = "/proc/self/status"
 
 _POLL_S: Final = 0.004
 """The CPU time between two readings, during which a reader allocates at most a few megabytes."""
@@ -111,14 +112,14 @@ else:
     def peak_resident_mb() -> float:
         """Return the peak resident memory of this process so far, in megabytes."""
         try:
-            return _listed_mb("/proc/self/status", "VmHWM:")
+            return _listed_mb(_STATUS, "VmHWM:")
         except (OSError, IndexError):
             return resident_bound_mb()
 
     def resident_bound_mb() -> float:
         """Return a cheap upper bound of the peak. On Linux, it starts at the peak of the parent."""
         if not _has_resource:
-            return _listed_mb("/proc/self/status", "VmHWM:")
+            return _listed_mb(_STATUS, "VmHWM:")
         peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
         # Kilobytes on Linux, bytes on macOS: getrusage(2) of either.
         return peak / MEGABYTE if sys.platform == "darwin" else peak / 1024

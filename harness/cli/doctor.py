@@ -83,7 +83,7 @@ def command(*, is_json: bool) -> None:
     The command tries virtual time, network namespaces and gong's disk, and looks for the servers of
     the built-in adapters. Its exit status is 0 even if something is missing.
     """
-    is_root = os.geteuid() == 0  # the servers of any other user keep that user
+    is_root = os.geteuid() == 0  # only root starts servers as another user
     features = {n: why() for n, (_, why) in _FEATURES.items() if is_root or n != "other_users"}
     adapters = built_in_adapters().items()
     servers = {name: adapter().missing() for name, adapter in adapters if ":" not in name}

@@ -40,7 +40,8 @@ def test_resident_memory_is_measured_with_and_without_proc(
 ) -> None:
     assert 1 < resident_mb() <= peak_resident_mb() + 1
     monkeypatch.setattr("gong.history.memory._STATM", Path("/nowhere/statm"))
-    assert resident_mb() == pytest.approx(peak_resident_mb(), abs=1)
+    monkeypatch.setattr("gong.history.memory._STATUS", "/nowhere/status")
+    assert 1 < resident_mb() == peak_resident_mb()
 
 
 @pytest.mark.slow

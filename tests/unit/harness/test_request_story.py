@@ -238,10 +238,11 @@ def test_a_shortened_story_keeps_two_calls_of_a_duplicate(times):
 
 def test_calls_that_faults_hit_do_not_displace_the_duplicate(tmp_path):
     texts = ["GET 50", "GET 50", "CHARGE 50 first", "CHARGE 50 again"]
-    calls = [call("worker bank", 140 + n, 141 + n, text) for n, text in enumerate(texts)]
+    calls = [call("worker queue", 135 + n, 136 + n, "LOCK 50") for n in range(2)]
+    calls += [call("worker bank", 140 + n, 141 + n, text) for n, text in enumerate(texts)]
     for n in range(12):
         calls.append(call("worker db", 150 + n, 151 + n, f"{chr(97 + n)}set 50"))
         calls[-1].held = (calls[-1].start, calls[-1].end)
     lines = told(tmp_path, ORDERS, calls, [0, 4]).lines()
-    assert "9 of 16 events" in lines[0]
+    assert "9 of 18 events" in lines[0]
     assert sum("CHARGE" in line for line in lines) == 2
