@@ -244,7 +244,7 @@ class Invalid(_Failed):
     kind: ClassVar = VerdictKind.INVALID
     guarantee: str
     counterexample: Counterexample
-    """The most serious anomaly. `findings` has the others."""
+    """One anomaly; among transactions, the simplest. `findings` has the others."""
     findings: Findings = field(repr=False)
     statistics: Statistics = field(default_factory=Statistics, compare=False)
 

@@ -36,7 +36,7 @@ class Isolation:
     """The `findings` of a verdict on transactions."""
 
     anomalies: tuple[TransactionAnomaly, ...]
-    """Examples of the anomalies that the requested level forbids, the most serious first."""
+    """Examples of the anomalies that the requested level forbids, the simplest first."""
     counts: dict[str, int]
     """How often each anomaly was found, whether or not the requested level forbids it."""
     ruled_out: tuple[Level, ...]
@@ -153,12 +153,7 @@ def isolation_of(survey: Survey, claim: Claim, model: str) -> Isolation:
     """Explain what a survey found."""
     operations, (_, committed, _) = survey.analysis.operations, survey.analysis.counts
     wording = Wording(operations, model, survey.analysis.transaction)
-    forbidden = {found.name: found for level in claim.levels for found in survey.refutations(level)}
-    examples = [
-        (name, example)
-        for name, found in forbidden.items()
-        for example in sorted(found.examples, key=_size)
-    ]
+    examples = _examples(survey, claim)
     proofs = map(survey.proof, claim.levels)
     orders = {level: survey.schedules[level].order for level in proofs if level is not None}
     unproved = {level for level in claim.levels if not survey.holds(level)}
@@ -187,8 +182,25 @@ def isolation_of(survey: Survey, claim: Claim, model: str) -> Isolation:
     )
 
 
+def _examples(survey: Survey, claim: Claim) -> list[tuple[str, Sighting | BadRow | Proof]]:
+    """Return the examples that refute each requested level in turn, those of one anomaly together.
+
+    The anomaly with the simplest example comes first, and among equally simple ones the most serious.
+    """
+    by_name: dict[str, list[Sighting | BadRow | Proof]] = {}
+    for level in claim.levels:
+        for found in sorted(survey.refutations(level), key=lambda f: min(map(_size, f.examples))):
+            by_name.setdefault(found.name, sorted(found.examples, key=_size))
+    return [(name, example) for name, examples in by_name.items() for example in examples]
+
+
 def _size(example: Sighting | BadRow | Proof) -> int:
-    return len(example.cycles[0]) if isinstance(example, Proof) else 0
+    """Return the number of transactions that a reader must follow. Every anomaly counts at least two."""
+    if isinstance(example, Sighting):
+        return max(2, len({*example.writers, *(reader for reader, _ in example.reads)}))
+    if isinstance(example, BadRow):
+        return max(2, len({*example.writers, example.reader}))
+    return len({edge.source for cycle in example.cycles for edge in cycle})
 
 
 def _refutation(

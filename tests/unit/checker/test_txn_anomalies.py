@@ -105,6 +105,18 @@ def test_an_anomaly_is_named_and_rules_out_its_levels(name, weakest, transaction
     assert set(map(str, found.satisfied)) == expected
 
 
+@pytest.mark.parametrize("engine", ["auto", "reference"])
+def test_a_lost_update_is_shown_instead_of_a_long_cycle_of_a_more_serious_class(engine):
+    ring = [f"w k{n} 1, r k{(n + 1) % 10} 1" for n in range(10)]
+    operations = written(*ring, "r x nil, w x 1", "r x nil, w x 2")
+    verdict = certified(operations, REGISTERS, SI, engine)
+    assert verdict.counterexample.anomaly == "lost-update"
+    assert verdict.counterexample.operations == (10, 11)
+    assert verdict.findings.counts["G1c"] == 1
+    # The example must refute the level that the verdict names.
+    assert certified(operations, REGISTERS, f"{RC},{SI}", engine).counterexample.anomaly == "G1c"
+
+
 @pytest.mark.parametrize(
     "transactions",
     [
