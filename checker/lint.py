@@ -18,8 +18,8 @@ from gong.checker.input.coverage import coverage_warnings
 from gong.checker.input.interpretation import doubtful_failures, interpreted
 from gong.checker.input.scope import remarks_of
 from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import GETS, OVERWRITES, PUTS, an_operation
-from gong.checker.models.traits import traits_of
 from gong.checker.values import show, token
 from gong.checker.verdict import Invalid, Linearizable, NotLinearizable, Valid, Verdict
 from gong.history import History, Operation, Outcome
@@ -163,7 +163,7 @@ def _keys(operations: list[Operation], model: Model) -> Iterator[str]:
 
 def _named_keys(operations: list[Operation], model: Model) -> set[Hashable]:
     """Return the keys of operations and of micro-operations, if their type matters to the model."""
-    if model.name == "kafka-log":  # its polls name the keys as strings
+    if traits_of(model).has_keys_as_strings:
         return set()
     steps = (step for o in operations if is_transaction(o.value) for step in o.value)
     inner = (key for step in steps if isinstance(step, list | tuple) for key in step[1:2])

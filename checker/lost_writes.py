@@ -19,8 +19,8 @@ from gong.checker.explain.explanation import Anomaly, Explanation
 from gong.checker.explain.wording.timeline import where
 from gong.checker.input.interpretation import interpreted
 from gong.checker.model import ANYWHERE, Model
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import an_operation
-from gong.checker.models.traits import traits_of
 from gong.checker.values import show, token
 from gong.checker.verdict import Counterexample
 from gong.history import History, Operation, Outcome
@@ -31,7 +31,6 @@ _OPERATIONS_MAX: Final = 100_000
 _LAG_MAX_S: Final = 5
 """Without a fault, a write must be missing for this long to count as lost. It is a guess at the
 longest usual lag of a replica or a cache."""
-_VERSIONED: Final = ("versioned-kv", "revisioned-kv")
 
 
 class Recovery(NamedTuple):
@@ -69,10 +68,8 @@ def with_lost_write(
 
 def _holds_values(model: Model) -> bool:
     """Return whether this is a built-in model in which each key holds one value."""
-    is_built_in = type(model).__module__.startswith("gong.checker.")
-    return traits_of(model).is_register or (
-        is_built_in and model.name in (*_VERSIONED, "swap-register")
-    )
+    traits = traits_of(model)
+    return traits.is_register or traits.has_versions or traits.has_swaps
 
 
 def _explained(
@@ -148,7 +145,7 @@ class _Key:
         """Return the value that the operation found, or `ANYWHERE` if its result does not say."""
         if operation.outcome is not Outcome.OK:
             return ANYWHERE
-        if self._model.name not in _VERSIONED:
+        if not traits_of(self._model).has_versions:
             state: Hashable = self._model.only_in(self._model.action(operation))
             return state
         is_read = operation.f in ("read", "get") and isinstance(operation.output, list | tuple)
@@ -183,7 +180,7 @@ class _Key:
 
     @property
     def _initial(self) -> Hashable:
-        return None if self._model.name in _VERSIONED else self._model.initial
+        return None if traits_of(self._model).has_versions else self._model.initial
 
     def proof_of_loss(self, write: Operation, recovery: Recovery) -> Operation | None:
         """Return the last operation that shows the write to be permanently missing."""

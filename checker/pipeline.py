@@ -33,6 +33,7 @@ from gong.checker.input.suspect_answers import reject_ambiguous_results
 from gong.checker.input.unkeyed import ObjectNames
 from gong.checker.limits import LimitReached, is_over, limited, watched
 from gong.checker.model import CAUSAL, Model, is_ours
+from gong.checker.models.built_in import load
 from gong.checker.values import IncomparableError
 from gong.checker.verdict import (
     Invalid,
@@ -136,10 +137,10 @@ def _check_guarantee(
 def _start_meter(budget: Budget, model: Model, options: Options) -> Meter:
     if budget.time_limit_s is not None:  # the limit is for checking, not for imports
         plan.preload(model)
-        plan.load("shrink.cut_down:cut_down_within")
-        plan.load("localize.later_results:with_later_results")
+        load("shrink.cut_down:cut_down_within")
+        load("localize.later_results:with_later_results")
         if not options.allows_columns:
-            plan.load("proposed:verified")
+            load("proposed:verified")
     return Meter(budget)
 
 
@@ -228,7 +229,7 @@ def _without_engines(
         return Undecided(reason, Statistics.of(operations))
     recheck = partial(_recheck, history, options)
     if (choose := plan.plan_of(model).variants) is not None:
-        chosen: Model | Verdict = plan.load(choose)(history, model, meter, recheck)
+        chosen: Model | Verdict = load(choose)(history, model, meter, recheck)
     else:
         chosen = model.reading(history.operations if isinstance(history, History) else history)
     if not isinstance(chosen, Model):
@@ -321,7 +322,7 @@ def run_plan(task: Task, engines: Iterable[str]) -> Linearizable | Undecided | U
         if entry.is_open_ended and not is_input_checked:
             reject_ambiguous_results(task.history, task.model)
             is_input_checked = True
-        engine: Engine = plan.load(entry.place)
+        engine: Engine = load(entry.place)
         result = engine(task) if trace is None else _traced(name, engine, task, trace)
         if isinstance(result, Progress):
             task.progress = result

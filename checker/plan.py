@@ -1,57 +1,27 @@
-"""Which engines check which model, and in which order.
+"""The engines that a plan can name, and the order in which they check a history.
 
-`PLANS` is the only place where that is decided, and `gong.checker.pipeline` carries it out. Engines are
-named by strings and imported on first use, because importing all of them takes longer than checking a
-small history. `docs/internals/engines.md` shows the same table, and a test keeps the two equal.
+Each built-in model has its plan in `gong.checker.models.built_in`, and `gong.checker.pipeline` carries it
+out. Engines are named by strings and imported on first use, because importing all of them takes longer than
+checking a small history. `docs/internals/engines.md` shows the plans, and a test keeps the two equal.
 """
 
 from collections.abc import Callable
 from functools import cache
-from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 
 from gong.checker.engine import Task
-from gong.checker.model import Model, is_ours
-from gong.history import Outcome
+from gong.checker.model import Model
+from gong.checker.models.built_in import load, record_of
+from gong.checker.routes import Plan, Route
 from gong.history.columns import Columns
 
 if TYPE_CHECKING:
     from gong.checker.engines.interface import KeyEngine
 
-_LONG: Final = 5_000
-"""In more operations the register search usually goes astray somewhere, so the beam runs before it."""
-
 _FEW_SUSPECTS: Final = 100
 """Up to this number, the suspects explain a violation better than a window does."""
-
-
-class Condition(Struct, frozen=True):
-    """A property of a history that selects a route."""
-
-    text: str
-    holds: Callable[[Columns], bool]
-
-
-class Route(Struct, frozen=True):
-    """A sequence of engines, by their names in `ENGINES`."""
-
-    engines: tuple[str, ...]
-    when: Condition | None = None
-
-
-class Plan(Struct, frozen=True):
-    """How the histories of one model are checked."""
-
-    on_columns: tuple[Route, ...] = ()
-    """The first route whose condition holds runs first, if the history has columns."""
-    per_key: tuple[str, ...] = ()
-    """Names in `KEY_ENGINES`. Each key that is left goes to these, and then to the general search."""
-    variants: str | None = None
-    """The function that chooses among variants of the model, if `Model.reading` is not enough."""
-    first: tuple[str, ...] = ()
-    """Names in `ENGINES`. These need no columns, and run before all others."""
 
 
 class Entry(Struct, frozen=True):
@@ -63,64 +33,6 @@ class Entry(Struct, frozen=True):
     is_open_ended: bool = False
     """Whether it can run for long, so that ambiguous input has to be rejected before it starts."""
 
-
-def _has_appends(columns: Columns) -> bool:
-    return "append" in columns.native.names
-
-
-def _has_appends_on_every_key(columns: Columns) -> bool:
-    native = columns.native
-    if not _has_appends(columns) or native.key is None:
-        return False
-    appended = columns.words(native.key, {"append"}, Outcome.OK)
-    return appended == columns.words(native.key, native.names)
-
-
-_IS_LONG: Final = Condition(f"over {_LONG:,} operations", lambda columns: len(columns) > _LONG)
-_ALL_APPEND: Final = Condition("appends on every key", _has_appends_on_every_key)
-_SOME_APPEND: Final = Condition("other appends", _has_appends)
-
-_ZONES: Final = ("zones", "contradiction")
-_SWEEP: Final = ("sweep", "window", "resume-sweep")
-_OF_REGISTERS: Final = (
-    Route((*_ZONES, "dive-and-beam", "window", "register-search"), _IS_LONG),
-    Route((*_ZONES, "dive", "window", "register-search", "beam", "window")),
-)
-_OF_ITEMS: Final = (Route(("sweep", "few-suspects", "window", "many-suspects", "resume-sweep")),)
-
-PLANS: Final[dict[str, Plan]] = {
-    "register": Plan(_OF_REGISTERS, ("register-zones",)),
-    "cas-register": Plan(_OF_REGISTERS, ("register-zones",)),
-    "kv": Plan(
-        (Route(_SWEEP, _ALL_APPEND), Route((*_ZONES, *_SWEEP), _SOME_APPEND), *_OF_REGISTERS),
-        ("register-zones", "appended-text", "equal-pieces"),
-    ),
-    "fifo-queue": Plan(
-        _OF_ITEMS, ("distinct-queue", "retried-queue", "exact-collection", "greedy-queue")
-    ),
-    "stack": Plan(_OF_ITEMS, ("distinct-stack", "exact-collection")),
-    "priority-queue": Plan(
-        _OF_ITEMS, ("distinct-priority-queue", "exact-collection", "greedy-priority-queue")
-    ),
-    "set": Plan(
-        _OF_ITEMS, ("set-elements", "set-reads", "few-elements"), "variants.silent_adds:choose"
-    ),
-    "set that answers nothing": Plan(per_key=("silent-elements",)),
-    # The suspects always come first, because a window of a mutex ignores the sessions.
-    "mutex": Plan(
-        (Route(("sweep", "suspects", "window", "resume-sweep")),), ("unowned-mutex", "owned-mutex")
-    ),
-    "counter": Plan(
-        (Route(_SWEEP),), ("equal-steps", "different-steps"), "variants.counter_sums:choose"
-    ),
-    "append-list": Plan(_OF_ITEMS, ("appended-list", "prefixes")),
-}
-"""By the name of a built-in model. Every other model goes directly to the general search."""
-
-VERSIONED: Final = Plan(first=("versions",))
-"""The plan of the models in `gong.checker.versioned`."""
-
-_GENERAL: Final = Plan()
 
 PER_KEY: Final = "per-key"
 """The engine that ends every plan. It never declines."""
@@ -190,9 +102,7 @@ KEY_ENGINES: Final = {
 
 def plan_of(model: Model) -> Plan:
     """Return the plan for `model`. A user's model gets no specialized engine, whatever its name."""
-    if type(model).__module__.startswith("gong.checker.versioned."):
-        return VERSIONED
-    return PLANS.get(model.name, _GENERAL) if is_ours(model) else _GENERAL
+    return record_of(model).plan
 
 
 def route_of(model: Model, columns: Columns) -> tuple[str, ...]:
@@ -211,13 +121,6 @@ def key_engines(model: Model) -> tuple["KeyEngine", ...]:
 @cache
 def _key_engines(names: tuple[str, ...]) -> tuple["KeyEngine", ...]:
     return tuple(load(KEY_ENGINES[name])() for name in names)
-
-
-@cache
-def load(place: str) -> Any:  # noqa: ANN401 - each table says what its places hold
-    """Import `module:name`, where the module is relative to `gong.checker`."""
-    module, _, name = place.partition(":")
-    return getattr(import_module(f"gong.checker.{module}"), name)
 
 
 def preload(model: Model) -> None:

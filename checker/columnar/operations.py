@@ -7,6 +7,7 @@ from typing import Final, NamedTuple, overload
 from gong.checker.answers import says_not_done
 from gong.checker.limits import is_over, watched
 from gong.checker.model import Model, is_ours
+from gong.checker.models.built_in import traits_of
 from gong.checker.values import Value
 from gong.history import History, Operation
 from gong.history.columns import NULL, TEXT, Columns
@@ -14,8 +15,6 @@ from gong.history.files.columnar import columns_of
 
 IS_NATIVE: Final = find_spec("gong.checker._native") is not None
 """Whether this build has the native module. If it exists but does not load, that is an error."""
-
-_REGISTERS: Final = frozenset({"register", "cas-register", "kv"})
 
 _ONE_BY_ONE: Final = 8
 """Creating one `Operation` on its own costs as much as creating this many in bulk."""
@@ -59,7 +58,7 @@ def picked(history: History, indices: Sequence[int]) -> list[Operation]:
 
 def is_known(model: Model) -> bool:
     """Whether this is a built-in register model. A custom model may have the same name."""
-    return model.name in _REGISTERS and is_ours(model)
+    return traits_of(model).is_register
 
 
 def initial_word(columns: Columns, value: Value) -> int | None:

@@ -7,8 +7,8 @@ from gong.checker.errors import OperationError
 from gong.checker.input.beginning import Row, beginning
 from gong.checker.limits import watched
 from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import INSERTS
-from gong.checker.models.traits import traits_of
 from gong.checker.values import Value, show, token
 from gong.history import History, Operation, Outcome
 from gong.history.operation import TAKES

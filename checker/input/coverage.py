@@ -10,8 +10,8 @@ from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.beginning import beginning, place_of
 from gong.checker.input.value_flow import flow_of
 from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import GETS
-from gong.checker.models.traits import traits_of
 from gong.checker.values import show, token
 from gong.history import History, Operation, Outcome
 from gong.history.columns import ABSENT, FALSE, NULL, OUTCOMES
@@ -70,7 +70,7 @@ def _fates(failed: int, unknown: int) -> str:
 
 def _empty_transactions(history: History, model: Model) -> Iterator[str]:
     """Weak isolation levels allow every read to be empty, so a store that drops all writes passes."""
-    flow = flow_of(model) if model.name.startswith("txn-") else None
+    flow = flow_of(model) if traits_of(model).is_transactional else None
     if flow is not None and not any(
         value is not None and (key, value) not in flow.written(row)
         for row in beginning(history, len(history.operations))

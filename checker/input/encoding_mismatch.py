@@ -13,8 +13,8 @@ from typing import Final
 from gong.checker.errors import OperationError
 from gong.checker.input.beginning import Row
 from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import GETS
-from gong.checker.models.traits import traits_of
 from gong.checker.values import Value, show, token
 
 Name = tuple[Hashable, Hashable]

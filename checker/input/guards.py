@@ -32,7 +32,7 @@ from gong.checker.input.suspect_answers import (
 )
 from gong.checker.input.value_flow import Flow, flow_of, has_rows_in_map, may_update
 from gong.checker.model import Model
-from gong.checker.models.traits import traits_of
+from gong.checker.models.built_in import traits_of
 from gong.checker.values import Value, show, token
 from gong.checker.verdict import Counterexample
 from gong.checker.versioned.stores import VersionedStore

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from gong.checker.input.beginning import place_of
 from gong.checker.limits import is_over, watched
 from gong.checker.model import Model, is_ours
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.swaps import SWAPS, Swapped, as_register_operation
 from gong.checker.values import Value, show
 from gong.history import History, Operation, Outcome
@@ -121,8 +122,7 @@ def interpreted(
 ) -> History | Sequence[Operation]:
     """The history with the model's names, and with certain observations as successful operations."""
     renamed = _renamed(history, Interpreter(model))
-    has_swaps = model.name == "swap-register" and is_ours(model)
-    return _without_swaps(renamed) if has_swaps else renamed
+    return _without_swaps(renamed) if traits_of(model).has_swaps else renamed
 
 
 def _without_swaps(history: History | Sequence[Operation]) -> History | Sequence[Operation]:

@@ -19,6 +19,7 @@ from gong.checker.input.unclear_locks import refuse_unclear_locks
 from gong.checker.input.unkeyed import ObjectNames, refuse_unkeyed
 from gong.checker.limits import watched
 from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
 from gong.checker.values import IncomparableError, show, token
 from gong.history import Event, History, Invocation, Operation, Outcome
 from gong.history.columns import ABSENT, NULL, TEXT
@@ -35,12 +36,6 @@ _OTHER_WORDS: Final = frozenset({
     "query", "select", "transfer",
 })  # fmt: skip
 """Common synonyms of the models' operations, which a fault injector is unlikely to use."""
-
-_PUTS_WITH_RESULT: Final = {
-    **dict.fromkeys(("versioned-kv", "revisioned-kv", "mvcc-kv", "watch"), "set"),
-    "swap-register": "swap",
-}
-"""The models whose put has a result, and their other name for it."""
 
 
 @cache
@@ -78,7 +73,7 @@ def judged(
 
 def _refuse_replaced_arguments(history: History | list[Operation], model: Model) -> None:
     """Reject a Jepsen history in which the result of a put was read as the value that it wrote."""
-    other_name = _PUTS_WITH_RESULT.get(model.name)
+    other_name = traits_of(model).put_with_result
     warnings = history.warnings if isinstance(history, History) else ()
     if other_name and any(RESPONSE_IS_WRITTEN in warning for warning in warnings):
         raise OperationError(

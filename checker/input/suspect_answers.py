@@ -22,8 +22,8 @@ from gong.checker.input.beginning import Row, beginning, place_of
 from gong.checker.input.encoding_mismatch import EXACT_MAX, EncodingMismatches
 from gong.checker.limits import watched
 from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import GETS, PUTS
-from gong.checker.models.traits import traits_of
 from gong.checker.values import Value, show, token, value_of
 from gong.history import History, Operation, Outcome
 from gong.history.columns import NUMBER, TEXT, Columns

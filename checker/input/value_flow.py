@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 
 from gong.checker.input.beginning import Row
 from gong.checker.model import Model
+from gong.checker.models.built_in import load, record_of
 from gong.checker.predicates import RowReader
 from gong.checker.values import Value
 from gong.history import Operation
@@ -147,26 +148,19 @@ def _argument_or_pairs(row: Row) -> Iterable[_Pair]:
     return (tuple(pair) for pair in _items(row.value) if len(_items(pair)) == 2)
 
 
-_FLOWS: Final = {
-    **dict.fromkeys(("mvcc-kv", "watch"), Flow(_argument_or_pairs, _rows)),
-    "range-kv": Flow(_argument, _plain_rows),
-    **dict.fromkeys(("versioned-kv", "revisioned-kv"), Flow(_argument, _without_version)),
-    **dict.fromkeys(
-        ("offset-log", "at-least-once-queue", "eventual-set", "set-full"),
-        Flow(_argument, _elements),
-    ),
-    **dict.fromkeys(
-        ("eventual-counter", "counter-bounds", "bank", "unique-ids", "echo"),
-        Flow(lambda _: (), lambda _: ()),
-    ),
-    "swap-register": Flow(_argument, _result),
-    "kafka-log": Flow(_sent, _polled),
-    "txn-list-append": Flow(_micro_writes, _micro_elements),
-    "txn-rw-register": Flow(_micro_writes, _micro_reads),
-}
-"""By the name of a built-in model. `gong.checker.models.traits` describes the others."""
+REVISIONS: Final = Flow(_argument_or_pairs, _rows)
+RANGES: Final = Flow(_argument, _plain_rows)
+VERSIONS: Final = Flow(_argument, _without_version)
+ELEMENTS: Final = Flow(_argument, _elements)
+SWAPS: Final = Flow(_argument, _result)
+MESSAGES: Final = Flow(_sent, _polled)
+LIST_TRANSACTIONS: Final = Flow(_micro_writes, _micro_elements)
+REGISTER_TRANSACTIONS: Final = Flow(_micro_writes, _micro_reads)
+NOTHING: Final = Flow(lambda _: (), lambda _: ())
+"""For the models whose results are not values that were written."""
 
 
 def flow_of(model: Model) -> Flow | None:
-    """Return the flow of a built-in model. A user's model may have the same name."""
-    return _FLOWS.get(model.name) if type(model).__module__.startswith("gong.checker.") else None
+    """Return the flow that the record of a built-in model names. Traits describe the other models."""
+    name = record_of(model).flow
+    return None if name is None else load(f"input.value_flow:{name}")

@@ -15,8 +15,8 @@ from gong.checker.explain.diagnosis import diagnose
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.explain.wording import explanation_of
 from gong.checker.limits import LimitReached, limited
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import REMOVALS
-from gong.checker.models.traits import traits_of
 from gong.checker.verdict import NotLinearizable
 from gong.history import Operation, Outcome
 from gong.history.columns import ABSENT, NULL

@@ -13,8 +13,8 @@ from gong.checker.engines.ranks import end
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.input.scope import without_remarks
 from gong.checker.limits import LimitReached, limited, watched
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import GETS, OVERWRITES
-from gong.checker.models.traits import traits_of
 from gong.checker.shrink.cut_down import cut_down_within
 from gong.checker.shrink.deletions import apply
 from gong.checker.shrink.work import Facts, Work

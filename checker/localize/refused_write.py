@@ -13,9 +13,9 @@ from gong.checker.input.suspect_answers import name_put
 from gong.checker.input.value_flow import flow_of
 from gong.checker.limits import watched
 from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import GETS, an_operation
 from gong.checker.models.swaps import Swapped
-from gong.checker.models.traits import traits_of
 from gong.checker.values import Value, show, token
 from gong.checker.verdict import Counterexample
 from gong.history import History, Operation, Outcome

@@ -26,8 +26,8 @@ from gong.checker.explain.findings import (
 )
 from gong.checker.explain.wording import explanation_of
 from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import REMOVALS
-from gong.checker.models.traits import traits_of
 from gong.checker.per_key.one_key import check_key
 from gong.checker.shrink.knowledge import element
 from gong.checker.steps import Rule, Step

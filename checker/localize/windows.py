@@ -22,7 +22,7 @@ from gong.checker.engines.interface import Accepted, Refuted
 from gong.checker.explain.findings import Counted, CountWentBack, Lock, Scope, mention
 from gong.checker.explain.wording import explanation_of
 from gong.checker.model import ILLEGAL, Model
-from gong.checker.models.traits import traits_of
+from gong.checker.models.built_in import traits_of
 from gong.checker.per_key.one_key import check_key
 from gong.checker.search import general
 from gong.checker.shrink.deletions import apply

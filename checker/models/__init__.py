@@ -1,5 +1,5 @@
 """The built-in models. Each has a module whose `MODEL` is an instance.
 
-Start with `register`, the simplest. `by_name` finds a model by its name, and `traits` lists what
-the rest of the checker assumes about each.
+Start with `register`, the simplest. `built_in` lists all of them with what the rest of the checker
+knows about each, and `by_name` finds a model by its name.
 """

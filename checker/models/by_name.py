@@ -8,62 +8,16 @@ from typing import Any, Final
 
 from gong.checker.errors import ModelError
 from gong.checker.model import Model, is_ours
+from gong.checker.models.built_in import BUILT_IN, load
 from gong.checker.user_code import described, module_from_file, place_in_user_code
 
-MODEL_NAMES: Final = (
-    "register", "cas-register", "kv", "fifo-queue", "stack", "priority-queue", "set", "mutex",
-    "counter", "append-list",
-)  # fmt: skip
-"""The names of the built-in sequential specifications. Each has a module, which is imported on first
-use."""
+BUILT_IN_NAMES: Final = tuple(BUILT_IN)
 
-RESULT_MODELS: Final = {
-    "versioned-kv": "versioned.versioned_kv",
-    "revisioned-kv": "versioned.revisioned_kv",
-    "offset-log": "versioned.offset_log",
-    "swap-register": "models.swap_register",
-}
-"""The built-in sequential specifications whose writes return a result, and their modules under
-`gong.checker`."""
+MODEL_NAMES: Final = tuple(name for name, record in BUILT_IN.items() if record.is_basic)
+"""The names of the basic sequential specifications."""
 
-RANGE_MODELS: Final = {
-    "range-kv": "ranges.range_kv",
-    "mvcc-kv": "ranges.mvcc_kv",
-    "watch": "ranges.watch",
-}
-"""The built-in models whose operations cover a range of keys, and their modules."""
-
-GUARANTEE_MODELS: Final = {
-    "at-least-once-queue": "guarantees.at_least_once_queue",
-    "eventual-set": "guarantees.eventual_set",
-    "set-full": "guarantees.set_full",
-    "eventual-counter": "guarantees.eventual_counter",
-    "counter-bounds": "guarantees.counter_bounds",
-    "bank": "guarantees.bank",
-    "unique-ids": "guarantees.unique_ids",
-    "echo": "guarantees.echo",
-    "kafka-log": "guarantees.kafka_log",
-    "txn-list-append": "transactions.list_append",
-    "txn-rw-register": "transactions.rw_register",
-}
-"""The built-in models with a guarantee of their own, and their modules under `gong.checker`."""
-
-ALIASES: Final = {
-    "total-queue": "at-least-once-queue",
-    "g-set": "eventual-set",
-    "broadcast": "eventual-set",
-    "g-counter": "eventual-counter",
-    "pn-counter": "eventual-counter",
-    "kafka": "kafka-log",
-    "change-feed": "watch",
-    "list-append": "txn-list-append",
-    "rw-register": "txn-rw-register",
-}
+ALIASES: Final = {alias: name for name, record in BUILT_IN.items() for alias in record.aliases}
 """The names that other tools use for built-in models."""
-
-_MODULES: Final = RESULT_MODELS | RANGE_MODELS | GUARANTEE_MODELS
-
-BUILT_IN_NAMES: Final = (*MODEL_NAMES, *_MODULES)
 
 
 def find_model(name: str) -> Model:
@@ -81,15 +35,14 @@ def find_model(name: str) -> Model:
         return models[name]
     name = ALIASES.get(name, name)
     if name in BUILT_IN_NAMES:
-        module = _MODULES.get(name, f"models.{name.replace('-', '_')}")
-        ours: Model = importlib.import_module(f"gong.checker.{module}").MODEL
+        ours: Model = load(f"{BUILT_IN[name].module}:MODEL")
         return ours
     is_file_alone = name.removesuffix(":").endswith(".py")
     place, _, attribute = (
         (name.removesuffix(":"), "", "") if is_file_alone else name.rpartition(":")
     )
     if not place or not (attribute or is_file_alone):
-        known = ", ".join((*(models or MODEL_NAMES), *_MODULES))
+        known = ", ".join(dict.fromkeys((*models, *BUILT_IN_NAMES)))
         raise ModelError(
             f"there is no model {name!r}; expected one of {known}, FILE.py:NAME, or "
             "package.module:NAME"

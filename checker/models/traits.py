@@ -1,16 +1,9 @@
-"""What the checker knows about each built-in model beyond its `step` function.
+"""The properties that a built-in model can have beyond its `step` function.
 
-Code outside `gong.checker.plan` asks for a trait instead of comparing model names. A user's model has no
-traits, even if it has the name or the base class of a built-in model, because its operations may mean
-something else. The verifier keeps a list of its own, so that a mistake here cannot produce a valid
-certificate.
+Code asks for a trait instead of comparing model names. `gong.checker.models.built_in` assigns them.
 """
 
-from typing import Final
-
 from msgspec import Struct
-
-from gong.checker.model import Model, is_ours
 
 
 class Traits(Struct, frozen=True, kw_only=True):
@@ -38,30 +31,20 @@ class Traits(Struct, frozen=True, kw_only=True):
     """It holds a sum."""
     alternates: bool = False
     """Successful changes of the lock, or of one element, alternate between two states."""
+    has_versions: bool = False
+    """Each key holds one value, which a read returns together with its version."""
+    has_swaps: bool = False
+    """A put returns the value that it replaced."""
+    updates_have_results: bool = False
+    """The result of an update is more than whether it took effect, such as a version or an offset."""
+    put_with_result: str | None = None
+    """The other name of such a put, for Jepsen's formats, in which `:put` returns its argument."""
+    is_transactional: bool = False
+    """Its operations are transactions, and its guarantees are isolation levels."""
+    has_keys_as_strings: bool = False
+    """Its results name keys as strings, so the type of a key does not matter."""
 
     @property
     def returns_values(self) -> bool:
         """Whether a read or a removal returns a single value that was written before."""
         return self.is_register or self.is_collection
-
-
-_TRAITS: Final = {
-    "register": Traits(is_register=True),
-    "cas-register": Traits(is_register=True),
-    "kv": Traits(is_register=True, appends_text=True),
-    "fifo-queue": Traits(is_collection=True, is_fifo=True),
-    "stack": Traits(is_collection=True),
-    "priority-queue": Traits(is_collection=True, is_ranked=True),
-    "set": Traits(is_set=True, has_elements=True, alternates=True),
-    "set that answers nothing": Traits(is_set=True),
-    "mutex": Traits(is_lock=True, alternates=True),
-    "counter": Traits(is_counter=True),
-    "append-list": Traits(is_list=True, has_elements=True),
-}
-
-_NONE: Final = Traits()
-
-
-def traits_of(model: Model) -> Traits:
-    """Return the traits of a built-in model, and none for any other."""
-    return _TRAITS.get(model.name, _NONE) if is_ours(model) else _NONE

@@ -21,8 +21,8 @@ from collections.abc import Iterable
 from msgspec import structs
 
 from gong.checker.model import UNKNOWN, Action, State
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import OVERWRITES
-from gong.checker.models.traits import traits_of
 from gong.checker.search.lowering import GROWTH, Lowered, lower
 from gong.checker.search.prepare import Problem
 from gong.checker.search.reference import Stuck

@@ -22,7 +22,7 @@ from gong.checker.explain.findings import (
 from gong.checker.explain.wording import explanation_of
 from gong.checker.limits import LimitReached
 from gong.checker.model import Model, is_ours
-from gong.checker.models.traits import traits_of
+from gong.checker.models.built_in import traits_of
 from gong.checker.shrink import knowledge
 from gong.checker.shrink.counting import effect
 from gong.checker.shrink.shrinker import Core

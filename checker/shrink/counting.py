@@ -30,8 +30,8 @@ from collections.abc import Hashable
 from typing import Final
 
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.mutex import FREE
-from gong.checker.models.traits import traits_of
 from gong.checker.shrink import knowledge
 from gong.checker.shrink.work import Facts, Tally, Work, cut, is_optional
 from gong.checker.steps import Step

@@ -13,7 +13,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from msgspec.structs import replace
 
 from gong.checker.model import Model
-from gong.checker.models.traits import traits_of
+from gong.checker.models.built_in import traits_of
 from gong.checker.values import Value, token, value_of
 from gong.checker.verdict import Counterexample
 from gong.history import Operation, Outcome

@@ -9,8 +9,9 @@ from collections.abc import Hashable
 from typing import Final, NamedTuple
 
 from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, Several, State
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import INSERTS, OVERWRITES, REMOVALS
-from gong.checker.models.traits import Traits, traits_of
+from gong.checker.models.traits import Traits
 from gong.checker.values import token
 from gong.checker.versioned.stores import VersionedStore
 from gong.history.operation import READS

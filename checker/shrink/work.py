@@ -11,7 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from gong.checker.model import Action, Model, State
-from gong.checker.models.traits import traits_of
+from gong.checker.models.built_in import traits_of
 from gong.checker.shrink import knowledge
 from gong.history import Operation, Outcome
 

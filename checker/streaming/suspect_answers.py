@@ -17,9 +17,9 @@ from gong.checker.input.transactions import refuse_transaction
 from gong.checker.input.unclear_locks import LockWords
 from gong.checker.input.unkeyed import ObjectNames
 from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.mutex import Mutex
 from gong.checker.models.names import GETS
-from gong.checker.models.traits import traits_of
 from gong.checker.values import token, value_of
 from gong.history import Operation, Outcome
 

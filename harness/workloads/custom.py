@@ -8,7 +8,7 @@ from typing import Any, Final
 import msgspec
 
 from gong.checker import Model, find_model
-from gong.checker.models.by_name import RESULT_MODELS
+from gong.checker.models.built_in import traits_of
 from gong.harness.errors import UserCodeError
 from gong.harness.user_code import place_of_string, user_code
 from gong.harness.workloads.catalogue import find_workload
@@ -19,9 +19,7 @@ _UPDATES: Final = (
     *("put", "write", "append", "delete", "enqueue", "push", "insert"),
     *("add", "remove", "acquire", "release", "transfer"),
 )
-"""The operations whose result in a built-in model is at most whether they took effect."""
-_WITH_RESULTS: Final = (*RESULT_MODELS, "mvcc-kv", "watch")
-"""The exceptions, whose updates return a version or a previous value."""
+"""The operations whose result in most built-in models is at most whether they took effect."""
 
 
 def model_of(workload: Workload) -> Model | None:
@@ -37,7 +35,8 @@ def fitted(workload: Workload | str, methods: Collection[str], *, keys: int | No
     if isinstance(workload, str):
         return find_workload(workload, methods=methods, keys=keys)
     model, updates = model_of(workload), {"cas"}
-    if model and type(model).__module__.startswith("gong.") and model.name not in _WITH_RESULTS:
+    is_built_in = type(model).__module__.startswith("gong.")
+    if model and is_built_in and not traits_of(model).updates_have_results:
         updates.update(_UPDATES)
 
     def final(keys: Iterable[Any]) -> Load:

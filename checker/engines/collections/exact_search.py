@@ -31,9 +31,9 @@ from gong.checker.engines.lowered import (
 )
 from gong.checker.limits import Watch, watched
 from gong.checker.model import UNKNOWN, Model
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.collection import Collection
 from gong.checker.models.priority_queue import rank
-from gong.checker.models.traits import traits_of
 from gong.checker.native_part import native_part
 from gong.checker.values import token
 from gong.history import Operation

@@ -31,9 +31,9 @@ from gong.checker.engines.interface import Accepted, Declined, KeyEngine, Refute
 from gong.checker.engines.ranks import FOREVER, end
 from gong.checker.limits import watched
 from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.collection import Collection
 from gong.checker.models.priority_queue import rank
-from gong.checker.models.traits import traits_of
 from gong.checker.values import token
 from gong.history import Operation, Outcome
 

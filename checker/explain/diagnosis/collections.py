@@ -7,8 +7,8 @@ from math import inf
 from gong.checker.explain import findings
 from gong.checker.explain.diagnosis.case import Case, end, start
 from gong.checker.explain.findings import Finding, precedence
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import INSERTS, REMOVALS
-from gong.checker.models.traits import traits_of
 from gong.checker.values import Value, token
 from gong.history import Operation
 

@@ -7,7 +7,7 @@ from gong.checker.explain.diagnosis import collections, counters, lists, locks, 
 from gong.checker.explain.diagnosis.case import Case, end
 from gong.checker.explain.findings import Finding
 from gong.checker.model import Model
-from gong.checker.models.traits import traits_of
+from gong.checker.models.built_in import traits_of
 from gong.history import Operation
 
 _SUSPECTS_MAX: Final = 8

@@ -15,8 +15,8 @@ from gong.checker.explain.wording.phrases import (
 )
 from gong.checker.explain.wording.timeline import Timeline, collection_noun
 from gong.checker.model import Model
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import INSERTS, an_operation
-from gong.checker.models.traits import traits_of
 from gong.checker.values import show, token
 
 

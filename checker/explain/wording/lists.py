@@ -14,7 +14,7 @@ from gong.checker.explain.wording.phrases import (
     words_for,
 )
 from gong.checker.explain.wording.timeline import Timeline
-from gong.checker.models.traits import traits_of
+from gong.checker.models.built_in import traits_of
 from gong.checker.values import show
 
 

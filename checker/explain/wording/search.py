@@ -7,7 +7,7 @@ from gong.checker.explain.wording.collections import unexplained_removal
 from gong.checker.explain.wording.phrases import Words, sentences, states, words_for
 from gong.checker.explain.wording.sets_and_locks import unexplained_lock
 from gong.checker.explain.wording.timeline import Timeline
-from gong.checker.models.traits import traits_of
+from gong.checker.models.built_in import traits_of
 from gong.checker.values import show
 from gong.history.operation import READS
 

@@ -9,9 +9,9 @@ from msgspec import structs
 from gong.checker.explain.explanation import TimelineStep
 from gong.checker.explain.findings import Mention, Scope
 from gong.checker.model import UNKNOWN, Model, is_ours
+from gong.checker.models.built_in import traits_of
 from gong.checker.models.names import an_operation
 from gong.checker.models.swaps import Swapped
-from gong.checker.models.traits import traits_of
 from gong.checker.values import show
 from gong.history import Operation, Outcome
 

@@ -18,6 +18,8 @@ from gong.checker import (
 from gong.checker.columnar import IS_NATIVE
 from gong.checker.engines.interface import Accepted
 from gong.checker.engines.registers.register import RegisterZones
+from gong.checker.input.value_flow import flow_of
+from gong.checker.models.built_in import BUILT_IN, load, record_of
 from gong.checker.models.by_name import MODEL_NAMES
 from gong.checker.models.register import Register
 from gong.checker.models.set import Unsaid
@@ -52,7 +54,8 @@ def engines_run_by(run: Callable[[], object]) -> list[str]:
 def plan_table() -> str:
     """The table as the documentation shows it."""
     lines = ["| Model | History | On columns | Then for each key |", "|---|---|---|---|"]
-    for model, its in plan.PLANS.items():
+    for model, record in BUILT_IN.items():
+        its = record.plan
         for route in its.on_columns:
             otherwise = "any" if len(its.on_columns) == 1 else "otherwise"
             when = otherwise if route.when is None else route.when.text
@@ -75,13 +78,24 @@ def test_the_documentation_shows_the_plan() -> None:
 
 
 def test_every_model_has_a_plan_and_every_engine_is_used_and_exists() -> None:
-    plans = plan.PLANS.values()
-    assert set(plan.PLANS) == {*MODEL_NAMES, Unsaid.name}
+    plans = [record.plan for record in (*BUILT_IN.values(), record_of(Unsaid(frozenset())))]
     routed = {name for its in plans for route in its.on_columns for name in route.engines}
-    assert routed | {*plan.VERSIONED.first, plan.PER_KEY} == set(plan.ENGINES)
+    assert routed | {name for its in plans for name in its.first} | {plan.PER_KEY} == set(
+        plan.ENGINES
+    )
     assert {name for its in plans for name in its.per_key} == set(plan.KEY_ENGINES)
-    assert all(callable(plan.load(entry.place)) for entry in plan.ENGINES.values())
+    assert all(callable(load(entry.place)) for entry in plan.ENGINES.values())
     assert all(plan.key_engines(find_model(name)) for name in MODEL_NAMES)
+
+
+@pytest.mark.parametrize("name", BUILT_IN)
+def test_a_built_in_model_finds_its_record_and_a_subclass_does_not(name: str) -> None:
+    model, record = find_model(name), BUILT_IN[name]
+    assert record_of(model) is record
+    assert record.is_basic or flow_of(model) is not None
+    assert all(find_model(alias) is model for alias in record.aliases)
+    mine = type("Mine", (type(model),), {"__module__": __name__})
+    assert record_of(mine.__new__(mine)) not in BUILT_IN.values()
 
 
 def test_a_model_of_the_user_gets_no_specialized_engine_whatever_its_name() -> None:
