@@ -150,6 +150,8 @@ class System(ABC):
     start_timeout_s: ClassVar[float] = 30.0
     """The time within which a node must become healthy after it is started. It also limits each
     call of a hook. If it exceeds 30 s, the cluster gets as long to recover after the last fault."""
+    stop_grace_s: ClassVar[float] = 5.0
+    """The time that a node gets to shut down after SIGTERM, before `terminate` or `upgrade` kills it."""
     start_in_order: ClassVar[bool] = False
     """Whether each node is set up and started for the first time only when the node before it is
     healthy. Restarts are always concurrent, because a node may need a quorum to become healthy."""

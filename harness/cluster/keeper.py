@@ -7,8 +7,12 @@ If STREAMS is empty, the input is empty and the output goes to the log.
 
 Every process that the server starts remains a descendant of the keeper. This includes daemons,
 because Linux reparents orphans to the nearest "subreaper". When the keeper's standard input closes,
-because gong has exited or was killed, all descendants get SIGKILL. A byte on the standard input
-kills the server's main process alone. The keeper then stays until its other descendants have ended.
+because gong has exited or was killed, all descendants get SIGKILL.
+
+A byte on the standard input is the number of a signal. SIGKILL goes to the server's main process
+alone. Any other signal goes to each child of the keeper, including those that it inherits later,
+and through `sh -c` to its command. With `TO_ALL`, it goes to all present descendants. The keeper
+then stays until all descendants have ended.
 
 The keeper is a standalone program that imports nothing from gong, so that it starts quickly, even
 in a network namespace. If gong was built with a compiler, `native/keeper.cpp` replaces it.
@@ -23,6 +27,7 @@ import time
 from contextlib import suppress
 from functools import cache
 
+TO_ALL = 0x80
 _PR_SET_PDEATHSIG = 1
 _PR_SET_DUMPABLE = 4
 _PR_SET_CHILD_SUBREAPER = 36
@@ -46,8 +51,8 @@ def native_program() -> str | None:
     return str(path) if path and os.access(path, os.X_OK) else None
 
 
-def children_of(parents: set[int]) -> dict[int, str]:
-    """Return the descendants of these processes with their states.
+def _children_by_parent() -> dict[int, list[tuple[int, str]]]:
+    """Return the children of every process with their states.
 
     Zombies are left out unless they still have running threads. The main thread of a server may
     exit long before its last thread, which keeps the server's ports open.
@@ -62,8 +67,13 @@ def children_of(parents: set[int]) -> dict[int, str]:
             state, parent, threads = fields[0], fields[1], fields[17]
             if state not in ("Z", "X") or int(threads) > 1:
                 below.setdefault(int(parent), []).append((int(name), state))
+    return below
+
+
+def children_of(parents: set[int]) -> dict[int, str]:
+    """Return the living descendants of these processes with their states."""
+    below, waiting = _children_by_parent(), list(parents)
     found: dict[int, str] = {}
-    waiting = list(parents)
     while waiting:
         for number, state in below.get(waiting.pop(), ()):
             found[number] = state
@@ -116,17 +126,7 @@ def main(log: str, streams: str, *command: str) -> int:
         _become(libc, given or [os.open(os.devnull, os.O_RDONLY), output], output, command)
     for number in given:
         os.close(number)  # so that gong sees EOF when the server closes them
-    status, awaited = None, server
-    while status is None:
-        ready, _, _ = select.select([0, read_end], [], [])
-        if read_end in ready:
-            os.read(read_end, 4096)
-        if 0 in ready:
-            if not os.read(0, 4096):
-                break
-            os.kill(server, signal.SIGKILL)
-            awaited = _ALL
-        status = _reap(awaited)
+    status = _wait_server(server, read_end)
     signal_all(os.getpid(), signal.SIGKILL)
     # A zombie that is left to init may linger, and look alive to a server that checks its PID file.
     deadline = time.monotonic() + _EXIT_TIMEOUT_S
@@ -139,6 +139,43 @@ def main(log: str, streams: str, *command: str) -> int:
         libc.signal(os.WTERMSIG(status), None)
         os.kill(os.getpid(), os.WTERMSIG(status))
     return os.waitstatus_to_exitcode(status) % 256
+
+
+def _wait_server(server: int, wakeups: int) -> int | None:
+    """Serve gong's requests. Return the server's wait status, or None if the input closes first."""
+    awaited, stop_signal, signalled = server, 0, set[int]()
+    while True:
+        ready, _, _ = select.select([0, wakeups], [], [])
+        if wakeups in ready:
+            os.read(wakeups, 4096)
+        if 0 in ready:
+            if not (request := os.read(0, 1)):
+                return None
+            if request[0] == signal.SIGKILL:
+                os.kill(server, signal.SIGKILL)
+            elif request[0] & TO_ALL:
+                signal_all(os.getpid(), request[0] & ~TO_ALL)
+            else:
+                stop_signal = request[0]
+            awaited = _ALL
+        if (status := _reap(awaited)) is not None:
+            return status
+        if stop_signal:
+            _signal_new_children(stop_signal, signalled)
+
+
+def _signal_new_children(number: int, signalled: set[int]) -> None:
+    """Signal each child once, and the command of one that is `sh -c`, which passes no signal on."""
+    below, parents = _children_by_parent(), [os.getpid()]
+    while parents:
+        for child, _ in below.get(parents.pop(), ()):
+            with suppress(FileNotFoundError, ProcessLookupError):
+                program, _, arguments = _read(f"/proc/{child}/cmdline").partition(b"\0")
+                if program.endswith(b"sh") and arguments.startswith(b"-c"):
+                    parents.append(child)
+                if child not in signalled:
+                    signalled.add(child)
+                    os.kill(child, number)
 
 
 def _become(libc: ctypes.CDLL, streams: list[int], log: int, command: tuple[str, ...]) -> None:

@@ -14,7 +14,7 @@ import shutil
 import subprocess
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM
 from typing import Any, Final, Protocol
@@ -27,6 +27,7 @@ from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.interface import DEFECTS, Node, System, search_path
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interception import interception_prefix
+from gong.harness.cluster.shutdown import Shutdown, shutdown_of
 from gong.harness.cluster.terms import terms_of
 from gong.harness.errors import StartError
 from gong.harness.user_code import with_place
@@ -125,6 +126,7 @@ class Launch:
     directory: Path | None = None
     streams: tuple[int, ...] = ()
     """The descriptors for the standard input and output, which the launch closes."""
+    shutdown: Shutdown = field(default_factory=Shutdown)
 
 
 async def launch_of(system: System, node: Node, *, is_first: bool, joins: bool = False) -> Launch:
@@ -132,7 +134,8 @@ async def launch_of(system: System, node: Node, *, is_first: bool, joins: bool =
     command = await command_of(system, node, is_first=is_first, joins=joins)
     given = await prepare(system, system.environment, node)
     environment = {**inherited_environment(), **{str(k): str(v) for k, v in given.items()}}
-    return Launch(command, environment, node.data, await ask(system.streams, node) or ())
+    streams = await ask(system.streams, node) or ()
+    return Launch(command, environment, node.data, streams, shutdown_of(system, node))
 
 
 class LocalServer:
@@ -145,6 +148,8 @@ class LocalServer:
         self.program = ""
         self.clock: Clock | None = None
         """The wall clock with which the server is launched, if it is not the machine's."""
+        self.shutdown = Shutdown()
+        """That of the last launch."""
         self._describe = describe
         self._log = log
         self._logged_before = 0
@@ -164,7 +169,7 @@ class LocalServer:
         launch = await self._describe(is_first=is_first)
         command, environment, streams = launch.command, dict(launch.environment), launch.streams
         found = shutil.which(command[0], path=environment.get("PATH"))
-        self.program = server_program(found or command[0])
+        self.program, self.shutdown = server_program(found or command[0]), launch.shutdown
         if self.clock is not None:
             environment |= self.clock.environment(environment.get("LD_PRELOAD", ""))
         if is_supervised():  # the supervisor names the node's random streams after this
@@ -201,11 +206,15 @@ class LocalServer:
 
     def kill_main(self) -> None:
         """Have the keeper send SIGKILL to the main process alone."""
-        if self._keeper is not None and self._keeper.stdin is not None:
-            with suppress(BrokenPipeError):  # the server has just exited
-                os.write(self._keeper.stdin.fileno(), b"\n")  # type: ignore[attr-defined]
+        if self._keeper is not None:
+            self._tell_keeper(SIGKILL)
             self._of_orphans.append(self._keeper)
             self._keeper = None
+
+    def _tell_keeper(self, request: int) -> None:
+        if self._keeper is not None and isinstance(self._keeper.stdin, trio.lowlevel.FdStream):
+            with suppress(BrokenPipeError):  # the server has just exited
+                os.write(self._keeper.stdin.fileno(), bytes([request]))
 
     def pause(self) -> None:
         """Send SIGSTOP to all processes of the server."""
@@ -240,6 +249,19 @@ class LocalServer:
         """Return the relevant lines of the log."""
         return excerpt(self._log, self._logged_before)
 
+    async def shut_down(self, grace_s: float) -> bool:
+        """Send the stop signal, and return whether all processes ended before they were killed."""
+        self.resume()  # a stopped process cannot handle the signal
+        self._tell_keeper(
+            self.shutdown.signal | (keeper.TO_ALL if self.shutdown.signals_all else 0)
+        )
+        with trio.move_on_after(grace_s) as waiting:
+            await self.wait_exit()
+        if waiting.cancelled_caught:
+            self.kill()
+        await self._reap_all()
+        return not waiting.cancelled_caught
+
     async def close(self, timeout_s: float | None = None) -> None:
         """Send SIGTERM, and kill the server if it does not stop. No process remains."""
         if self._keeper is not None:
@@ -251,6 +273,9 @@ class LocalServer:
                 self._signal(SIGTERM)
                 await self._keeper.wait()
             self.kill()
+        await self._reap_all()
+
+    async def _reap_all(self) -> None:
         await self._reap()
         while self._of_orphans:
             self._keeper = self._of_orphans.pop()

@@ -69,6 +69,8 @@ class Supervisor(ABC):
         self._launching = trio.Lock()
         self.unexpected_ends: list[str] = []
         """Descriptions of servers that exited without being told to."""
+        self.forced_stops: dict[str, str] = {}
+        """A warning for each node that `terminate` had to kill."""
         self.reported = LastWords()
         self._exits: dict[str, list[int]] = {}
         """The exit statuses after which `restart_after_exits` has restarted each node."""
@@ -205,12 +207,22 @@ class Supervisor(ABC):
         self._mark_down(node).kill()
 
     async def terminate(self, node: int, timeout_s: float | None = None) -> None:
-        """Stop the node with SIGTERM if it is running, and kill it if it takes too long."""
-        if self.is_up(node):
-            with trio.CancelScope(shield=True):  # a server's close is bounded
-                server = self._mark_down(node)
-                await (
-                    server.close(timeout_s) if isinstance(server, LocalServer) else server.close()
+        """Shut the node down if it is running. `timeout_s` replaces its grace period."""
+        if not self.is_up(node):
+            return
+        # The wait is bounded. Cutting it short would kill a server that is still saving its data.
+        with trio.CancelScope(shield=True):
+            server = self._mark_down(node)
+            if not isinstance(server, LocalServer):
+                await server.close()
+                return
+            shutdown = server.shutdown
+            grace_s = timeout_s or shutdown.grace_s
+            if not await server.shut_down(grace_s):
+                self.forced_stops[self._members[node].name] = (
+                    f"{self._members[node].name} was still running {grace_s:g} s after "
+                    f"{Signals(shutdown.signal).name}, so gong killed it. If it needs longer to "
+                    f"shut down, raise {shutdown.setting}."
                 )
 
     def _mark_down(self, node: int) -> Server:

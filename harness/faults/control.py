@@ -267,7 +267,7 @@ class ClusterControl(FaultRecord):
         return held
 
     async def terminate(self, *nodes: int) -> None:
-        """Send SIGTERM to those of the nodes that are running, and wait until they have ended."""
+        """Shut down those of the nodes that are running, and wait until they have ended."""
         assert isinstance(self._cluster, SystemCluster), "list Need.TERMINATE in `needs`"
         async with trio.open_nursery() as stopping:
             for node in self.running(*nodes):

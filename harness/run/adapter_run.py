@@ -401,6 +401,7 @@ class AdapterRun(Loading):
         observed.unexpected_ends += self.cluster.unexpected_ends
         observed.unexpected_ends += self._system.complaints()
         observed.notes += self.cluster.restart_notes()
+        observed.warnings += self.cluster.forced_stops.values()
         found = [*self.cluster.defects, *(d for client in self._clients for d in client.defects)]
         observed.defects += list(dict.fromkeys(found))[:3]  # clients repeat a bug with other values
         for client in self._clients:

@@ -4,9 +4,12 @@ import re
 import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
+from math import inf
+from signal import Signals
 from typing import Final
 
 from gong.harness.cluster.interface import MAIN
+from gong.harness.cluster.shutdown import Shutdown
 from gong.harness.errors import InputError
 from gong.harness.stack.references import as_text
 
@@ -30,6 +33,8 @@ class Service:
         hosts: its host names, apart from the name of its role. They need virtual time.
         restart: whether gong restarts the service if it exits. Otherwise an exit fails the run.
         directory: the working directory, relative to that of the stack.
+        stop_signal: the signal with which `terminate` asks the service to shut down.
+        stop_grace_s: the time that it then gets before it is killed. The default is Docker's.
     """
 
     command: str | Sequence[str]
@@ -42,6 +47,8 @@ class Service:
     hosts: Sequence[str] = ()
     restart: bool = True
     directory: str = "."
+    stop_signal: str | int = "SIGTERM"
+    stop_grace_s: float = 10.0
 
     def __post_init__(self) -> None:
         command: object = self.command
@@ -56,6 +63,9 @@ class Service:
             require_port(self.port)
         for port in self.ports.values() if isinstance(self.ports, Mapping) else ():
             require_port(port)
+        signal_named(self.stop_signal)
+        if type(self.stop_grace_s) not in {int, float} or not 0 <= self.stop_grace_s < inf:
+            raise InputError(f"stop_grace_s is {self.stop_grace_s!r}; expected a number of seconds")
         names_in(self.hosts, "hosts")
         names = names_in([*self.ports] if isinstance(self.ports, Mapping) else self.ports, "ports")
         for name in re.findall(r"\{port\.(\w+)\}", " ".join(text for text, _ in self.texts)):
@@ -68,6 +78,17 @@ class Service:
         words = [self.command] if isinstance(self.command, str) else self.command
         values = ((as_text(value), name) for name, value in self.env.items())
         return [*((as_text(word), "") for word in words), *values]
+
+    @property
+    def shutdown(self) -> Shutdown:
+        """How `terminate` stops the service."""
+        signal = signal_named(self.stop_signal)
+        return Shutdown(
+            grace_s=self.stop_grace_s,
+            signal=signal,
+            signals_all=signal == Signals.SIGKILL,
+            setting="the service's `stop_grace_s`, or `stop_grace_period` in a Compose file",
+        )
 
     @property
     def fixed_ports(self) -> dict[int, str]:
@@ -123,6 +144,15 @@ def require_port(port: object) -> int:
     if type(port) is not int or not 0 < port < 65536:
         raise InputError(f"port is {port!r}; expected a number from 1 to 65535")
     return port
+
+
+def signal_named(name: object) -> int:
+    """Return a stop signal that is written as in Docker: `SIGINT`, `INT` or 2. Raises InputError."""
+    spelled = str(int(name) if isinstance(name, Signals) else name).upper().removeprefix("SIG")
+    for each in Signals:
+        if spelled in {each.name.removeprefix("SIG"), str(each.value)}:
+            return each
+    raise InputError(f'stop_signal is {name!r}; expected a signal such as "SIGINT"')
 
 
 def names_in(names: object, argument: str) -> list[str]:

@@ -20,6 +20,7 @@ from gong.harness.cluster.interface import MAIN, listens
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interface import Network
 from gong.harness.cluster.roles import WithRoles
+from gong.harness.cluster.shutdown import Shutdown, shutdown_of
 from gong.harness.cluster.terms import Terms
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.stack import migrations
@@ -395,6 +396,10 @@ class Stack(WithRoles, Configurable):
             **self._settings_of(self.layout.role_of(node.number)),
         }
         return environment_of(variables, partial(self._value_of, node))
+
+    def _gong_shutdown(self, node: Node) -> Shutdown:
+        part = self._part(node)
+        return shutdown_of(part, alone(node)) if isinstance(part, System) else part.shutdown
 
     def _value_of(
         self, node: Node, name: str, field: str | None, *, is_direct: bool = False

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from gong.harness.cluster.keeper import children_of, command_for, native_program
+from gong.harness.cluster.keeper import TO_ALL, children_of, command_for, native_program
 from tests.support.processes import wait_until
 
 pytestmark = pytest.mark.process
@@ -26,6 +26,22 @@ try:
     print(os.wait())
 except ChildProcessError:
     print("no orphan")
+"""
+
+POOL = """
+import os, signal, time
+stops = {signal.SIGINT, signal.SIGTERM}
+signal.pthread_sigmask(signal.SIG_BLOCK, stops | {signal.SIGUSR1})
+if worker := os.fork():
+    print("ready", flush=True)
+    signal.sigwait(stops)
+    time.sleep(0.1)  # a keeper that does not wait would kill the pool meanwhile
+    os.kill(worker, signal.SIGUSR1)
+    os.wait()
+    print("the master got", "two signals" if signal.sigpending() else "one signal")
+else:
+    signal.sigwait({signal.SIGUSR1})
+    print("the worker got", "a signal" if signal.sigpending() else "none")
 """
 
 
@@ -61,10 +77,33 @@ async def test_a_daemon_outlives_the_main_process_but_not_gong(tmp_path, each_ke
     with subprocess.Popen(words, stdin=subprocess.PIPE, bufsize=0) as keeper:  # noqa: ASYNC220
         await wait_until(lambda: len(children_of({keeper.pid})) == 2, what="the daemon starts")
         _, daemon = children_of({keeper.pid})
-        keeper.stdin.write(b"\n")
+        keeper.stdin.write(bytes([signal.SIGKILL]))
         await wait_until(lambda: [*children_of({keeper.pid})] == [daemon], what="it alone is left")
     with pytest.raises(ProcessLookupError):
         os.kill(daemon, 0)
+
+
+@pytest.mark.parametrize(
+    ("command", "request_", "worker_got"),
+    [
+        (["sh", "-c", "$POOL; true"], signal.SIGTERM, "none"),
+        (["sh", "-c", "$POOL; true"], signal.SIGINT, "none"),
+        (["sh", "start.sh"], signal.SIGTERM, "none"),
+        (["sh", "start.sh"], signal.SIGTERM | TO_ALL, "a signal"),
+    ],
+)
+async def test_a_server_behind_a_shell_gets_the_stop_signal_and_time_to_act_on_it(
+    tmp_path, each_keeper, command, request_, worker_got
+):
+    (tmp_path / "pool.py").write_text(POOL)
+    (tmp_path / "start.sh").write_text("$POOL; true")
+    (log := tmp_path / "log").touch()
+    words, env = command_for("log", (), *command), {"POOL": f"{sys.executable} -S pool.py"}
+    with subprocess.Popen(words, stdin=subprocess.PIPE, bufsize=0, cwd=tmp_path, env=env) as keeper:  # noqa: ASYNC220
+        await wait_until(log.read_text, what="the pool starts")
+        keeper.stdin.write(bytes([request_]))
+        await wait_until(lambda: keeper.poll() is not None, what="the pool ends")
+    assert log.read_text() == f"ready\nthe worker got {worker_got}\nthe master got one signal\n"
 
 
 def test_a_killed_server_leaves_no_zombie(tmp_path, each_keeper) -> None:

@@ -4,6 +4,7 @@ import pytest
 
 import gong
 from gong.harness.adapters import redis_single
+from gong.harness.errors import InputError
 from gong.harness.faults.plan import PlannedFault
 from gong.harness.run.launch import launch
 from gong.harness.run.preparation import prepare
@@ -28,3 +29,39 @@ def test_a_server_that_saves_only_at_shutdown_survives_terminate(tmp_path, kind,
     assert run.result["faults"] == {kind: 1}
     log = (tmp_path / "latest/logs/n1.log").read_text()
     assert log.count("Ready to accept connections") == 2
+
+
+DRAINS = "trap 'sleep 0.7; echo drained; exit' TERM; while :; do sleep 1 & wait; done"
+
+
+class Client(gong.StackClient):
+    def ask(self):
+        return self.web.get("/").status
+
+
+@pytest.mark.parametrize(("grace_s", "is_killed"), [(30, False), (0.1, True)])
+def test_a_service_gets_its_grace_period_and_a_kill_is_reported(tmp_path, grace_s, is_killed):
+    (tmp_path / "worker.sh").write_text(DRAINS)
+    stack = gong.Stack(
+        web=gong.Service("python -m http.server {port} --bind {host}"),
+        worker=gong.Service("sh worker.sh", stop_grace_s=grace_s),
+        client=Client,
+        directory=tmp_path,
+        settle_s=0.1,
+    )
+    load = gong.Workload(lambda context: gong.Request("ask"), invariants=[lambda history: ()])
+    test = gong.Test(stack, load, clients=1, rate=20, time_limit_s=1)
+    # The load ends during the shutdown, which must not cut it short.
+    plan = (PlannedFault(kind="terminate", start_s=0.6, length_s=0.1, target=2),)
+    run = launch(prepare({"out": tmp_path / "runs"}, plan=plan, test=test))
+    assert run.result["faults"] == {"terminate": 1}
+    warning = "worker was still running 0.1 s after SIGTERM, so gong killed it."
+    assert any(warning in each for each in run.result["warnings"]) == is_killed
+    if not is_killed:
+        assert "drained" in (tmp_path / "runs/latest/logs/worker.log").read_text()
+
+
+@pytest.mark.parametrize("wrong", [{"stop_signal": "SIGNOPE"}, {"stop_grace_s": "10s"}])
+def test_an_invalid_way_to_stop_is_refused(wrong):
+    with pytest.raises(InputError, match=f"{next(iter(wrong))} is .*; expected"):
+        gong.Service("true", **wrong)

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <bitset>
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
@@ -19,6 +20,8 @@
 namespace {
 
 constexpr pid_t kAll = -1;
+constexpr pid_t kProcessIdsMax = 1 << 22;  // Linux's PID_MAX_LIMIT
+constexpr int kToAll = 0x80;
 constexpr int kRunning = -1;     // this is not a wait status
 constexpr int kExitTimeout = 5;  // in seconds; a killed process cannot exit while it waits for a disk that hangs
 
@@ -28,31 +31,65 @@ int check(int result, const char* what) {
   _exit(1);
 }
 
+// Reads the beginning of a process's file in /proc. The text stays empty if the process has gone.
+void read_about(pid_t process, const char* name, char (&text)[256]) {
+  char path[64];
+  std::snprintf(path, sizeof path, "/proc/%d/%s", process, name);
+  const int file = open(path, O_RDONLY);
+  if (file < 0) return;
+  if (read(file, text, sizeof text - 1) < 0) text[0] = '\0';
+  close(file);
+}
+
 // Returns the parent of a process, or 0 if it has gone.
 pid_t parent_of(pid_t process) {
-  char text[256];
-  std::snprintf(text, sizeof text, "/proc/%d/stat", process);
-  const int file = open(text, O_RDONLY);
-  if (file < 0) return 0;
-  const ssize_t size = read(file, text, sizeof text - 1);
-  close(file);
-  text[size > 0 ? size : 0] = '\0';
+  char text[256] = "";
+  read_about(process, "stat", text);
   pid_t parent = 0;
   if (const char* rest = std::strrchr(text, ')')) std::sscanf(rest, ") %*c %d", &parent);
   return parent;
 }
 
-void kill_descendants() {
+// Returns whether a process is `sh -c` or the like, which passes no signal on to its command.
+bool is_wrapper(pid_t process) {
+  char words[256] = "";
+  read_about(process, "cmdline", words);
+  const size_t length = std::strlen(words);
+  return length >= 2 && length + 3 <= sizeof words && std::memcmp(words + length - 2, "sh\0-c", 5) == 0;
+}
+
+template <typename Visit>
+void for_each_process(Visit visit) {
   DIR* processes = opendir("/proc");
   check(processes == nullptr ? -1 : 0, "/proc");
-  const pid_t self = getpid();
   while (const dirent* entry = readdir(processes)) {
-    const pid_t process = std::atoi(entry->d_name);
-    pid_t ancestor = process;
-    while (ancestor > 1 && ancestor != self) ancestor = parent_of(ancestor);
-    if (ancestor == self && process != self) kill(process, SIGKILL);
+    if (const pid_t process = std::atoi(entry->d_name); process > 0) visit(process);
   }
   closedir(processes);
+}
+
+void signal_descendants(int signal) {
+  const pid_t self = getpid();
+  for_each_process([&](pid_t process) {
+    pid_t ancestor = process;
+    while (ancestor > 1 && ancestor != self) ancestor = parent_of(ancestor);
+    if (ancestor == self && process != self) kill(process, signal);
+  });
+}
+
+// Signals the children, and the commands of those that are wrappers. Each gets the signal only once, because many
+// servers take a second one as the order to stop immediately.
+void signal_new_children(int signal) {
+  static std::bitset<kProcessIdsMax> signalled;
+  const pid_t self = getpid();
+  for_each_process([&](pid_t process) {
+    if (signalled[process]) return;
+    pid_t parent = parent_of(process);
+    while (parent > 1 && parent != self && is_wrapper(parent)) parent = parent_of(parent);
+    if (parent != self) return;
+    signalled[process] = true;
+    kill(process, signal);
+  });
 }
 
 // Reaps the children that have exited. Returns a wait status if the awaited process, or `kAll`, has exited.
@@ -96,15 +133,23 @@ int execute(char** command) {
 
 // Returns the server's wait status, or 0 if the standard input closes first.
 int wait_server(pid_t server, const sigset_t& none) {
+  int stop_signal = 0;
   for (pid_t awaited = server;;) {
     pollfd input{STDIN_FILENO, POLLIN, 0};
     if (ppoll(&input, 1, nullptr, &none) > 0) {  // SIGCHLD interrupts this
-      char byte;
-      if (read(STDIN_FILENO, &byte, 1) <= 0) return 0;
-      if (awaited == server) kill(server, SIGKILL);
+      unsigned char request;
+      if (read(STDIN_FILENO, &request, 1) <= 0) return 0;
+      if (request == SIGKILL) {
+        kill(server, SIGKILL);
+      } else if (request & kToAll) {
+        signal_descendants(request & ~kToAll);
+      } else {
+        stop_signal = request;
+      }
       awaited = kAll;
     }
     if (const int status = reap(awaited); status != kRunning) return status;
+    if (stop_signal != 0) signal_new_children(stop_signal);
   }
 }
 
@@ -142,7 +187,7 @@ int main(int count, char** arguments) {
   const int status = wait_server(server, none);
   // A zombie that is left to init may linger, and look alive to a server that checks its PID file.
   for (const time_t deadline = seconds() + kExitTimeout; reap(kAll) == kRunning && seconds() <= deadline;) {
-    kill_descendants();
+    signal_descendants(SIGKILL);
     const timespec pause{0, 50'000'000};
     ppoll(nullptr, 0, &pause, &none);
   }
