@@ -11,6 +11,7 @@ from gong.clients.connection import CannotConnect, Distrust
 from gong.clients.conversation import converse
 from gong.harness.store.admin.discovery import ANSWER_TIMEOUT_S, Contact
 from gong.node.core.interface import Role
+from gong.node.core.multipaxos.lost_disk import LOST_DISK
 from gong.node.protocols import PROTOCOLS
 from gong.node.types import Address, ReplicaId, ReplicaInfo
 from gong.node.wire.messages import (
@@ -64,6 +65,37 @@ class View:
             self.statuses.values(),
             key=lambda status: (status.configured_in, bool(status.members), status.is_settled),
             default=None,
+        )
+
+    def why_no_vote(self, replica: ReplicaId) -> str:
+        """Explain why the leader cannot count on a replica's vote, or return "" if it can."""
+        leader, status = self.leader, self.statuses.get(replica)
+        assert leader is not None
+        if status is None:
+            return f"replica {replica} does not respond"
+        if status.change.startswith(LOST_DISK):
+            return f"replica {replica} has lost its disk"
+        is_linked = replica == leader.replica or any(
+            peer.replica == replica and peer.is_sending and peer.is_receiving
+            for peer in leader.peers
+        )
+        if not is_linked or status.leader != leader.replica:
+            return f"replica {replica} is not in contact with the leader"
+        return ""
+
+    def why_no_majority_without(self, removed: ReplicaId) -> str:
+        """Explain why the other members would have no live majority, or return "" if they would."""
+        assert self.leader is not None
+        members = [info.replica for info in self.leader.members]
+        others = [replica for replica in members if replica != removed]
+        if removed not in members or not others:
+            return ""  # the leader has a better reason to refuse
+        problems = [problem for replica in others if (problem := self.why_no_vote(replica))]
+        if len(others) - len(problems) > len(others) // 2:
+            return ""
+        return (
+            f"without replica {removed}, the members {', '.join(map(str, others))} would have no "
+            f"live majority, because {' and '.join(problems)}"
         )
 
 

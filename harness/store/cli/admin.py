@@ -9,6 +9,7 @@ import json
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from math import inf
 from typing import Final
 
 import click
@@ -36,6 +37,8 @@ from gong.node.types import Address, ReplicaId, ReplicaInfo
 from gong.node.wire.messages import LEADS_NOT, AddRequest, RemoveRequest, StatusReply
 
 _POLL_INTERVAL_S: Final = 0.1
+_CONTACT_S: Final = 2.0
+"""How long a removal waits for a majority, because a new leader needs a moment to reach everyone."""
 _COMPARISON_SHARE: Final = 0.8
 """The share of the timeout that a comparison may use. The rest is for reporting partial results."""
 
@@ -218,9 +221,12 @@ def add(replica_id: int, address: str) -> ExitCode:
 
 @command.command("remove", epilog="Example: gong admin remove 2")
 @click.argument("replica_id", metavar="ID", type=int)
+@click.option(
+    "--force", is_flag=True, help="Remove it even if the others would have no live majority."
+)
 @admin_options
 @_SHARD
-def remove(replica_id: int) -> ExitCode:
+def remove(replica_id: int, *, force: bool) -> ExitCode:
     """Remove replica ID from the cluster permanently.
 
     The replica exits as soon as the others no longer need it. Its ID cannot be used again.
@@ -231,6 +237,8 @@ def remove(replica_id: int) -> ExitCode:
 
     async def change(admin: _Admin) -> ExitCode:
         await admin.require_changeable_members()
+        if not force:
+            await _require_majority_without(admin, number)
         return await _change(admin, RemoveRequest(number), number)
 
     return _run(change)
@@ -243,53 +251,101 @@ def remove(replica_id: int) -> ExitCode:
 def transfer(replica_id: int) -> ExitCode:
     """Transfer the leadership to replica ID.
 
+    The command first waits until the replica responds and has caught up, because writes pause
+    during a transfer.
+
     The protocols epaxos and spaxos have no leader, so they refuse this command.
     """
     number = ReplicaId(replica_id)
 
     async def until_it_leads(admin: _Admin) -> ExitCode:
         await admin.require_leader("has no leader, so there is no leadership to transfer")
-        await _request(admin, number, lambda leader, _: leader.replica == number)
+        await _transfer(admin, number)
         click.echo(f"replica {number} leads")
         return ExitCode.VALID
 
     return _run(until_it_leads)
 
 
+async def _require_majority_without(admin: _Admin, replica: ReplicaId) -> None:
+    """Wait for a leader that could begin a removal. Raise `_Impossible` if it would stop the store."""
+    deadline = inf
+    while True:
+        view = await admin.look()
+        if view.leader is not None and _is_idle(view.leader):
+            if not (problem := view.why_no_majority_without(replica)):
+                return
+            deadline = min(deadline, trio.current_time() + _CONTACT_S)
+            if trio.current_time() >= deadline:
+                raise _Impossible(
+                    f"{problem}; repair or remove such replicas first, or pass --force"
+                )
+        await trio.sleep(_POLL_INTERVAL_S)
+
+
+def _is_idle(leader: StatusReply) -> bool:
+    return leader.is_settled and not leader.change
+
+
 async def _change(
     admin: _Admin, request: AddRequest | RemoveRequest, replica: ReplicaId
 ) -> ExitCode:
-    """Request a membership change, and wait until it has settled."""
-    is_added = isinstance(request, AddRequest)
-
-    def is_done(leader: StatusReply, has_begun: bool) -> bool:
-        return has_begun and any(info.replica == replica for info in leader.members) == is_added
-
-    leader = await _request(admin, request, is_done)
+    """Send a membership change to the current leader until it has settled."""
+    is_added, has_begun = isinstance(request, AddRequest), False
+    while True:
+        leader = (await _look_again(admin, has_begun=has_begun)).leader
+        if leader is not None and _is_idle(leader):
+            if has_begun and any(info.replica == replica for info in leader.members) == is_added:
+                break
+            has_begun |= await _request(leader, request, has_begun=has_begun)
+        await trio.sleep(_POLL_INTERVAL_S)
     done = f"replica {replica} is {'a' if is_added else 'no longer a'} member"
     named = ", ".join(str(info.replica) for info in leader.members)
     click.echo(f"{done}; the members are {named}, since slot {leader.configured_in}")
     return ExitCode.VALID
 
 
-async def _request(
-    admin: _Admin,
-    request: AddRequest | RemoveRequest | ReplicaId,
-    is_done: Callable[[StatusReply, bool], bool],
-) -> StatusReply:
-    """Send `request` to the current leader until its status shows the change, and return that."""
-    has_begun, is_transfer = False, isinstance(request, int)
+async def _transfer(admin: _Admin, target: ReplicaId) -> None:
+    """Wait until the target leads.
+
+    A leader accepts no writes until the target has taken over, or for an election timeout. It is
+    therefore asked only when the target can take over, and only once in each ballot.
+    """
+    asked: set[tuple[int, ReplicaId]] = set()
+    previous_slot, said = inf, ""
     while True:
-        leader = (await _look_again(admin, has_begun=has_begun)).leader
-        if leader is not None and (is_transfer or (leader.is_settled and not leader.change)):
-            if is_done(leader, has_begun):
-                return leader
-            reply = await request_change(Address.parse(leader.client_address), "", request)
-            if reply is None or not reply.problem:
-                has_begun = True
-            elif not has_begun and LEADS_NOT not in reply.problem:
-                raise _Impossible(reply.problem)  # another attempt would have no effect either
+        view = await _look_again(admin, has_begun=bool(asked))
+        if (leader := view.leader) is not None:
+            if leader.replica == target:
+                return
+            members = [info.replica for info in leader.members]
+            if target not in members:
+                named = ", ".join(map(str, members))
+                raise _Impossible(f"replica {target} is not a member; the members are {named}")
+            ballot = (leader.ballot_round, leader.ballot_replica)
+            if problem := view.why_no_vote(target):
+                if not asked and problem != said:
+                    click.echo(f"gong: waiting, because {problem}", err=True)
+                said = problem
+            elif ballot not in asked:
+                # Under load, even a target that keeps up has only what the leader had a moment ago.
+                has_caught_up = view.statuses[target].chosen_upto >= previous_slot
+                if has_caught_up and await _request(leader, target, has_begun=bool(asked)):
+                    asked.add(ballot)
+            previous_slot = leader.chosen_upto
         await trio.sleep(_POLL_INTERVAL_S)
+
+
+async def _request(
+    leader: StatusReply, request: AddRequest | RemoveRequest | ReplicaId, *, has_begun: bool
+) -> bool:
+    """Send a request, and return whether the leader may have accepted it."""
+    reply = await request_change(Address.parse(leader.client_address), "", request)
+    if reply is None or not reply.problem:
+        return True
+    if not has_begun and LEADS_NOT not in reply.problem:
+        raise _Impossible(reply.problem)  # another attempt would have no effect either
+    return False
 
 
 async def _look_again(admin: _Admin, *, has_begun: bool) -> View:

@@ -24,10 +24,14 @@ that holds the old promise could become leader later, and recover without the vo
 """
 
 from collections.abc import Sequence
+from typing import Final
 
 from gong.node.core.ballot import NO_BALLOT, Ballot
 from gong.node.core.multipaxos.messages import Standing
 from gong.node.types import ReplicaId
+
+LOST_DISK: Final = "it lost its disk"
+"""The beginning of the remark in the status of a replica that cannot vote yet."""
 
 
 class LostDisk:
@@ -83,10 +87,10 @@ class LostDisk:
         """Describe what this replica is waiting for."""
         if self.floor is not None:
             goal = "the next leader" if self.goal is None else f"slot {self.goal}"
-            return f"it lost its disk, and votes again once it has caught up with {goal}"
+            return f"{LOST_DISK}, and votes again once it has caught up with {goal}"
         unheard = ", ".join(map(str, self._unheard))
         words = (
-            "it lost its disk, and votes again only after all peers have responded; "
+            f"{LOST_DISK}, and votes again only after all peers have responded; "
             f"no response yet from {unheard}"
         )
         if blocking := [peer for peer in self._unheard if peer in self._also_lost]:

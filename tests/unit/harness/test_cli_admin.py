@@ -18,8 +18,16 @@ from gong.harness.store.admin.cluster_status import (
 )
 from gong.harness.store.admin.discovery import Contact, Found
 from gong.harness.store.cli import admin
+from gong.node.core.multipaxos.lost_disk import LOST_DISK
 from gong.node.types import Address, ReplicaId, ReplicaInfo
-from gong.node.wire.messages import ChangeReply, Located, RemoveRequest, StatusReply, leads_not
+from gong.node.wire.messages import (
+    ChangeReply,
+    Located,
+    PeerState,
+    RemoveRequest,
+    StatusReply,
+    leads_not,
+)
 
 NOBODY = "127.0.0.1:1"
 
@@ -266,3 +274,64 @@ async def test_a_not_leader_response_is_retried(
         [leads_not(ReplicaId(1), None), ""],
     )
     assert await remove_two() is ExitCode.VALID
+
+
+# ── What would stop the store ────────────────────────────────────────────────────────────────────
+
+
+def three(third="follows", *, chosen_upto=9, leads=1):
+    """Return a view of three members, of which the third is in the given state."""
+    links = [PeerState(each, True, each != 3 or third != "cut off", 0) for each in (1, 2, 3)]
+    base = dataclasses.replace(led_by_one(1, 2, 3).leader, peers=tuple(links), leader=leads)
+    statuses = {
+        each: dataclasses.replace(
+            base, replica=each, role="leader" if each == leads else "follower"
+        )
+        for each in (1, 2, 3)
+    }
+    remark = f"{LOST_DISK}, and votes again later" if third == "lost its disk" else ""
+    statuses[3] = dataclasses.replace(statuses[3], change=remark, chosen_upto=chosen_upto)
+    if third == "dead":
+        del statuses[3]
+    return View(base.members, statuses)
+
+
+@pytest.mark.parametrize("third", ["dead", "cut off", "lost its disk"])
+async def test_only_a_removal_that_leaves_a_live_majority_is_allowed(third, script, autojump_clock):
+    script([three(third)], [])
+    await admin._require_majority_without(admin._Admin(MASTER), 3)
+    for healthy in (1, 2):
+        with pytest.raises(
+            admin._Impossible, match=r"no live majority, because replica 3.*--force"
+        ):
+            await admin._require_majority_without(admin._Admin(MASTER), healthy)
+
+
+async def test_a_removal_waits_a_moment_for_the_links_of_a_new_leader(script, autojump_clock):
+    looks = [three("cut off"), three("cut off"), three(), AWAY]
+    script(looks, [])
+    await admin._require_majority_without(admin._Admin(MASTER), 2)
+    assert looks == [AWAY]
+
+
+@pytest.mark.parametrize(
+    ("view", "requests"),
+    [(three("dead"), 0), (three("cut off"), 0), (three(chosen_upto=2), 0), (three(), 1)],
+    ids=["dead", "cut off", "lagging", "does not take over"],
+)
+async def test_a_transfer_that_fails_pauses_the_leader_at_most_once(
+    view, requests, script, autojump_clock
+):
+    answers = [""] * 100
+    script([view], answers)
+    with pytest.raises(trio.TooSlowError), trio.fail_after(5):
+        await admin._transfer(admin._Admin(MASTER), 3)
+    assert 100 - len(answers) == requests
+
+
+async def test_a_transfer_begins_when_its_target_returns(script, autojump_clock, capsys):
+    answers = [""]
+    script([three("dead"), three("dead"), three(), three(leads=3)], answers)
+    await admin._transfer(admin._Admin(MASTER), 3)
+    assert answers == []
+    assert capsys.readouterr().err == "gong: waiting, because replica 3 does not respond\n"
