@@ -3,11 +3,14 @@
 import re
 import shlex
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 from msgspec import Struct, convert, field
 
 from gong.harness.errors import InputError
+
+_UNITS_S: Final = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
+_PART_OF_DURATION: Final = re.compile(rf"(\d+(?:\.\d*)?|\.\d+)({'|'.join(_UNITS_S)})")
 
 
 class Build(Struct):
@@ -20,6 +23,11 @@ class Build(Struct):
     args: dict[str, str | None] = {}
 
 
+class _VolumeOptions(Struct):
+    nocopy: bool = False
+    subpath: str = ""
+
+
 class Mount(Struct):
     """A volume, a secret or a configuration file of a service."""
 
@@ -27,6 +35,9 @@ class Mount(Struct):
     source: str = ""
     target: str = ""
     read_only: bool = False
+    volume: _VolumeOptions = field(default_factory=_VolumeOptions)
+    mode: str = ""
+    """The permissions of a secret or a configuration file, such as `0440`."""
 
 
 class Port(Struct):
@@ -50,6 +61,7 @@ class Source(Struct):
 
     file: str = ""
     environment: str = ""
+    content: str | None = None
 
 
 class _Condition(Struct):
@@ -59,15 +71,26 @@ class _Condition(Struct):
 
 class _Network(Struct):
     aliases: list[str] = []
+    ipv4_address: str = ""
+
+
+class _RestartPolicy(Struct):
+    condition: str = "any"
 
 
 class _Deploy(Struct):
     replicas: int | None = None
+    restart_policy: _RestartPolicy | None = None
 
 
 class _Healthcheck(Struct):
     test: str | list[str] = ""
     disable: bool = False
+    interval: str = ""
+    timeout: str = ""
+    start_period: str = ""
+    start_interval: str = ""
+    retries: int | None = None
 
 
 class Container(Struct):
@@ -78,6 +101,8 @@ class Container(Struct):
     entrypoint: list[str] | None = None
     command: list[str] | None = None
     working_dir: str = ""
+    user: str = ""
+    group_add: list[str] = []
     environment: dict[str, str | None] = {}
     env_file: list[EnvFile] = []
     depends_on: dict[str, _Condition] = {}
@@ -85,13 +110,21 @@ class Container(Struct):
     ports: list[Port] = []
     expose: list[str] = []
     volumes: list[Mount] = []
+    volumes_from: list[str] = []
+    tmpfs: list[str] = []
+    read_only: bool = False
     secrets: list[Mount] = []
     configs: list[Mount] = []
     networks: dict[str, _Network] = {}
+    network_mode: str = ""
+    extra_hosts: list[str] = []
+    """Each is `NAME=ADDRESS` or `NAME:ADDRESS`."""
     hostname: str = ""
     container_name: str = ""
     profiles: list[str] = []
-    restart: str = "no"
+    restart: str = ""
+    stop_signal: str = ""
+    stop_grace_period: str = ""
     scale: int = 1
     deploy: _Deploy = field(default_factory=_Deploy)
     healthcheck: _Healthcheck = field(default_factory=_Healthcheck)
@@ -107,7 +140,7 @@ def absolute(path: object, directory: Path) -> str:
     return str((directory / Path(convert(path, str)).expanduser()).resolve())
 
 
-def long_form(key: str, value: Any, directory: Path) -> object:  # noqa: ANN401, PLR0911 - any YAML
+def long_form(key: str, value: Any, directory: Path) -> object:  # noqa: ANN401, PLR0911, PLR0912
     """Return an attribute of a service in the form in which files are merged. Raises ValueError."""
     match key, value:
         case "command" | "entrypoint", str():
@@ -119,6 +152,10 @@ def long_form(key: str, value: Any, directory: Path) -> object:  # noqa: ANN401,
             return {name: {} for name in convert(value, list[str])}
         case "depends_on" | "networks", dict():
             return {name: each or {} for name, each in value.items()}
+        case "extra_hosts", dict():
+            return [f"{name}={each}" for name, given in value.items() for each in listed(given)]
+        case "tmpfs", str():
+            return [value]
         case "build", _:
             build = dict(value) if isinstance(value, dict) else {"context": value}
             if "context" in build:
@@ -146,11 +183,13 @@ def _port(text: str) -> dict[str, str]:
 def _volume(volume: str | dict[str, Any], directory: Path) -> dict[str, Any]:
     if isinstance(volume, str):
         source, target, *modes = volume.split(":") if ":" in volume else ["", volume]
+        options = ",".join(modes).split(",")
         volume = {
             "type": "bind" if source.startswith((".", "/", "~")) else "volume",
             "source": source,
             "target": target,
-            "read_only": "ro" in ",".join(modes).split(","),
+            "read_only": "ro" in options,
+            "volume": {"nocopy": "nocopy" in options},
         }
     is_bound = volume.get("type") == "bind"
     return volume | {"source": absolute(volume.get("source"), directory)} if is_bound else volume
@@ -164,3 +203,11 @@ def port_range(text: str) -> range:
     if not found or int(found[2] or found[1]) > 65535:
         raise InputError(f"{text!r:.40} is not a port; expected a number such as 8000")
     return range(max(1, int(found[1])), int(found[2] or found[1]) + 1)
+
+
+def duration_s(text: str, default: float) -> float:
+    """Return the seconds of a duration such as "1m30s", or the default for "". Raises InputError."""
+    if text != "0" and _PART_OF_DURATION.sub("", text):
+        raise InputError(f"{text!r:.40} is not a duration; expected one such as 10s or 1m30s")
+    parts = _PART_OF_DURATION.findall(text)
+    return sum(float(number) * _UNITS_S[unit] for number, unit in parts) if text else default
