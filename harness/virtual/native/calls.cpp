@@ -21,6 +21,12 @@ constexpr long kFutexWaitv = 449, kFutexWake = 454, kFutexWait = 455, kFutexRequ
 Action on_unchanged(World&, Thread&) { return proceed(); }
 Action on_ignored(World&, Thread&) { return respond(0); }
 
+// The kernel would refuse to give a System V object to a pretended user.
+Action on_ipc_control(World& world, Thread& thread) {
+  if (thread.call.integer(thread.call.type->command_index) == IPC_STAT) return on_ipc_status(world, thread);
+  return thread.pretended ? respond(0) : proceed();
+}
+
 Action on_message_queue(World&, Thread& thread) {
   throw Refusal{
       thread.describe() + " calls " + std::string(thread.call.type->name) + thread.on_file(thread.call.integer(0)) +
@@ -79,9 +85,9 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(settimeofday, on_set_clock, Cost::kFree),
     CALL(adjtimex, on_adjtimex, Cost::kSpin),
     CALL(clock_adjtime, on_adjtimex, Cost::kSpin),
-    CALL(shmctl, on_ipc_status, Cost::kFree, {IPC_STAT}),
-    CALL(msgctl, on_ipc_status, Cost::kFree, {IPC_STAT}),
-    CALL(semctl, on_ipc_status, Cost::kFree, {IPC_STAT}, 2),
+    CALL(shmctl, on_ipc_control, Cost::kFree, {IPC_STAT, IPC_SET}),
+    CALL(msgctl, on_ipc_control, Cost::kFree, {IPC_STAT, IPC_SET}),
+    CALL(semctl, on_ipc_control, Cost::kFree, {IPC_STAT, IPC_SET}, 2),
     CALL(setitimer, on_setitimer, Cost::kFree),
     CALL(getitimer, on_getitimer, Cost::kFree),
     CALL(timer_create, on_timer_create, Cost::kFree),
@@ -114,8 +120,9 @@ const std::vector<CallType> kGeneralCalls = {
 
 const std::vector<CallType> kCallTypes = [] {
   std::vector<CallType> all = kGeneralCalls;
-  for (const CallType& type : network_calls()) all.push_back(type);
-  for (const CallType& type : file_calls()) all.push_back(type);
+  for (const auto& calls : {network_calls(), file_calls(), mount_calls(), user_calls()}) {
+    all.insert(all.end(), calls.begin(), calls.end());
+  }
   std::ranges::sort(all, {}, &CallType::number);
   return all;
 }();

@@ -1,6 +1,7 @@
 // The system calls at which threads stop, and what the supervisor can do with such a call.
 #pragma once
 
+#include <sys/socket.h>
 #include <sys/uio.h>
 
 #include <ctime>
@@ -123,6 +124,21 @@ Handler on_read, on_file_read, on_file_write;
 
 // file_status.cpp
 Handler on_stat, on_list_directory;
+
+// mounts.cpp
+std::vector<CallType> mount_calls();
+
+// users.cpp
+std::vector<CallType> user_calls();
+// Changes pretended credentials as `execve` would.
+void renew_credentials(Credentials& own);
+// Returns the owner that a pretended user sees on the first file of its call.
+Owner pretended_owner(World& world, const Thread& thread, const FileStatus& file);
+Handler pretend_chown;
+// Returns the value of SO_PEERCRED, or nothing if that is the kernel's.
+std::optional<ucred> pretended_peer(const World& world, const Thread& thread, const Descriptor& socket);
+// Rewrites /proc/ID/status.
+std::string with_pretended_user(const World& world, const std::string& status);
 
 // file_waits.cpp
 Action open_named_pipe(World& world, Thread& thread, int flags);

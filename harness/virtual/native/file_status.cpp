@@ -18,7 +18,7 @@ namespace {
 constexpr long kBlockBytes = 4096, kSectorBytes = 512;
 
 // The kernel numbers its own devices of this kind upwards from zero.
-enum Volume { kRunVolume = 0xf0000, kSharedMemoryVolume, kUnnamedVolume, kDiskVolumes };
+enum ShownDevice { kMountedVolumes = 0xe0000, kRunVolume = 0xf0000, kSharedMemoryVolume, kUnnamedVolume, kDiskVolumes };
 
 // A number of 53 bits is exact in JavaScript too, and two files are unlikely to get the same one.
 ino_t inode_number(uint64_t parent, std::string_view name) { return digest_of(name, parent) >> 11; }
@@ -29,7 +29,7 @@ FileRecord& add_record(Files& files, const FileStatus& file, timespec time) {
   return files.records[file.id()] = {file.real.stx_btime, file.id(), time, time, time, time};
 }
 
-void add_first_file(World& world, const std::string& path, Volume volume, bool takes_steps) {
+void add_first_file(World& world, const std::string& path, ShownDevice volume, bool takes_steps) {
   const auto file = status_of(world.files, AT_FDCWD, path, AT_SYMLINK_NOFOLLOW);
   if (!file || find_record(world.files, *file)) return;
   FileRecord& record = add_record(world.files, *file, to_timespec(world.epoch));
@@ -45,10 +45,27 @@ bool is_made_up(const Files& files, dev_t device) {
   return device == files.proc || device == files.sysfs || device == files.terminals || device == files.sockets;
 }
 
-// Returns the record of a file. A pipe or a memory file gets one when it is first needed.
+timespec from_statx(const struct statx_timestamp& time) { return {time.tv_sec, time.tv_nsec}; }
+
+// An image decides only the time of modification. The rest depends on when and where it was unpacked.
+FileRecord& add_file_of_image(World& world, const FileStatus& file, ino_t number) {
+  Files& files = world.files;
+  const timespec modified = from_statx(file.real.stx_mtime), &start = files.real_start;
+  const bool is_new = std::tie(modified.tv_sec, modified.tv_nsec) >= std::tie(start.tv_sec, start.tv_nsec);
+  FileRecord& record = add_record(files, file, is_new ? to_timespec(world.epoch) : modified);
+  record.shown = {makedev(0, kMountedVolumes + files.volumes.at(file.id().first).number), number};
+  record.is_private = record.is_of_image = true;
+  return record;
+}
+
+// Returns the record of a file. A pipe, a memory file or a file of an image gets one when it is first needed.
 FileRecord* record_of(World& world, const FileStatus& file) {
   Files& files = world.files;
   if (FileRecord* record = find_record(files, file)) return record;
+  if (const auto found = files.volumes.find(file.id().first); found != files.volumes.end()) {
+    Volume& volume = found->second;
+    return &add_file_of_image(world, file, inode_number(volume.number, std::to_string(++volume.files_seen)));
+  }
   if (file.id().first != files.pipes && file.id().first != files.memory_files) return nullptr;
   FileRecord& record = add_record(files, file, file_time(world));
   record.shown = {makedev(0, kUnnamedVolume), ++files.unnamed_files};
@@ -56,8 +73,9 @@ FileRecord* record_of(World& world, const FileStatus& file) {
 }
 
 // Changes a status that the kernel has returned, and the time of birth that belongs to it.
-void rewrite_status(const World& world, struct stat& status, timespec& born) {
+void rewrite_status(const World& world, struct stat& status, timespec& born, std::optional<Owner> owner) {
   const Files& files = world.files;
+  if (owner) status.st_uid = owner->user, status.st_gid = owner->group;
   if (const auto disk = files.disks.find(status.st_dev); disk != files.disks.end() && disk->second != 0) {
     status.st_dev = makedev(0, kDiskVolumes + disk->second);
   } else if (is_made_up(files, status.st_dev)) {
@@ -77,39 +95,53 @@ void rewrite_status(const World& world, struct stat& status, timespec& born) {
   }
 }
 
-timespec from_statx(const struct statx_timestamp& time) { return {time.tv_sec, time.tv_nsec}; }
-
-void rewrite_status(const World& world, struct statx& extended) {
+void rewrite_status(const World& world, struct statx& extended, std::optional<Owner> owner) {
   struct stat status{};
   timespec born;
   const std::pair<struct statx_timestamp&, timespec&> times[] = {{extended.stx_btime, born},
                                                                  {extended.stx_atime, status.st_atim},
                                                                  {extended.stx_mtime, status.st_mtim},
                                                                  {extended.stx_ctime, status.st_ctim}};
-  auto ours = std::tie(status.st_ino, status.st_mode, status.st_size, status.st_blocks, status.st_blksize);
-  auto theirs =
-      std::tie(extended.stx_ino, extended.stx_mode, extended.stx_size, extended.stx_blocks, extended.stx_blksize);
+  auto ours = std::tie(status.st_ino, status.st_mode, status.st_size, status.st_blocks, status.st_blksize,
+                       status.st_uid, status.st_gid);
+  auto theirs = std::tie(extended.stx_ino, extended.stx_mode, extended.stx_size, extended.stx_blocks,
+                         extended.stx_blksize, extended.stx_uid, extended.stx_gid);
   ours = theirs;
   status.st_dev = makedev(extended.stx_dev_major, extended.stx_dev_minor);
   for (const auto& [stamp, time] : times) time = from_statx(stamp);
-  rewrite_status(world, status, born);
+  rewrite_status(world, status, born, owner);
   theirs = ours;
   extended.stx_dev_major = major(status.st_dev), extended.stx_dev_minor = minor(status.st_dev);
   for (const auto& [stamp, time] : times) stamp.tv_sec = time.tv_sec, stamp.tv_nsec = time.tv_nsec;
 }
 
 // As in ext4, the position of an entry is a hash of its name, so it stays valid while other entries come and go.
-std::vector<DirectoryEntry> sorted_entries(const Files& files, const Descriptor& directory, dev_t device) {
+std::vector<DirectoryEntry> sorted_entries(World& world, const Descriptor& directory, const FileRecord& record,
+                                           dev_t device) {
+  Files& files = world.files;
   std::vector<DirectoryEntry> entries;
   const std::unique_ptr<DIR, int (*)(DIR*)> stream(opendir(path_of(directory).c_str()), closedir);
   while (const dirent* entry = stream ? readdir(stream.get()) : nullptr) {
     const std::string name = entry->d_name;
     const off_t position = name == "." || name == ".." ? name.size() : 3 + (digest_of(name, files.seed) >> 34);
-    const auto record = files.records.find({device, entry->d_ino});
-    const ino_t number = record == files.records.end() ? entry->d_ino : record->second.shown.second;
-    entries.push_back({position, name, number, entry->d_type});
+    entries.push_back({position, name, entry->d_ino, entry->d_type});
   }
   std::ranges::sort(entries);
+  for (DirectoryEntry& entry : entries) {
+    // An overlay may list a file with another number than `stat` returns.
+    if (files.volumes.contains(device)) {
+      const ino_t number = inode_number(record.shown.second, "/" + entry.name);
+      const auto file = status_of(files, *directory, entry.name, AT_SYMLINK_NOFOLLOW);
+      if (!file || file->id().first != device) {
+        entry.number = number;  // a mount point
+      } else {
+        const FileRecord* known = find_record(files, *file);
+        entry.number = (known ? *known : add_file_of_image(world, *file, number)).shown.second;
+      }
+    } else if (const auto known = files.records.find({device, entry.number}); known != files.records.end()) {
+      entry.number = known->second.shown.second;
+    }
+  }
   return entries;
 }
 
@@ -127,6 +159,7 @@ std::string encode_entry(const DirectoryEntry& entry) {
 void note_first_files(World& world, const std::string& mount_point) {
   Files& files = world.files;
   files.seed = world.stream("files").next();
+  clock_gettime(CLOCK_REALTIME_COARSE, &files.real_start);
   note_mounts(files);
   const auto device_of = [&](int descriptor) {
     return status_of(files, *Descriptor(descriptor)).value_or(FileStatus{}).id().first;
@@ -158,7 +191,9 @@ FileRecord* find_record(Files& files, const FileStatus& file) {
   const auto found = files.records.find(file.id());
   if (found == files.records.end()) return nullptr;
   const auto &known = found->second.real_birth, &real = file.real.stx_btime;
-  if (known.tv_sec == real.tv_sec && known.tv_nsec == real.tv_nsec) return &found->second;
+  // An overlay copies a file of the image before its first change, and the copy keeps the inode number.
+  if (found->second.is_of_image || (known.tv_sec == real.tv_sec && known.tv_nsec == real.tv_nsec))
+    return &found->second;
   files.records.erase(found);
   return nullptr;
 }
@@ -172,16 +207,18 @@ FileRecord* note_change(World& world, const std::optional<FileStatus>& file, Cha
     record->accessed = from_statx(file->real.stx_atime);
   }
   if (change != Change::kNone) record->changed = file_time(world);
-  if (change == Change::kContents) record->modified = record->changed;
+  if (change != Change::kContents) return record;
+  record->modified = record->changed;
+  if (record->is_of_image) record->takes_steps = true;
   return record;
 }
 
-FileRecord* note_creation(World& world, const std::optional<FileStatus>& file, const std::optional<FileStatus>& parent,
-                          std::string_view name) {
+FileRecord* note_creation(World& world, const Thread& thread, const std::optional<FileStatus>& file,
+                          const std::optional<FileStatus>& parent, std::string_view name) {
   if (!file || file->is_on_disk || !parent) return nullptr;
-  FileRecord* directory =
-      name.empty() ? find_record(world.files, *parent) : note_change(world, parent, Change::kContents);
+  FileRecord* directory = name.empty() ? record_of(world, *parent) : note_change(world, parent, Change::kContents);
   FileRecord& record = add_record(world.files, *file, file_time(world));
+  if (thread.pretended) record.owner = thread.pretended->owner();
   if (directory != nullptr && directory->is_private) {
     const std::string unique = is_cache(name) ? std::string(name) : std::to_string(++directory->children);
     record.shown = {directory->shown.first, inode_number(directory->shown.second, unique)};
@@ -194,9 +231,11 @@ FileRecord* note_creation(World& world, const std::optional<FileStatus>& file, c
 Action on_stat(World& world, Thread& thread) {
   const Call& call = thread.call;
   const std::optional<FileStatus>& file = named_file(world, thread);
-  if (!file || !(file->is_on_disk || is_made_up(world.files, file->id().first) || record_of(world, *file))) {
-    return proceed();
-  }
+  if (!file) return proceed();
+  const bool is_rewritten = file->is_on_disk || is_made_up(world.files, file->id().first) || record_of(world, *file);
+  std::optional<Owner> owner;
+  if (thread.pretended) owner = pretended_owner(world, thread, *file);
+  if (!is_rewritten && !owner) return proceed();
   const long number = call.type->number;
   const uint64_t address = call[number == SYS_statx ? 4 : number == SYS_newfstatat ? 2 : 1];
   // A descriptor needs no check of permissions, so the supervisor can respond itself, which saves a stop.
@@ -204,18 +243,18 @@ Action on_stat(World& world, Thread& thread) {
   if (struct stat status; is_fstat && call.names[0].path.empty() && !file->is_on_disk &&
                           fstat(*thread.process->copy_descriptor(call.integer(0)), &status) == 0) {
     timespec born;
-    rewrite_status(world, status, born);
+    rewrite_status(world, status, born, owner);
     return respond(thread.write(address, status));
   }
-  return attempt({}, [&world, &thread, number, address](long result) {
+  return attempt({}, [&world, &thread, number, address, owner](long result) {
     if (result != 0) return result;
     if (number == SYS_statx) {
       auto status = thread.read<struct statx>(address);
-      if (status) rewrite_status(world, *status);
+      if (status) rewrite_status(world, *status, owner);
       return status ? thread.write(address, *status) : result;
     }
     auto status = thread.read<struct stat>(address);
-    if (timespec born; status) rewrite_status(world, *status, born);
+    if (timespec born; status) rewrite_status(world, *status, born, owner);
     return status ? thread.write(address, *status) : result;
   });
 }
@@ -223,13 +262,13 @@ Action on_stat(World& world, Thread& thread) {
 Action on_list_directory(World& world, Thread& thread) {
   const Call& call = thread.call;
   const std::optional<FileStatus>& file = named_file(world, thread);
-  const FileRecord* record = file ? find_record(world.files, *file) : nullptr;
+  const FileRecord* record = file ? record_of(world, *file) : nullptr;
   if (!record || !record->is_private || file->type() != S_IFDIR || file->real.stx_nlink == 0) return proceed();
   const Descriptor directory = thread.process->copy_descriptor(call.integer(0));
   off_t position = lseek(*directory, 0, SEEK_CUR);
   if (position < 0) return proceed();
   auto& [listed, entries] = world.files.last_listing;
-  if (position == 0 || listed != file->id()) entries = sorted_entries(world.files, directory, file->id().first);
+  if (position == 0 || listed != file->id()) entries = sorted_entries(world, directory, *record, file->id().first);
   listed = file->id();
 
   std::string bytes, group;  // entries with the same position must be returned together

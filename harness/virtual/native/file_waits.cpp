@@ -31,14 +31,11 @@ long finish_opening(World& world, Thread& thread, int access, long result) {
   Call& call = thread.call;
   call.pipe.reset();
   if (result < 0 && result != -ENXIO && !would_block(result)) return result;
-  std::string path =
-      path_for_supervisor(world.files, thread, result >= 0 ? FileName{static_cast<int>(result)} : call.names[0]);
-  Descriptor cached;
-  if (result < 0 && call.status->is_on_disk)
-    path = path_of(cached = open_if_cached(world.files, thread, call.names[0]));
-  const std::optional<FileStatus> file = status_of(world.files, AT_FDCWD, path);
+  const Descriptor pipe =
+      open_named_file(world.files, thread, result >= 0 ? FileName{static_cast<int>(result)} : call.names[0]);
+  const std::optional<FileStatus> file = status_of(world.files, *pipe);
   if (!file || file->type() != S_IFIFO) return result;
-  if (meet_partners(world, thread, path, file->id(), access) && result < 0) return kRestartIfAllowed;
+  if (meet_partners(world, thread, path_of(pipe), file->id(), access) && result < 0) return kRestartIfAllowed;
   if (!would_block(result)) call.pipe.reset();
   return result;
 }

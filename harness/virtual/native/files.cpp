@@ -68,9 +68,9 @@ void copy_up(World& world, const Thread& thread, const FileName& name) {
   const std::optional<FileStatus> file = look_up(world.files, thread, name);
   if (!file || file->is_on_disk || file->type() != S_IFREG) return;
   if (const FileRecord* record = find_record(world.files, *file); record && record->was_written) return;
-  const std::string path = path_for_supervisor(world.files, thread, name);
-  if (struct statfs system; statfs(path.c_str(), &system) == 0 && system.f_type == kOverlay) {
-    const Descriptor copy(open(path.c_str(), O_WRONLY | O_NONBLOCK | O_CLOEXEC));
+  const Descriptor place = open_named_file(world.files, thread, name);
+  if (struct statfs system; fstatfs(*place, &system) == 0 && system.f_type == kOverlay) {
+    const Descriptor copy(open(path_of(place).c_str(), O_WRONLY | O_NONBLOCK | O_CLOEXEC));
   }
 }
 
@@ -86,10 +86,10 @@ void note_opening(World& world, const Thread& thread, int descriptor, int flags,
   const FileName& name = thread.call.names[0];
   const std::optional<FileStatus> file = look_up(files, thread, {descriptor});
   if (kind_of(files, file) != FileKind::kStored) return;
-  FileRecord* record = (flags & O_TMPFILE) == O_TMPFILE ? note_creation(world, file, look_up(files, thread, name), "")
-                       : !has_existed
-                           ? note_creation(world, file, look_up(files, thread, name.parent()), name.last_part())
-                           : note_change(world, file, flags & O_TRUNC ? Change::kContents : Change::kNone);
+  FileRecord* record =
+      (flags & O_TMPFILE) == O_TMPFILE ? note_creation(world, thread, file, look_up(files, thread, name), "")
+      : !has_existed ? note_creation(world, thread, file, look_up(files, thread, name.parent()), name.last_part())
+                     : note_change(world, file, flags & O_TRUNC ? Change::kContents : Change::kNone);
   if (record && std::exchange(record->was_written, true) && !record->is_private) record->takes_steps = true;
 }
 
@@ -162,6 +162,18 @@ Action on_change(World& world, Thread& thread) {
   return attempt_and_note([&] { note_change(world, look_up(world.files, thread, thread.call.names[0]), kChange); });
 }
 
+Action on_chown(World& world, Thread& thread) {
+  if (!thread.pretended) return on_change<Change::kStatus>(world, thread);
+  copy_up(world, thread, thread.call.names[0]);
+  return pretend_chown(world, thread);
+}
+
+// The kernel would reject an access control list that names a pretended user.
+Action on_set_attribute(World& world, Thread& thread) {
+  const bool is_ignored = thread.pretended && read_path(thread, thread.call[1]).starts_with("system.posix_acl_");
+  return is_ignored && named_file(world, thread) ? respond(0) : on_change<Change::kStatus>(world, thread);
+}
+
 // Returns the times of access and modification that a call of the family of `utime` sets.
 std::array<timespec, 2> given_times(const Thread& thread) {
   const Call& call = thread.call;
@@ -190,11 +202,6 @@ Action on_set_times(World& world, Thread& thread) {
 Action on_sync(World& world, Thread& thread) {
   const auto file = look_up(world.files, thread, {thread.call.integer(0)});
   return kind_of(world.files, file) == FileKind::kStored ? respond(0) : proceed();
-}
-
-Action on_new_root(World& world, Thread&) {
-  world.files.may_have_other_root = true;
-  return proceed();
 }
 
 // Decides whether a call is a step, once its file has been looked up.
@@ -251,8 +258,6 @@ std::vector<CallType> file_calls() {
       CALL(fdatasync, on_sync, Cost::kSync),
       CALL(flock, on_file_lock, Cost::kCall),
       CALL(fcntl, on_file_lock, Cost::kCall, {F_SETLK, F_SETLKW, F_GETLK, F_OFD_SETLK, F_OFD_SETLKW, F_OFD_GETLK}),
-      CALL(chroot, on_new_root, Cost::kFree),
-      CALL(pivot_root, on_new_root, Cost::kFree),
       FILE_CALL(pread64, on_file_read, descriptor(0)),
       FILE_CALL(preadv, on_file_read, descriptor(0)),
       FILE_CALL(preadv2, on_file_read, descriptor(0)),
@@ -280,11 +285,11 @@ std::vector<CallType> file_calls() {
       FILE_CALL(fchmod, on_attribute, descriptor(0)),
       FILE_CALL(fchmodat, on_attribute, path_at(0)),
       FILE_CALL(fchmodat2, on_attribute, path_at(0, 3)),
-      FILE_CALL(fchown, on_attribute, descriptor(0)),
-      FILE_CALL(fchownat, on_attribute, path_at(0, 4)),
-      FILE_CALL(setxattr, on_attribute, path(0)),
-      FILE_CALL(lsetxattr, on_attribute, entry(0)),
-      FILE_CALL(fsetxattr, on_attribute, descriptor(0)),
+      FILE_CALL(fchown, on_chown, descriptor(0)),
+      FILE_CALL(fchownat, on_chown, path_at(0, 4)),
+      FILE_CALL(setxattr, on_set_attribute, path(0)),
+      FILE_CALL(lsetxattr, on_set_attribute, entry(0)),
+      FILE_CALL(fsetxattr, on_set_attribute, descriptor(0)),
       FILE_CALL(removexattr, on_attribute, path(0)),
       FILE_CALL(lremovexattr, on_attribute, entry(0)),
       FILE_CALL(fremovexattr, on_attribute, descriptor(0)),
@@ -304,8 +309,8 @@ std::vector<CallType> file_calls() {
       FILE_CALL(utimes, on_set_times, path(0)),
       FILE_CALL(futimesat, on_set_times, path_at(0)),
       FILE_CALL(chmod, on_attribute, path(0)),
-      FILE_CALL(chown, on_attribute, path(0)),
-      FILE_CALL(lchown, on_attribute, entry(0)),
+      FILE_CALL(chown, on_chown, path(0)),
+      FILE_CALL(lchown, on_chown, entry(0)),
 #endif
   };
 #undef FILE_CALL
@@ -365,7 +370,7 @@ Cost inspect_descriptor(World& world, Thread& thread) {
 Action create_file(World& world, Thread& thread, const FileName& name) {
   return attempt_and_note([&world, &thread, name] {
     Files& files = world.files;
-    note_creation(world, look_up(files, thread, name), look_up(files, thread, name.parent()), name.last_part());
+    note_creation(world, thread, look_up(files, thread, name), look_up(files, thread, name.parent()), name.last_part());
   });
 }
 

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "system.hpp"
+#include "users.hpp"
 
 namespace gong {
 
@@ -30,10 +31,12 @@ struct FileRecord {
   struct statx_timestamp real_birth{};  // tells the file from an earlier one with the same inode number
   FileId shown{};
   timespec born{}, accessed{}, modified{}, changed{};
-  bool is_private = false;   // it is in a directory that only this run uses
-  bool takes_steps = false;  // other threads may run before each call on it
-  bool was_written = false;  // the run has opened it for writing
-  uint64_t children = 0;     // the number of files that the run has created in this directory
+  bool is_private = false;       // it is in a directory that only this run uses
+  bool takes_steps = false;      // other threads may run before each call on it
+  bool was_written = false;      // the run has opened it for writing
+  bool is_of_image = false;      // it was on a `Volume` when that was mounted
+  std::optional<Owner> owner{};  // as pretended users see it
+  uint64_t children = 0;         // the number of files that the run has created in this directory
 };
 
 // A file as a system call names it.
@@ -54,6 +57,12 @@ struct DirectoryEntry {
   auto operator<=>(const DirectoryEntry&) const = default;
 };
 
+// An overlay or a memory file system that the run has mounted. Only this run can change it.
+struct Volume {
+  int number;
+  uint64_t files_seen = 0;
+};
+
 struct Files {
   std::map<FileId, FileRecord> records;
   uint64_t seed = 0;  // decides inode numbers and the order of directory entries
@@ -62,22 +71,27 @@ struct Files {
 
   dev_t proc = 0, sysfs = 0, terminals = 0, sockets = 0, pipes = 0, memory_files = 0;
   bool may_have_disks = false;       // a process has opened /dev/fuse
-  bool may_have_other_root = false;  // a process has called `chroot`
+  bool may_have_other_root = false;  // a process has changed its root or its mounts
   std::map<dev_t, int> disks;        // the number of each FUSE file system of the run, and 0 for other file systems
-  int disk_count = 0;
+  std::map<dev_t, Volume> volumes;
+  int disk_count = 0, volume_count = 0;
+  timespec real_start{};  // the kernel stamps the run's files with this time or a later one
 };
 
-// paths.cpp
+// mounts.cpp
 // Adds the new file systems to `Files::disks`.
 void note_mounts(Files& files);
+// Translates a thread's absolute paths to those of the machine, and leaves out the files of a container's image.
+std::vector<std::string> machine_paths(const Files& files, const Thread& thread, std::vector<std::string> paths);
+
+// paths.cpp
 // Returns the status of one of the supervisor's own descriptors, or of a path from it.
 std::optional<FileStatus> status_of(Files& files, int directory, const std::string& path = "", int flags = 0);
 // Returns the status of a file that a thread names, without any request to a file system of the run.
 std::optional<FileStatus> look_up(Files& files, const Thread& thread, const FileName& name);
-// Returns an O_PATH descriptor, which is invalid unless the kernel has the whole path in its cache (Linux 5.12).
-Descriptor open_if_cached(const Files& files, const Thread& thread, const FileName& name);
-// Returns the path under which the supervisor reaches the file.
-std::string path_for_supervisor(const Files& files, const Thread& thread, const FileName& name);
+// Returns an O_PATH descriptor of such a file. For a path on a disk, the descriptor is invalid unless the kernel has
+// the whole path in its cache (Linux 5.12).
+Descriptor open_named_file(Files& files, const Thread& thread, const FileName& name);
 std::string read_path(const Thread& thread, uint64_t address);
 // Returns the names in a directory, without "." and "..".
 std::vector<std::string> names_in(const std::string& directory);
@@ -92,8 +106,8 @@ bool is_cache(std::string_view name);
 enum class Change { kNone, kStatus, kContents };
 // These set the times of a file. They return its record, unless its file system keeps the times.
 FileRecord* note_change(World& world, const std::optional<FileStatus>& file, Change change);
-FileRecord* note_creation(World& world, const std::optional<FileStatus>& file, const std::optional<FileStatus>& parent,
-                          std::string_view name);
+FileRecord* note_creation(World& world, const Thread& thread, const std::optional<FileStatus>& file,
+                          const std::optional<FileStatus>& parent, std::string_view name);
 
 // temporary_files.cpp
 // Gives the run its own /tmp, which is stored in the run directory if there is one.

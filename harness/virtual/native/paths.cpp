@@ -6,19 +6,23 @@
 #include <sys/sysmacros.h>
 
 #include <climits>
-#include <cstdio>
 
 #include "world.hpp"
 
 namespace gong {
 namespace {
 
-constexpr uint64_t kWithinOneMount = 0x01, kOnlyCached = 0x20;  // RESOLVE_NO_XDEV and RESOLVE_CACHED
-constexpr int kLinksMax = 40;                                   // as in the kernel
+// RESOLVE_NO_XDEV, RESOLVE_BENEATH and RESOLVE_CACHED
+constexpr uint64_t kWithinOneMount = 0x01, kBeneath = 0x08, kOnlyCached = 0x20;
+constexpr int kLinksMax = 40;  // as in the kernel
 
 Descriptor open_path(int directory, const std::string& path, bool follows_link, uint64_t resolve = 0) {
   const uint64_t how[] = {static_cast<uint64_t>(O_PATH | O_CLOEXEC | (follows_link ? 0 : O_NOFOLLOW)), 0, resolve};
   return Descriptor(syscall(SYS_openat2, directory, path.c_str(), how, sizeof how));
+}
+
+std::string root_of(const Files& files, const Thread& thread) {
+  return files.may_have_other_root ? "/proc/" + std::to_string(thread.id) + "/root" : "/";
 }
 
 // Returns the directory from which the supervisor follows a thread's path, and the rest of that path.
@@ -33,30 +37,60 @@ std::pair<std::string, std::string> start_of(const Files& files, const Thread& t
   for (const auto& [prefix, meaning] : kOfTheCaller) {
     if (name.path.starts_with(prefix)) return {own, meaning + name.path.substr(prefix.size())};
   }
-  return {files.may_have_other_root ? own + "/root" : "/", "." + name.path};
+  return {root_of(files, thread), "." + name.path};
 }
 
-// Follows a path one mount at a time, and stops where it enters a disk.
-std::optional<FileStatus> walk(Files& files, const std::string& start, std::string rest, bool follows_link) {
-  Descriptor place = open_path(AT_FDCWD, start, true);
-  std::optional<FileStatus> status = status_of(files, *place);
-  for (int links = 0; status && !status->is_on_disk && !rest.empty();) {
-    if (const Descriptor end = open_path(*place, rest, follows_link, kWithinOneMount)) return status_of(files, *end);
-    if (errno != EXDEV) return std::nullopt;
-    const size_t length = rest.find('/', rest.starts_with("./") ? 2 : 0);
+// Where a walk along a path has ended.
+struct Reached {
+  Descriptor file;
+  std::optional<FileStatus> status{};
+  std::string rest{};  // of the path, if it has entered a disk
+};
+
+// Opens one part of a path as the thread would, without following an ordinary link.
+Descriptor open_part(Files& files, const Thread& thread, const Reached& from, const std::string& part, bool follows) {
+  if (part == "/") return open_path(AT_FDCWD, root_of(files, thread), true);
+  if (part == "..") {
+    const std::optional<FileStatus> root = status_of(files, AT_FDCWD, root_of(files, thread));
+    if (root && root->id() == from.status->id()) return open_path(*from.file, ".", true);
+  }
+  if (from.status->id().first != files.proc) return open_path(*from.file, part, false);
+  if (follows && (part == "self" || part == "thread-self"))
+    return open_path(*from.file, std::to_string(thread.id), true);
+  return open_path(*from.file, part, follows);  // a link in /proc leads straight to its file
+}
+
+// Follows a path one mount at a time, and stops where it enters a disk. The kernel would resolve an absolute link in
+// the supervisor's root, and "self" in /proc to the supervisor, so the walk takes those steps itself.
+Reached walk(Files& files, const Thread& thread, const FileName& name) {
+  auto [start, rest] = start_of(files, thread, name);
+  const bool follows_link = name.follows_link || rest.ends_with('/');
+  Reached place{open_path(AT_FDCWD, start, true)};
+  place.status = status_of(files, *place.file);
+  for (int links = 0; place.status && !place.status->is_on_disk && !rest.empty();) {
+    if (place.status->id().first != files.proc) {
+      const uint64_t limits = kWithinOneMount | (files.may_have_other_root ? kBeneath : 0);
+      Descriptor end = open_path(*place.file, rest, follows_link, limits);
+      if (!end && errno != EXDEV && errno != EAGAIN) return {Descriptor()};
+      if (const auto status = end ? status_of(files, *end) : std::nullopt) return {std::move(end), status};
+    }
+    if (rest.starts_with("./")) rest.erase(0, rest.find_first_not_of('/', 1));
+    const size_t length = rest.find('/');
     const std::string part = length == 0 ? "/" : rest.substr(0, length);
     rest.erase(0, rest.find_first_not_of('/', length));
-    // A link in /proc leads straight to its file.
-    Descriptor next = open_path(*place, part, status->id().first == files.proc);
-    const std::optional<FileStatus> found = status_of(files, *next);
-    if (found && found->type() == S_IFLNK) {
-      if (++links > kLinksMax) return std::nullopt;
-      rest = read_link(path_of(place) + "/" + part) + (rest.empty() ? "" : "/" + rest);
+    if (part.empty()) break;
+    const bool follows = follows_link || !rest.empty();
+    Reached next{open_part(files, thread, place, part, follows)};
+    next.status = status_of(files, *next.file);
+    if (follows && next.status && next.status->type() == S_IFLNK) {
+      if (++links > kLinksMax) return {Descriptor()};
+      rest = read_link(path_of(place.file) + "/" + part) + (rest.empty() ? "" : "/" + rest);
     } else {
-      place = std::move(next), status = found;
+      place = std::move(next);
     }
   }
-  return status;
+  place.rest = rest;
+  return place;
 }
 
 std::string_view without_final_slashes(std::string_view path) { return path.substr(0, path.find_last_not_of('/') + 1); }
@@ -70,15 +104,6 @@ FileName FileName::parent() const { return {directory, path.substr(0, without_fi
 std::string FileName::last_part() const {
   const std::string_view whole = without_final_slashes(path);
   return std::string(whole.substr(whole.rfind('/') + 1));
-}
-
-void note_mounts(Files& files) {
-  for (const std::string& line : split(read_file("/proc/self/mountinfo"), '\n')) {
-    unsigned minor;
-    if (std::sscanf(line.c_str(), "%*u %*u 0:%u", &minor) != 1 || files.disks.contains(makedev(0, minor))) continue;
-    const bool is_disk = files.may_have_disks && line.find(" - fuse") != std::string::npos;
-    files.disks[makedev(0, minor)] = is_disk ? ++files.disk_count : 0;
-  }
 }
 
 std::optional<FileStatus> status_of(Files& files, int directory, const std::string& path, int flags) {
@@ -99,22 +124,16 @@ std::optional<FileStatus> look_up(Files& files, const Thread& thread, const File
       directory = open_path(AT_FDCWD, "/proc/" + std::to_string(id) + "/fd", true);
     return status_of(files, *directory, std::to_string(name.directory));
   }
-  if (files.may_have_disks && !name.path.empty()) {
-    const auto [start, rest] = start_of(files, thread, name);
-    return walk(files, start, rest, name.follows_link);
-  }
-  const int flags = name.follows_link || name.path.empty() ? 0 : AT_SYMLINK_NOFOLLOW;
-  return status_of(files, AT_FDCWD, path_for_supervisor(files, thread, name), flags);
+  if (files.may_have_disks || files.may_have_other_root) return walk(files, thread, name).status;
+  const auto [start, rest] = start_of(files, thread, name);
+  if (rest.empty()) return status_of(files, AT_FDCWD, start);
+  return status_of(files, AT_FDCWD, start + "/" + rest, name.follows_link ? 0 : AT_SYMLINK_NOFOLLOW);
 }
 
-Descriptor open_if_cached(const Files& files, const Thread& thread, const FileName& name) {
-  const auto [start, rest] = start_of(files, thread, name);
-  return open_path(*open_path(AT_FDCWD, start, true), rest, true, kOnlyCached);
-}
-
-std::string path_for_supervisor(const Files& files, const Thread& thread, const FileName& name) {
-  const auto [start, rest] = start_of(files, thread, name);
-  return rest.empty() ? start : start + "/" + rest;
+Descriptor open_named_file(Files& files, const Thread& thread, const FileName& name) {
+  Reached place = walk(files, thread, name);
+  if (!place.status || place.rest.empty()) return std::move(place.file);
+  return open_path(*place.file, place.rest, name.follows_link, kOnlyCached);
 }
 
 std::string read_path(const Thread& thread, uint64_t address) {

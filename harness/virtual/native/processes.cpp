@@ -53,12 +53,13 @@ void rewrite_auxiliary_vector(World& world, Thread& thread) {
 // Remembers the program and the files among its arguments, such as scripts, so that a replay can tell what has changed.
 void note_program(World& world, const Thread& thread) {
   const std::string place = "/proc/" + std::to_string(thread.id);
-  world.programs.insert(read_link(place + "/exe"));
+  std::vector<std::string> paths{read_link(place + "/exe")};
   for (const std::string& word : split(thread.proc("cmdline"), '\0')) {
     for (const std::string& part : split(word, ':')) {
-      world.programs.insert(part.starts_with('/') ? part : read_link(place + "/cwd") + "/" + part);
+      paths.push_back(part.starts_with('/') ? part : read_link(place + "/cwd") + "/" + part);
     }
   }
+  for (const std::string& path : machine_paths(world.files, thread, paths)) world.programs.insert(path);
 }
 
 // A killed thread leaves its stop at once, and stops again just before it exits.
@@ -129,6 +130,7 @@ void tell_news(World& world, Thread& thread) {
 Thread& add_thread(World& world, pid_t id, const Thread* parent) {
   Thread& thread = *world.threads.emplace_back(std::make_unique<Thread>());
   thread.id = id;
+  if (parent != nullptr) thread.pretended = parent->pretended;
   if (parent != nullptr && syscall(SYS_tgkill, parent->process->id, id, 0) == 0) {
     thread.process = parent->process;
     thread.timing = thread.process->offspring.split();
@@ -165,6 +167,7 @@ void prepare_program(World& world, Thread& thread) {
   thread.wait_channel = Descriptor();
   thread.process->vdso_code = 0;
   if (thread.process->fault_action.handler != SIG_IGN) thread.process->fault_action = {};
+  if (thread.pretended) renew_credentials(*thread.pretended);
   note_program(world, thread);
 
   // These say to which node the process belongs. Its descendants belong to it too, whatever their environment is.

@@ -5,6 +5,8 @@
 #include <elf.h>
 #include <sys/mman.h>
 
+#include <tuple>
+
 #include "calls.hpp"
 
 namespace gong {
@@ -42,15 +44,20 @@ std::optional<uint64_t> find_function(const std::string& file) {
 
 }  // namespace
 
-Action on_map_code(World&, Thread& thread) {
+Action on_map_code(World& world, Thread& thread) {
   const uint64_t size = thread.call[1], flags = thread.call[3], start = thread.call[5];
   if (random_number_code().empty() || (flags & (MAP_TYPE | MAP_ANONYMOUS)) != MAP_PRIVATE) return proceed();
-  const std::string process = "/proc/" + std::to_string(thread.id);
-  const std::string path = read_link(process + "/fd/" + std::to_string(thread.call.integer(4)));
+  const std::string link = "/proc/" + std::to_string(thread.id) + "/fd/" + std::to_string(thread.call.integer(4));
+  const std::string path = read_link(link);
   if (!path.substr(path.rfind('/') + 1).starts_with("libstdc++")) return proceed();
-  static std::map<std::string, std::optional<uint64_t>> offsets;
-  if (!offsets.contains(path)) offsets[path] = find_function(read_file(path));
-  const std::optional<uint64_t> offset = offsets[path];
+  const std::optional<FileStatus> file = status_of(world.files, AT_FDCWD, link);
+  if (!file || file->is_on_disk) return proceed();
+  // The path may mean another file in each container, and an inode number may be used again.
+  static std::map<std::tuple<FileId, int64_t, uint32_t>, std::optional<uint64_t>> offsets;
+  const auto [known, is_new] =
+      offsets.try_emplace({file->id(), file->real.stx_ctime.tv_sec, file->real.stx_ctime.tv_nsec});
+  if (is_new) known->second = find_function(read_file(link));
+  const std::optional<uint64_t> offset = known->second;
   if (!offset || *offset - start >= size) return proceed();
   return attempt({}, [&thread, distance = *offset - start](long address) {
     const std::string_view code = random_number_code();

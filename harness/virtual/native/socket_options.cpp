@@ -88,6 +88,10 @@ std::string steady_tcp_info(const Descriptor& socket) {
 // Returns the value that a program reads, or nothing if that is the kernel's.
 std::optional<std::string> virtual_option(World& world, const Thread& thread, Option option) {
   const auto [level, name] = option;
+  if (option == Option{SOL_SOCKET, SO_PEERCRED}) {
+    const std::optional<ucred> peer = pretended_peer(world, thread, socket_of(thread));
+    return peer ? std::optional(bytes_of(*peer)) : std::nullopt;
+  }
   const bool is_of_machine =
       level == SOL_SOCKET && (name == SO_INCOMING_CPU || name == SO_COOKIE || name == kSoNetnsCookie);
   const bool is_info = option == Option{IPPROTO_TCP, TCP_INFO};

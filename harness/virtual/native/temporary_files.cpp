@@ -83,9 +83,11 @@ struct Location {
 };
 
 std::optional<Location> locate(World& world, const Thread& thread, const FileName& name) {
+  const std::optional<FileStatus> root = look_up(world.files, thread, {AT_FDCWD, "/"});
+  if (!root || root->id() != status_of(world.files, AT_FDCWD, "/")->id()) return std::nullopt;  // it is in a container
   const std::optional<FileStatus> parent = look_up(world.files, thread, name.parent());
   if (!parent || parent->is_on_disk) return std::nullopt;
-  Descriptor directory(open(path_for_supervisor(world.files, thread, name.parent()).c_str(), O_PATH));
+  Descriptor directory = open_named_file(world.files, thread, name.parent());
   const std::string path = read_link(path_of(directory)) + "/";
   for (const auto& [point, source] : temporary_mounts.sources) {
     if (!path.starts_with(point + "/")) continue;
@@ -181,7 +183,8 @@ long move_despite_mounts(World& world, const Thread& thread, const FileName& fro
   if (result < 0 || keeps_mount) {
     share_entry(moved, result < 0 ? source->path : target->path);
   } else {
-    note_creation(world, look_up(world.files, thread, to), look_up(world.files, thread, to.parent()), target->name);
+    note_creation(world, thread, look_up(world.files, thread, to), look_up(world.files, thread, to.parent()),
+                  target->name);
   }
   return result;
 }

@@ -140,6 +140,8 @@ struct Thread {
   std::optional<int> unhandled_status;  // of a stop that the supervisor has waited for, but not yet acted on
   Call call;
   bool may_have_signals = true;
+  std::optional<Credentials> pretended;
+  std::string file_system_type;                             // of its last `fsopen`
   mutable std::pair<pid_t, Descriptor> descriptors{0, -1};  // /proc/ID/fd, which is slow to look up, with that ID
 
   // The thread runs again at `ready_at`. A blocked thread also runs after its deadline, or if a descriptor is ready.
