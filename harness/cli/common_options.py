@@ -68,6 +68,7 @@ config_option = click.option(
 jobs_option = click.option(
     "--jobs",
     type=click.IntRange(1, 512),
-    help="The number of worker processes.  [default: one per CPU]",
+    help="The number of worker processes.  "
+    "[default: one per CPU; for a search in real time, one per two CPUs]",
 )
 file_option = partial(click.option, metavar="FILE", type=click.Path(dir_okay=False, path_type=Path))

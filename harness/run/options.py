@@ -71,6 +71,7 @@ class Options:
         20.0,
         COMMON,
         "The duration of the workload in seconds, counted from the first successful response.",
+        shown_default="20, or the adapter's recommendation; 60 for a stack",
     )
     seed: int = option(
         lambda: SystemRandom().randrange(1_000_000),
@@ -94,6 +95,7 @@ class Options:
         20,
         COMMON,
         "The number of concurrent clients. Each has one operation in flight at a time.",
+        shown_default="20, or the adapter's recommendation; 6 for a stack",
         maximum=1000,
     )
     keys: int = option(
@@ -108,7 +110,7 @@ class Options:
         LOAD,
         "The maximum number of operations per second, over all clients.",
         metavar="OPS",
-        shown_default="no limit",
+        shown_default="no limit, or the adapter's recommendation; 5 for a stack",
     )
     isolation: str | None = option(
         None,
@@ -121,7 +123,8 @@ class Options:
     nemesis_interval_s: float | None = option(
         None,
         FAULTS,
-        "Start a fault every S seconds, and end it after half of that time.",
+        "Start a fault every S seconds, and end it after half of that time. A killed node "
+        "restarts after half a second.",
         alias="--fault-interval",
         shown_default="lengths vary around the system's failover time",
     )
