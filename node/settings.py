@@ -17,11 +17,21 @@ class Timing(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     """The timing of heartbeats, elections, batching and leases."""
 
     tick_ms: Annotated[int, msgspec.Meta(ge=1, le=10_000)] = 10
+    """The length of a tick, which is the unit of the other settings."""
     election_timeout_ticks: Annotated[int, msgspec.Meta(ge=2, le=100_000)] = 30
+    """A follower suspects a silent leader after a random time between one and two times this."""
     heartbeat_ticks: Annotated[int, msgspec.Meta(ge=1, le=100_000)] = 5
+    """The interval between a leader's heartbeats, which is at most half the election timeout."""
     batch_wait_ticks: Annotated[int, msgspec.Meta(ge=0, le=100_000)] = 1
+    """How long a command may wait for others to share its slot. Use 0 on a network where a message
+    takes longer than a tick.
+    """
     lease_ticks: Annotated[int, msgspec.Meta(ge=0, le=100_000)] = 0
+    """If above 0, the leader serves gets under a lease of this length, without contacting a quorum.
+    It is at most the election timeout.
+    """
     clock_drift_percent: Annotated[int, msgspec.Meta(ge=0, le=50)] = 10
+    """Leases are safe as long as no clock drifts by more than this."""
     delay_ms: Milliseconds = 0.0
     """An artificial delay, for measurements. It applies to every message to another replica, and to
     every message from or to a client.

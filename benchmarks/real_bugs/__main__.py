@@ -3,7 +3,7 @@
     python -m benchmarks.real_bugs [NAME…] [--cpu SECONDS] [--searches N] [--write PAGE]
 
 Each search that has ended is kept in `--out`, so the same command continues an interrupted
-measurement. docs/scoreboard.md has the method and the results.
+measurement. docs/measurements.md has the method and the results.
 """
 
 import argparse

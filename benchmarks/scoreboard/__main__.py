@@ -6,7 +6,7 @@ Each search that has ended is kept in `--out`, so the same command continues an 
 measurement. Delete that directory after a change to gong.
 
 The exit status is 1 if this gong finds a bug in fewer than 9 of 10 searches, or if a correct
-version does not pass every search, and 2 if a search could not be performed. docs/scoreboard.md
+version does not pass every search, and 2 if a search could not be performed. docs/measurements.md
 has the method and the results.
 """
 

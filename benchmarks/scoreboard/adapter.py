@@ -2,7 +2,7 @@
 
 gong run --system benchmarks/scoreboard/adapter.py:early-ack --faults all --time-limit 60
 
-docs/scoreboard.md cites the reports on which the bugs are modelled.
+docs/measurements.md cites the reports on which the bugs are modelled.
 """
 
 import json

@@ -9,7 +9,7 @@ from gong.checker.indices import index_of
 class Anomaly(StrEnum):
     """The name of a kind of violation. Each is equal to its name in `gong check --json`.
 
-    `docs/glossary.md` defines them.
+    `docs/concepts.md` defines them.
     """
 
     STALE_READ = "stale read"

@@ -1,7 +1,7 @@
 """Make the README's picture of a report: `python docs/tools/report_picture.py`.
 
-This performs the README's first run against a real NATS cluster, which loses an update, and takes a
-screenshot of the report. It needs Debian 12's nats-server and chromium.
+This performs the README's first run, in which the shop charges an order twice, and takes a screenshot
+of the report. It needs chromium, and what the README installs for the shop.
 """
 
 import os
@@ -24,6 +24,7 @@ BROWSER = (
 def main() -> None:
     """Write the picture, and print the output of the run."""
     with tempfile.TemporaryDirectory() as scratch:
+        Path(scratch, "examples").symlink_to(README.with_name("examples"))
         shown = next(line for line in README.read_text().splitlines() if line.startswith("$ gong"))
         run = [sys.executable, "-m", *shown.split()[1:]]
         if subprocess.run(run, cwd=scratch, check=False).returncode != 1:  # noqa: S603 - a fixed command

@@ -1,7 +1,8 @@
 """Collect the pages of the site in `build/pages`, from which `make docs` builds it.
 
-The site has the README, the changelog and `examples/` in addition to `docs/`. Pages link to these
-files by their paths in the repository, so that the links also work in a clone.
+The site has the README, the changelog, `examples/` and the notes of benchmarks in addition to
+`docs/`. Pages link to these files by their paths in the repository, so that the links also work
+in a clone.
 """
 
 import posixpath
@@ -47,7 +48,7 @@ def main() -> None:
     """Replace the contents of `build/pages`, and fail if a link is broken."""
     if PAGES.exists():
         shutil.rmtree(PAGES)
-    for pattern in ("*.md", "LICENSE", "docs/**/*", "examples/**/*"):
+    for pattern in ("*.md", "LICENSE", "docs/**/*", "examples/**/*", "benchmarks/*/README.md"):
         for path in ROOT.glob(pattern):
             source = path.relative_to(ROOT).as_posix()
             if path.is_dir() or "__pycache__" in path.parts or source.startswith("docs/tools/"):

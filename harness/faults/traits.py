@@ -100,8 +100,11 @@ class Traits:
     name: str
     """The name in plans and results. By default, the class `SlowDisk` is called `slow-disk`."""
     role: Role = Role.CLUSTER
+    """What the fault aims at. A plan chooses its `cluster.targets` accordingly."""
     placement: tuple[Placement, ...] = ()
+    """Its further places in a plan."""
     needs: Needs = ()
+    """What gong must provide. It refuses a run that names the fault if it cannot."""
     nodes_min: int = 1
     """With fewer nodes the fault has no effect, so `--faults all` leaves it out."""
     in_all: bool = True

@@ -10,7 +10,7 @@ violation. It is never too short, which could cause a false positive. Values are
 the interval.
 
 Each thread appends to its own list. Recording takes no lock after a thread's first call, so it adds
-no ordering between threads that the object does not provide. docs/histories/testing-your-own-objects.md
+no ordering between threads that the object does not provide. docs/histories/recording.md
 explains the effects of clocks and processors.
 """
 

@@ -8,6 +8,7 @@ from tests.support.pages import ROOT, Step, blocks, follows, read
 
 PAGE = "applications/tutorial.md"
 SHOP = ROOT / "examples" / "shop"
+PACKAGES = ("fastapi", "httpx", "psycopg_pool", "redis", "uvicorn")
 FIX = 'headers = {"Idempotency-Key": f"order-{order_id}"}'
 
 NOT_RUN = {(PAGE, part): "It prepares the installation." for part in ("venv", "cp -r", "cd shop")}
@@ -31,7 +32,7 @@ BRIEF = Step(
     "sed ",
 )
 def test_the_tutorial_finds_and_fixes_a_double_charge(page):
-    for package in ("fastapi", "httpx", "psycopg_pool", "redis", "uvicorn"):
+    for package in PACKAGES:
         pytest.importorskip(package)
     shutil.copytree(SHOP, page.folder, dirs_exist_ok=True)
     page.shell("unset PYTHONDONTWRITEBYTECODE")  # the first run must leave the bytecode cached
@@ -39,6 +40,13 @@ def test_the_tutorial_finds_and_fixes_a_double_charge(page):
     explanation = (page.folder / "runs/latest/result.json").read_text()
     assert "Duplicate effect" in explanation
     page.pending[-1] = page.pending[-1][0], BRIEF
+    page.follow()
+
+
+@follows("README.md", Step("shop_test.py", seconds=None, tries=2, prints="FAULT"))
+def test_the_first_example_of_the_readme_finds_the_double_charge(page):
+    for package in PACKAGES:
+        pytest.importorskip(package)
     page.follow()
 
 

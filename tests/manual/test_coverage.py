@@ -10,23 +10,26 @@ import click
 import pytest
 
 from gong.harness.cli import group
-from tests.support.pages import ROOT, Command, Page, Step, agrees, commands, follows, outline, read
+from tests.support.pages import (
+    FINDINGS,
+    ROOT,
+    Command,
+    Page,
+    Step,
+    agrees,
+    commands,
+    follows,
+    outline,
+    read,
+)
 
 DOCS = ROOT / "docs"
 PAGES = ["README.md", *sorted(str(path.relative_to(DOCS)) for path in DOCS.rglob("*.md"))]
+PAGES += FINDINGS
 INSTALLATION = re.compile(r"(sudo )?(apt|apt-get|pip) install ")
 
 RUN_ELSEWHERE = {
-    ("README.md", "--system adapter.py"): "manual/test_tutorial.py",
-    ("README.md", "shop_test.py"): "manual/test_application_tutorial.py",
-    ("README.md", "gong shrink"): "manual/test_tutorial.py",
-    ("README.md", "--system mariadb"): "manual/test_databases.py",
-    ("README.md", "tickets.py"): "manual/test_runs.py",
-    ("README.md", "--faults power-cut"): "manual/test_runs.py",
-    ("README.md", "gong suite"): "manual/test_runs.py",
-    ("README.md", "gong simplesvr"): "process/test_replicated_log.py",
-    ("README.md", "telnet"): "process/test_replicated_log.py",
-    ("README.md", "PROP"): "process/test_replicated_log.py",
+    ("README.md", "redis-sentinel"): "manual/test_runs.py",
     ("running/debugging.md", "gong explain"): "process/test_virtual_changes.py",
     ("running/debugging.md", "gong inspect"): "process/test_virtual_changes.py",
     ("databases/systems.md", "--faults power-cut"): "manual/test_runs.py",

@@ -38,8 +38,8 @@ def test_a_spreadsheet_and_a_history_in_two_files_are_checked(page):
 
 @follows("README.md", "gong check")
 def test_the_history_of_the_readme_has_a_stale_read(page):
-    page.save("paint.jsonl", *page.blocks("jsonl"))
     page.follow()
+    assert "Stale read" in (page.folder / "paint.html").read_text()
 
 
 @follows("histories/checking.md", "--key-fields")
@@ -59,7 +59,7 @@ def test_a_stale_read_is_causally_consistent(page):
     page.follow()
 
 
-@follows("histories/jepsen.md", Step("gong check", prints="linearizable .2 operations"))
+@follows("histories/history-files.md", Step("history.edn", prints="linearizable .2 operations"))
 def test_a_file_in_a_jepsen_store_is_checked(page):
     events = (
         f"{{:type :{kind}, :process 0, {operation}}}\n"

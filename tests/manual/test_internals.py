@@ -32,7 +32,7 @@ def test_the_benchmark_writes_a_linearizable_history(page):
 
 
 @follows(
-    "internals/performance.md",
+    "measurements.md",
     Step("gong run", replace={"--rate 2000": "--rate 200"}, seconds=8, prints="each kill"),
 )
 def test_the_failover_command_reports_a_new_leader(page):

@@ -94,6 +94,21 @@ def test_the_cluster_of_the_tour_survives_a_kill(page):
     page.follow()
 
 
+@follows(
+    "README.md",
+    Step("gong node", replace={" &": " 2>> nodes.log &"}),
+    Step("get colour", add=PATIENT, prints="^blue$"),
+    Step("gong kv", add=PATIENT),
+    Step("kill $(", add="&& wait"),
+)
+def test_the_cluster_of_the_readme_stores_a_key(page):
+    config = "examples/cluster.toml"
+    page.save(config, on_free_ports(page, (ROOT / config).read_text()))
+    page.follow(until="gong kv")
+    wait_logged(page, "now leads", "nodes.log")
+    page.follow()
+
+
 @follows("store/kv.md", "export", Step("gong kv", add=PATIENT))
 def test_keys_are_written_and_listed(page):
     start_cluster(page)

@@ -13,7 +13,7 @@ from gong.harness.cluster.network import namespaces
 from gong.harness.cluster.network.ports import free_ports
 from tests.support.disks import need_disks
 from tests.support.needed import is_missing
-from tests.support.pages import ROOT, Step, blocks, follows, read
+from tests.support.pages import FINDINGS, Step, blocks, follows, read
 from tests.support.processes import wait_until
 
 LIGHT = "--clients 6 --rate 100"
@@ -21,10 +21,8 @@ LIGHT = "--clients 6 --rate 100"
 NOT_RUN = {
     ("faults/disk-faults.md", "my_store.py --"): "The store is the reader's own.",
     ("README.md", "make "): "It installs gong. `.ci/run` runs both targets.",
-    **{
-        (f"findings/{page.name}", ""): "It needs a particular release of a third-party system."
-        for page in (ROOT / "docs/findings").glob("*.md")
-    },
+    ("README.md", "activate"): "It prepares the installation.",
+    **{(page, ""): "It needs a particular release of a third-party system." for page in FINDINGS},
     ("applications/stacks.md", "shop_test.py"): "The application is the reader's own.",
     ("applications/call-faults.md", "shop_test.py"): "The application is the reader's own.",
     ("running/ci.md", "docker run"): "It needs Docker and an image.",
@@ -32,9 +30,8 @@ NOT_RUN = {
         "databases/remote-hosts.md",
         "--hosts",
     ): "It needs other machines. See tests/support/remote_hosts.py.",
-    ("scoreboard.md", "benchmarks.scoreboard"): "It is a benchmark with many long runs.",
-    ("scoreboard.md", "npm install"): "It prepares that benchmark.",
-    ("scoreboard.md", "benchmarks.real_bugs"): "It is a benchmark that takes hours.",
+    ("measurements.md", "benchmarks.scoreboard"): "It is a benchmark with many long runs.",
+    ("measurements.md", "benchmarks.real_bugs"): "It is a benchmark that takes hours.",
     ("running/writing-tests.md", "FILE.py"): "It has placeholders.",
     ("running/writing-tests.md", " RUN"): "It has a placeholder.",
 }
@@ -46,7 +43,7 @@ def need_namespaces():
 
 
 # About one operation in a hundred is a lost update, so the result does not depend on the seed.
-@follows("README.md", Step("--system nats", seconds=None))
+@follows("databases/systems.md", Step("cas-register", seconds=None))
 def test_nats_loses_an_update(page):
     _, printed = page.shell(f"{find_program('nats-server')} --version")
     version = re.search(r"v(\d+)\.(\d+)\.(\d+)", printed)
@@ -144,7 +141,7 @@ def test_the_simulation_finds_the_shown_seed(page):
     page.follow()
 
 
-@follows("histories/testing-your-own-objects.md", "python ")
+@follows("histories/recording.md", "python ")
 def test_only_the_naive_counter_has_a_race(page):
     page.follow()
 

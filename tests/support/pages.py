@@ -25,6 +25,11 @@ from tests.support.needed import is_missing
 from tests.support.tries import report_extra_try
 
 ROOT = Path(__file__).parents[2]
+FINDINGS = [
+    f"../examples/systems/findings/{page.name}"
+    for page in sorted(ROOT.glob("examples/systems/findings/*.md"))
+]
+"""The reports of bugs, by their paths from `docs`."""
 TIMEOUT_S = 400
 
 _SHORT_S, _LONG_S = 4, 60

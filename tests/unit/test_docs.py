@@ -1,6 +1,7 @@
 """Pages agree with the repository: links lead somewhere, what they show is in the files they show."""
 
 import re
+import runpy
 from functools import cache
 from pathlib import Path
 from typing import Final
@@ -10,7 +11,9 @@ import pytest
 from gong.harness.cli import group
 
 ROOT: Final = Path(__file__).parents[2]
-PAGES: Final = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")])
+NOTES: Final = [*ROOT.glob("benchmarks/*/README.md"), *ROOT.glob("examples/systems/findings/*.md")]
+"""The pages that stand next to the code that they describe."""
+PAGES: Final = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *NOTES])
 
 _LINK: Final = re.compile(r"\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?\)")
 _CODE: Final = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
@@ -60,16 +63,25 @@ def test_a_page_keeps_no_diary(page: Path) -> None:
 
 
 def test_the_python_of_the_readme_explains_its_history(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     readme = (ROOT / "README.md").read_text()
     blocks = dict(re.findall(r"^```(\w+)\n(.*?)^```$", readme, re.MULTILINE | re.DOTALL))
-    monkeypatch.chdir(tmp_path)
-    Path("paint.jsonl").write_text(blocks["jsonl"])
+    monkeypatch.chdir(ROOT)
     exec(blocks["python"], {})
     explanation = capsys.readouterr().out.split()
     assert explanation
     assert " ".join(explanation) in " ".join(blocks["console"].split())
+
+
+@pytest.mark.slow
+def test_the_generated_tables_are_up_to_date() -> None:
+    script = "docs/tools/source_tables.py"
+    with_current_tables = runpy.run_path(str(ROOT / script))["with_current_tables"]
+    stale = [
+        page.name for page in PAGES if with_current_tables(page.read_text()) != page.read_text()
+    ]
+    assert stale == [], f"regenerate the tables with: python {script}"
 
 
 def test_commands_that_pages_name_exist() -> None:

@@ -14,9 +14,8 @@ def blocks(language: str) -> list[str]:
     return re.findall(rf"^```{language}\n(.*?)^```$", README, re.MULTILINE | re.DOTALL)
 
 
-def test_its_history_has_six_lines() -> None:
-    (example,) = blocks("jsonl")
-    assert len(example.splitlines()) == 6
+def test_its_history_is_the_file_that_it_checks() -> None:
+    assert blocks("jsonl") == [(ROOT / "examples" / "paint.jsonl").read_text()]
 
 
 @pytest.mark.parametrize("target", ["demo", "test"])

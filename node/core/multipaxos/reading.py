@@ -15,7 +15,7 @@ anything before the round began, and phase 1 found everything that lower ballots
 
 This is the "read index" of Ongaro, "Consensus: bridging theory and practice" (2014), section 6.4.
 Unlike in Raft, the leader does not need to commit an entry of its own term first, because a Paxos
-leader recovers everything that lower ballots have chosen or will choose. docs/internals/reads.md
+leader recovers everything that lower ballots have chosen or will choose. docs/internals/multipaxos.md
 has the argument.
 """
 

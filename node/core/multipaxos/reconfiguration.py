@@ -19,7 +19,7 @@ continues with step 4.
 
 This follows Lamport, "Paxos made simple" (2001), section 3 ("the set of servers … as part of the
 state"), and Lamport, Malkhi and Zhou, "Reconfiguring a state machine" (2010), section 3.
-docs/internals/membership.md has the argument.
+docs/internals/multipaxos.md has the argument.
 """
 
 from dataclasses import dataclass

@@ -39,8 +39,8 @@ def test_every_kind_of_finding_has_an_explanation() -> None:
     assert {*get_args(Finding)} <= {*words_for.registry}
 
 
-def test_the_glossary_defines_exactly_the_anomalies() -> None:
-    glossary = (Path(__file__).parents[3] / "docs" / "glossary.md").read_text()
+def test_the_manual_defines_exactly_the_anomalies() -> None:
+    glossary = (Path(__file__).parents[3] / "docs" / "concepts.md").read_text()
     section = next(part for part in glossary.split("\n## ") if "| stale read |" in part)
     assert re.findall(r"^\| ([a-z][^|]*?) \|", section, re.MULTILINE) == list(Anomaly)
 

@@ -1,4 +1,4 @@
-"""The example of docs/histories/testing-your-own-objects.md does what the page says."""
+"""The example of docs/histories/recording.md does what the page says."""
 
 import importlib.util
 from pathlib import Path

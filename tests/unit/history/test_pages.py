@@ -32,7 +32,7 @@ class Client:
 
 def test_the_programs_about_recording_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    wrap, judge, mark, by_hand = blocks("histories/recording.md", "python")
+    wrap, judge, mark, by_hand, _ = blocks("histories/recording.md", "python")
     names = {"gong": gong, "Client": Client, "port": 1, "server": Client(1)}
     exec(wrap, names)
     store = names["store"]

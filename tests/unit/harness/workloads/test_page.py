@@ -1,4 +1,4 @@
-"""The page on workloads: its programs run, and its tables have every name."""
+"""The page on workloads: its programs run."""
 
 import ast
 import re
@@ -9,8 +9,7 @@ from typing import Final
 import trio
 
 import gong
-import gong.harness.workloads
-from gong.harness.workloads import WORKLOADS, Played, find_workload, limit
+from gong.harness.workloads import Played, find_workload, limit
 from gong.history import pair
 
 PAGE: Final = (Path(__file__).parents[4] / "docs" / "databases/workloads.md").read_text()
@@ -63,17 +62,3 @@ async def test_the_client_of_the_page_goes_on_after_a_lost_answer() -> None:
     assert (played.ok, played.unknown) == (20, 10)
     operations = pair(enumerate(recorder.events, start=1)).operations
     assert gong.check(operations, gong.find_model("register"))
-
-
-def test_the_tables_have_every_workload_and_every_combinator() -> None:
-    rows = "\n".join(line.split("|")[1] for line in PAGE.splitlines() if line.startswith("| "))
-    named = set(re.findall(r"`([\w-]+)`", rows))
-    assert set(WORKLOADS) <= named
-    modules = ("change", "choice", "clients", "order", "pace")
-    combinators = {
-        name
-        for name, value in vars(gong.harness.workloads).items()
-        if getattr(value, "__module__", "").removeprefix("gong.harness.workloads.") in modules
-    }
-    assert combinators <= named
-    assert len(combinators) > 25

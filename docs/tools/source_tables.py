@@ -1,0 +1,190 @@
+"""Generate the manual's reference tables from the source: `python docs/tools/source_tables.py`.
+
+A comment in a page names the table that follows it, as in `<!-- table: members gong:System -->`.
+Its first word is a key of `TABLES`, and the others are the arguments of that function. To change a
+row, change the declaration or its docstring, and run this script.
+"""
+
+import ast
+import inspect
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from enum import Enum
+from itertools import pairwise
+from pathlib import Path
+from pkgutil import resolve_name
+from typing import Final, NamedTuple
+
+import msgspec
+
+from gong.harness import workloads
+from gong.harness.faults import KINDS
+
+DOCS: Final = Path(__file__).parents[1]
+_TABLE: Final = re.compile(r"(?m)^(<!-- table: (.+) -->)\n(?:\n(?:\|.*\n)+)?")
+
+
+class Member(NamedTuple):
+    """An attribute or a method, as the source of its class declares it."""
+
+    name: str
+    usage: str
+    """The name, with the parameters if it is a method."""
+    docstring: str
+
+
+def _summary(docstring: str | None) -> str:
+    """Return the first paragraph of a docstring as one line."""
+    return " ".join((docstring or "").partition("\n\n")[0].split())
+
+
+def _table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    lines = [" | ".join(cell.replace("|", r"\|") for cell in row) for row in (columns, *rows)]
+    lines = [f"| {line} |".replace("|  |", "| |") for line in lines]
+    lines.insert(1, "|---" * len(columns) + "|")
+    return "\n".join(lines)
+
+
+def _usage(function: Callable[..., object]) -> str:
+    """Return a call of a function, with its parameters but without their types."""
+    parameters = [
+        parameter.replace(annotation=parameter.empty)
+        for parameter in inspect.signature(function).parameters.values()
+        if parameter.name != "self"
+    ]
+    call = f"{function.__name__}{inspect.Signature(parameters)}"
+    call = re.sub(r"<built-in function (\w+)>", r"\1", call)
+    return f"await {call}" if inspect.iscoroutinefunction(function) else call
+
+
+def _declared(owner: type, body: Sequence[ast.stmt]) -> Iterator[Member]:
+    """Yield the documented members in the body of a class, including those that `__init__` sets."""
+    for statement, following in pairwise([*body, ast.Pass()]):
+        match statement, following:
+            case ast.FunctionDef(name="__init__", body=assignments), _:
+                yield from _declared(owner, assignments)
+            case ((ast.FunctionDef(name=name) | ast.AsyncFunctionDef(name=name)), _):
+                value = getattr(owner, name)
+                usage = _usage(value) if callable(value) else name
+                yield Member(name, usage, _summary(value.__doc__))
+            case (
+                ast.AnnAssign(target=target) | ast.Assign(targets=[target]),
+                ast.Expr(value=ast.Constant(value=str(docstring))),
+            ):
+                name = ast.unparse(target).removeprefix("self.")
+                yield Member(name, name, _summary(docstring))
+            case _:
+                pass
+
+
+def _members(owner: type) -> dict[str, Member]:
+    """Return the documented public members of a class and of its base classes in gong."""
+    found: dict[str, Member] = {}
+    for base in reversed(owner.__mro__):
+        if base.__module__.startswith("gong."):
+            (definition,) = ast.parse(inspect.getsource(base)).body
+            assert isinstance(definition, ast.ClassDef)
+            found |= {member.name: member for member in _declared(base, definition.body)}
+    return {name: each for name, each in found.items() if each.docstring and name[0] != "_"}
+
+
+def _defaults(owner: type) -> dict[str, str]:
+    """Return the defaults of the attributes of a class, except those that are empty."""
+    if issubclass(owner, msgspec.Struct):
+        values = {field.name: field.default for field in msgspec.structs.fields(owner)}
+    else:
+        values = dict(inspect.getmembers_static(owner))
+    return {
+        name: f"{value:,}".removesuffix(".0") if type(value) in (int, float) else f"`{value}`"
+        for name, value in values.items()
+        if isinstance(value, int | float | Enum)
+    }
+
+
+def members(reference: str, *names: str) -> str:
+    """List the named members of a class, or else all documented ones but those given as `-NAME`."""
+    owner = resolve_name(reference)
+    documented = _members(owner)
+    listed = [documented[name] for name in names if not name.startswith("-")]
+    listed = listed or [each for name, each in documented.items() if f"-{name}" not in names]
+    defaults = {} if issubclass(owner, Enum) else _defaults(owner)
+    title = f"`{owner.__name__}`"
+    if not any(member.name in defaults for member in listed):
+        return _table([title, "Meaning"], ([f"`{each.usage}`", each.docstring] for each in listed))
+    rows = ([f"`{each.usage}`", defaults.get(each.name, ""), each.docstring] for each in listed)
+    return _table([title, "Default", "Meaning"], rows)
+
+
+def fields(reference: str, *omitted: str) -> str:
+    """List the JSON fields of a structure. A docstring also covers undocumented fields before it."""
+    owner = resolve_name(reference)
+    documented = _members(owner)
+    rows, names = [], []
+    for field in msgspec.inspect.type_info(owner).fields:  # type: ignore[attr-defined]
+        if f"-{field.name}" not in omitted:
+            names.append(f"`{field.encode_name}`")
+            if field.name in documented:
+                rows.append([", ".join(names), documented[field.name].docstring])
+                names = []
+    if names:
+        raise ValueError(f"{reference} has no docstring for {', '.join(names)}")
+    return _table(["Field", "Meaning"], rows)
+
+
+def faults() -> str:
+    """List the built-in kinds of fault."""
+    rows = ([f"`{name}`", _summary(kind.__doc__)] for name, kind in KINDS.items())
+    return _table(["Fault", "Effect"], rows)
+
+
+def built_in_workloads() -> str:
+    """List the built-in workloads, with the client methods that each calls."""
+    rows = []
+    for name in workloads.WORKLOADS:
+        workload = workloads.find_workload(name)
+        requests = workloads.simulate(workload, operations=1000).requests
+        methods = sorted({request.method or request.f for request in requests})
+        rows.append(
+            [f"`{name}`", ", ".join(f"`{each}`" for each in methods), f"`{workload.model}`"]
+        )
+    return _table(["Workload", "Client methods", "Model"], rows)
+
+
+def functions(package: str, *modules: str) -> str:
+    """List the functions that a package exports from some of its modules."""
+    exported = vars(resolve_name(package)).values()
+    sources = {f"{package}.{module}" for module in modules}
+    listed = [each for each in exported if inspect.isfunction(each) and each.__module__ in sources]
+    rows = ([f"`{_usage(each)}`", _summary(each.__doc__)] for each in listed)
+    return _table(["Function", "Effect"], rows)
+
+
+TABLES: Final[dict[str, Callable[..., str]]] = {
+    "members": members,
+    "fields": fields,
+    "functions": functions,
+    "faults": faults,
+    "workloads": built_in_workloads,
+}
+
+
+def with_current_tables(page: str) -> str:
+    """Return the text of a page with its tables generated again."""
+
+    def generated(match: re.Match[str]) -> str:
+        kind, *arguments = match[2].split()
+        return f"{match[1]}\n\n{TABLES[kind](*arguments)}\n"
+
+    return _TABLE.sub(generated, page)
+
+
+def main() -> None:
+    """Rewrite the pages whose tables are out of date."""
+    for path in sorted(DOCS.rglob("*.md")):
+        text = path.read_text("utf-8")
+        if (current := with_current_tables(text)) != text:
+            path.write_text(current, "utf-8")
+
+
+if __name__ == "__main__":
+    main()
