@@ -32,6 +32,8 @@ Action: TypeAlias = Literal[
     "http-504",
 ]
 ACTIONS: Final[tuple[Action, ...]] = get_args(Action)
+LOSING: Final[tuple[Action, ...]] = ("lose-response", "kill-caller", "http-504")
+"""The actions that keep a response from its caller. They lose nothing at a poll that found no work."""
 Source: TypeAlias = Literal[
     "log", "leader", "sent", "received", "election", "role", "file", "request", "response"
 ]
@@ -59,6 +61,8 @@ class Moment(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True
     """Whether the step is performed at the end of the wait even if the event did not occur."""
     outlasts_load: bool = False
     """Whether in virtual time the wait goes on for `within_s`, even beyond the time limit."""
+    skips_empty: bool = False
+    """Whether the responses to polls that found no work pass."""
 
     @property
     def holds_node(self) -> bool:

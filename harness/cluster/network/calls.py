@@ -4,8 +4,9 @@
     caller ◀── response ◀── callee       a stop here holds the response back
 
 A request is what the end that opened a connection sends after the other end has spoken, or after a
-pause. Its response is whatever comes back next. Held bytes keep their place in the stream, so they
-either arrive late or the connection is reset.
+pause. Its response is whatever comes back next. In HTTP, neither a pause nor an interim response such
+as `100 Continue` ends the request. Held bytes keep their place in the stream, so they either arrive
+late or the connection is reset.
 """
 
 import os
@@ -23,7 +24,13 @@ from typing import Final, Literal, NamedTuple, Protocol, TypeAlias
 import trio
 
 from gong.harness.cluster.network.call_journal import Entry, Journal
-from gong.harness.cluster.network.call_names import CUT, Name, Namer, Vocabulary
+from gong.harness.cluster.network.call_names import CUT, Name, Namer, Vocabulary, is_http
+from gong.harness.cluster.network.call_responses import (
+    Content,
+    Polls,
+    is_interim,
+    is_unfinished_interim,
+)
 from gong.harness.secret_values import secrets_among
 from gong.harness.waiting import notify, until
 
@@ -86,6 +93,10 @@ class Stop:
     held: bytes
     released: trio.Event = field(default_factory=trio.Event)
     """Set this to deliver the held bytes."""
+    is_empty_poll: bool = False
+    """Whether the held bytes are the response to a poll that found no work."""
+    is_poll_with_work: bool = False
+    """Whether they are the response to a poll that found work, unlike some earlier ones."""
 
 
 class Calls:
@@ -95,6 +106,8 @@ class Calls:
         self._seen: Counter[Call] = Counter()
         self._links: dict[Call, set[tuple[int, int]]] = defaultdict(set)
         self._responses: Counter[str] = Counter()
+        self._polls = Polls()
+        self._contents: Counter[tuple[Call, Content]] = Counter()
         self.journal: Journal | None = None
         self.connection_numbers = count()
         self._secrets = [*map(os.fsencode, secrets_among(os.environ.items()))]
@@ -124,6 +137,12 @@ class Calls:
         self._update()
         return self._responses
 
+    @property
+    def contents(self) -> Counter[tuple[Call, Content]]:
+        """The number of each call's responses that had each kind of content."""
+        self._update()
+        return self._contents
+
     def _update(self) -> None:
         if not self.holders:  # otherwise the network reports each call at once
             self.catch_up()
@@ -131,7 +150,7 @@ class Calls:
     def forget(self) -> None:
         """Forget the calls so far, such as those of a migration."""
         self._update()
-        for learned in self._seen, self._links, self._vocabularies:
+        for learned in self._seen, self._links, self._vocabularies, self._contents:
             learned.clear()
 
     @contextmanager
@@ -180,6 +199,15 @@ class Calls:
         self._links[call].add((source, target))
         return Request(call, source, target, name, bytearray())
 
+    def classify(self, stop: Stop) -> None:
+        """Count the content of a response, and note in its stop whether a poll has found work."""
+        call, sent = stop.request.call, bytes(stop.request.sent)
+        content = self._polls.content_of(call.name.words, sent, stop.held[:_SENT_BYTES_MAX])
+        self._contents[call, content] += 1
+        stop.is_empty_poll = content is Content.NOTHING
+        is_poll = self._contents[call, Content.NOTHING] > 0
+        stop.is_poll_with_work = is_poll and content is Content.SOMETHING
+
     def count_response(self, request: Request) -> None:
         """Count the response to a request."""
         self._responses[request.call.callee] += 1
@@ -197,6 +225,8 @@ class Conversation:
         self._sent_at = self._answered_at = -inf
         self._number = next(calls.connection_numbers)
         self._entry: Entry | None = None
+        self._interim = b""
+        """The beginning of an interim response whose headers come in several chunks."""
 
     async def from_caller(self, data: bytes, sent: int) -> None:
         """Wait until these bytes may go to the callee. No bytes mean that the caller has closed."""
@@ -213,11 +243,12 @@ class Conversation:
         shown, pause, self._sent_at = self._calls.masked(data), sent - self._sent_at, sent
         if not data:
             self._unanswered = None
-        elif self._unanswered is None or pause > _PAUSE_NS:
+        elif self._unanswered is None or _is_new_request(self._unanswered, data, pause):
             request = self._calls.count(*self._link, self._namer.name(shown))
             request.sent.extend(shown)
             entry = self._add_entry(request.full_name, request.sent, now)
-            if may_hold and (hold := self._offer(request, "request", data, entry)):
+            stop = Stop(request, "request", self._connection, data)
+            if may_hold and (hold := self._offer(stop, entry)):
                 return hold
             self._unanswered = request
         else:
@@ -226,6 +257,8 @@ class Conversation:
 
     def note_response(self, data: bytes, sent: int, now: int, *, may_hold: bool) -> Hold | None:
         """Note the bytes that the callee sent at the time `sent`, and that arrive `now`."""
+        if self._unanswered and is_http(self._unanswered.sent) and self._is_interim(data):
+            return None
         request, self._unanswered = self._unanswered, None
         if not data or (entry := self._entry) is None:
             return None
@@ -236,11 +269,21 @@ class Conversation:
             entry.end, self._answered_at = now, sent
         entry.received.extend(self._calls.masked(data)[: _SENT_BYTES_MAX - len(entry.received)])
         if request is not None:
-            if may_hold and (hold := self._offer(request, "response", data, entry)):
+            stop = Stop(request, "response", self._connection, data)
+            self._calls.classify(stop)
+            if may_hold and (hold := self._offer(stop, entry)):
                 entry.is_lost = True  # until it is released
                 return hold
             self._calls.count_response(request)
         return None
+
+    def _is_interim(self, data: bytes) -> bool:
+        """Return whether the final response to an HTTP request is still to come after these bytes."""
+        so_far, self._interim = self._interim + data, b""
+        if data and len(so_far) < _SENT_BYTES_MAX and is_unfinished_interim(so_far):
+            self._interim = so_far
+            return True
+        return bool(data) and is_interim(so_far)
 
     def _add_entry(self, name: Name, sent: bytearray, now: int) -> Entry:
         self._entry = Entry(self._link, self._number, name, sent, start=now)
@@ -248,8 +291,7 @@ class Conversation:
             self._calls.journal.add(self._entry)
         return self._entry
 
-    def _offer(self, request: Request, side: Side, data: bytes, entry: Entry) -> Hold | None:
-        stop = Stop(request, side, self._connection, data)
+    def _offer(self, stop: Stop, entry: Entry) -> Hold | None:
         is_held = any(holds(stop) for holds in self._calls.holders)
         return partial(self._hold, stop, entry, time.monotonic_ns()) if is_held else None
 
@@ -263,3 +305,8 @@ class Conversation:
         else:
             entry.is_lost = False
             self._calls.count_response(stop.request)
+
+
+def _is_new_request(unanswered: Request, data: bytes, pause_ns: float) -> bool:
+    """The body of an HTTP request may follow its headers after any pause."""
+    return pause_ns > _PAUSE_NS and (is_http(data) or not is_http(unanswered.sent))

@@ -14,9 +14,10 @@ from gong.harness.cluster.network.calls import Stop
 from gong.harness.cluster.network.interface import CLIENTS
 from gong.harness.errors import UserCodeError
 from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.coverage.calls import LONG_PAUSE, point_of
+from gong.harness.faults.coverage.calls import LONG_PAUSE, at_empty_poll, point_of
 from gong.harness.faults.fault import Actions
 from gong.harness.faults.moments.traffic import calls_of
+from gong.harness.faults.plan import LOSING
 from gong.harness.virtual.supervisor import is_supervised
 from gong.harness.waiting import until
 
@@ -38,7 +39,11 @@ class _HeldCall:
 
     def begin(self, description: str, *, counted_as: str = "", effects: int = 1) -> None:
         cluster, request = self._cluster, self.stop.request
+        if self.stop.is_empty_poll and self._action in LOSING:
+            counted_as = at_empty_poll(self._action)
         cluster.stats.calls.tried[point_of(counted_as or self._action, request.call)] += 1
+        if self.stop.side == "response" and self._action in LOSING and not self.stop.is_empty_poll:
+            cluster.stats.calls.lost[request.call] += 1
         ids = public_ids(bytes(request.sent), request.full_name.words)
         details = {"event": description, "ids": ids}
         cluster.begin(self.node, step=self._action, details=details)

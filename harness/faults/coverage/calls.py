@@ -9,9 +9,10 @@ from random import Random
 from typing import Any, Final
 
 from gong.harness.cluster.network.call_names import BINARY, ENCRYPTED, Name
+from gong.harness.cluster.network.call_responses import Content
 from gong.harness.cluster.network.calls import CALLS_MAX, Call
 from gong.harness.faults.coverage.points import PointCoverage
-from gong.harness.faults.plan import ACTIONS, Action
+from gong.harness.faults.plan import ACTIONS, LOSING, Action
 from gong.harness.plurals import count_of
 
 _HARMLESS: Final = re.compile(
@@ -23,6 +24,7 @@ _HARMLESS: Final = re.compile(
 """Requests that begin like this usually change nothing. They are only tried later than others."""
 _SAVEPOINT: Final = re.compile(r"(?:release )?savepoint\b", re.IGNORECASE)
 READ: Final = re.compile(r"(?:exists|get|head|hget\w*|select)\b", re.IGNORECASE)
+HTTP_CALL: Final = re.compile(r"(?:GET|HEAD|POST|PUT|PATCH|DELETE) /")
 _REPEAT_S: Final = 3.5
 """How long a call is spared while others have had fewer faults. Minor calls wait longer still."""
 _RARE_SHARE: Final = 0.05
@@ -36,6 +38,11 @@ LONG_PAUSE: Final = "long pause"
 def point_of(action: str, call: Call | str) -> str:
     """Return the name under which the tries of one fault at one call are counted."""
     return f"{action} at {call}"
+
+
+def at_empty_poll(action: str) -> str:
+    """Return the name under which an action is counted if it hit a poll that found no work."""
+    return f"{action} without work"
 
 
 def is_minor(call: Call) -> bool:
@@ -52,13 +59,34 @@ class CallCoverage(PointCoverage):
 
     kind = "call"
     calls: Counter[Call] = field(default_factory=Counter)
+    contents: Counter[tuple[Call, Content]] = field(default_factory=Counter)
+    lost: Counter[Call] = field(default_factory=Counter)
+    """How many responses to each call a fault has lost, apart from those to empty polls."""
+    _empty_points: dict[str, str] = field(default_factory=dict)
+    """For the points of polls that have never found work, the names of their tries without work."""
 
-    def learn(self, seen: Mapping[Call, int], actions: Mapping[Call, Collection[Action]]) -> None:
+    def learn(
+        self,
+        seen: Mapping[Call, int],
+        actions: Mapping[Call, Collection[Action]],
+        contents: Mapping[tuple[Call, Content], int] | None = None,
+    ) -> None:
         """Take over how often each call has occurred, and add what a fault can do at each."""
-        self.calls = Counter(seen)
+        self.calls, self.contents = Counter(seen), Counter(contents)
+        self._empty_points = {
+            point_of(action, call): point_of(at_empty_poll(action), call)
+            for call in seen
+            if not self.contents[call, Content.SOMETHING]
+            for action in LOSING
+        }
         for call, possible in actions.items():
             for action in possible:
                 self.seen[point_of(action, call)] = seen[call]
+
+    def tries(self, point: str) -> int:
+        """Also count the tries at a poll that has never found work, or it would get every fault."""
+        names = filter(None, (point, self._empty_points.get(point)))
+        return sum(PointCoverage.tries(self, name) for name in names)
 
     def delays_across_calls_s(self) -> dict[str, float]:
         """Return `delays_s` for all points, such that each call gets a fault before any gets two.
@@ -98,16 +126,25 @@ class CallCoverage(PointCoverage):
     def _tries_at(self, call: Call) -> dict[Action, int]:
         tries = Counter({each: self.tried[point_of(each, call)] for each in ACTIONS})
         tries["pause-caller"] += self.tried[point_of(LONG_PAUSE, call)]
+        for action in LOSING:
+            tries[action] += self.tried[point_of(at_empty_poll(action), call)]
         return dict(+tries)
+
+    def _polls_at(self, call: Call) -> dict[str, Any]:
+        if not (empty := self.contents[call, Content.NOTHING]):
+            return {}
+        with_work = self.contents[call, Content.SOMETHING]
+        return {"polls": {"empty": empty, "with_work": with_work, "lost": self.lost[call]}}
 
     def notes(self) -> list[str]:
         """Return the sentences that accompany a verdict."""
         if not self.calls:
             return []
         tried = sum(bool(self._tries_at(call)) for call in self.calls)
+        hit = {point.replace(at_empty_poll(""), "", 1) for point in self.tried}
         note = (
             f"gong saw {count_of(len(self.calls), 'distinct call')} and tried {tried}, with "
-            f"{len(self.tried)} of the {len(self.seen | self.tried)} possible faults. The report "
+            f"{len(hit)} of the {len(hit.union(self.seen))} possible faults. The report "
             "and result.json list them."
         )
         return [note]
@@ -136,6 +173,7 @@ class CallCoverage(PointCoverage):
                 "may_write": not is_minor(call),
                 "tried": self._tries_at(call),
             }
+            | self._polls_at(call)
             for call in ordered
         ]
         tried = sum(bool(each["tried"]) for each in calls)

@@ -286,5 +286,6 @@ def _decided(choice: Choice, event: Event, start_s: float) -> Step:
         pattern="",
         within_s=within_s,
         idle_s=None,
+        skips_empty=event.stop is not None and event.stop.is_poll_with_work,
     )
     return replace(choice.step(event), at=at, start_s=start_s)

@@ -58,6 +58,8 @@ class Event:
 
     def is_at(self, moment: Moment) -> bool:
         """Return whether the event has the point and matches the pattern of a moment."""
+        if moment.skips_empty and self.stop and self.stop.is_empty_poll:
+            return False
         texts = [self.text]
         if self.stop:  # the short name of a call depends on the calls before it
             texts.append(str(self.stop.request.call._replace(name=self.stop.request.full_name)))

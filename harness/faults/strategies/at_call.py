@@ -1,6 +1,5 @@
 """Inject a fault at a call from one service to another, preferring the calls that are untried."""
 
-import re
 from collections.abc import Iterator, Sequence
 from math import inf
 from random import Random
@@ -9,13 +8,14 @@ from typing import Final
 import trio
 
 from gong.harness.cluster.network.call_names import is_http
+from gong.harness.cluster.network.call_responses import Content
 from gong.harness.cluster.network.calls import Call, Request, Side
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.roles import stated_settle_s
 from gong.harness.faults.actions.calls import AT_CALLS
 from gong.harness.faults.actions.links import links_in_use
 from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.coverage.calls import is_minor, point_of
+from gong.harness.faults.coverage.calls import HTTP_CALL, is_minor, point_of
 from gong.harness.faults.coverage.points import DELAY_MAX_S
 from gong.harness.faults.fault import (
     Actions,
@@ -31,6 +31,7 @@ from gong.harness.faults.moments.watch import Choice, Event
 from gong.harness.faults.plan import (
     ACTIONS,
     CALL_FAULT_MAX_S,
+    LOSING,
     WAIT_S,
     Action,
     Moment,
@@ -42,6 +43,8 @@ _HASTE: Final = 3.0
 """Calls come up more often than the rare crash points, so gong waits less for a better one."""
 _NEW_S: Final = 1.0
 """How long a call is spared at its first occurrence, because its name may contain random data."""
+_EMPTY_POLL_SHARE: Final = 0.7
+"""A fault spends this share of its wait on a poll that finds work, before it takes an empty one."""
 _HANG_S: Final = (2.0, 6.0, 12.0)
 _HOLD_S: Final = (0.25, 1.0, 3.0)
 _PAUSE_S: Final = (1.5, 3.0, 6.0, 12.0, 35.0, 70.0, 130.0, 310.0)
@@ -60,7 +63,6 @@ _AFTERMATH_S: Final = 3.0
 _OF_CALLERS: Final = ("kill-caller", "pause-caller")
 _OF_REQUESTS: Final = ("http-503", "hold-request", "late-request", "http-429")
 _OF_HTTP: Final = ("http-504", "http-503", "http-429")
-_HTTP_CALL: Final = re.compile(r"(?:GET|HEAD|POST|PUT|PATCH|DELETE) /")
 _BRIEF: Final = ("lose-response", "kill-caller")
 """These come first at each call, because they leave the most time to other faults."""
 _LEFT_OUT_WITH: Final = {
@@ -128,7 +130,7 @@ class AtCall(Strategy):
         yield self._last_pause(pausable, pause_s) if pause_s else self._least_tried()
 
     def _learn(self) -> None:
-        self._coverage.learn(self._calls.seen, self._possible())
+        self._coverage.learn(self._calls.seen, self._possible(), self._calls.contents)
 
     def _possible(self) -> dict[Call, list[Action]]:
         possible = {}
@@ -145,7 +147,7 @@ class AtCall(Strategy):
         callers = {caller for caller, _ in links} & {*self.among}
         is_spared = source == CLIENTS or (callers and source not in callers)
         # To gong's own clients, an error status means no more than a lost response.
-        has_statuses = _HTTP_CALL.match(call.name.words) and (
+        has_statuses = HTTP_CALL.match(call.name.words) and (
             source != CLIENTS or isinstance(self, _OneAction)
         )
         excluded = (*(_OF_CALLERS if is_spared else ()), *(() if has_statuses else _OF_HTTP))
@@ -187,6 +189,7 @@ class AtCall(Strategy):
             "pause-caller",
         ]
         delays_s = coverage.delays_across_calls_s()
+        wait_s = (planned and planned.wait_s) or WAIT_S
 
         def best(call: Call, possible: Sequence[Action]) -> Action:
             return min(possible, key=lambda a: (coverage.tries(point_of(a, call)), order.index(a)))
@@ -195,6 +198,8 @@ class AtCall(Strategy):
             call, possible = self._actions_at(event)
             if not possible or event.source != self._side_of(action := best(call, possible), call):
                 return inf
+            if action in LOSING and self._may_find_work(event):
+                return _EMPTY_POLL_SHARE * wait_s
             if self.pattern:
                 return 0.0
             point = point_of(action, call)
@@ -209,10 +214,14 @@ class AtCall(Strategy):
             action = best(call, self._actions_at_request(event.stop.request))
             return Step(kind=action, length_s=self._seconds(action, call))
 
-        at = Moment(
-            "response", pattern=self.pattern, within_s=(planned and planned.wait_s) or WAIT_S
-        )
+        at = Moment("response", pattern=self.pattern, within_s=wait_s)
         return Choice(at, step, delay_s, also=("request",))
+
+    def _may_find_work(self, event: Event) -> bool:
+        """Return whether the event is an empty poll of a call that has had work at other times."""
+        assert event.stop is not None
+        has_had_work = self._calls.contents[event.stop.request.call, Content.SOMETHING] > 0
+        return event.stop.is_empty_poll and has_had_work
 
     def _is_second_try(self, action: Action, call: Call) -> bool:
         return self._coverage.tries(point_of(action, call)) % 2 == 1
