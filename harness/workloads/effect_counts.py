@@ -49,8 +49,22 @@ class Counts:
 
     @property
     def lost(self) -> list[str]:
-        """The acknowledged requests without an effect. One that finds its ID present needs none."""
-        return [name for name in self.with_outcome(Outcome.OK) if not self.listed[name]]
+        """The acknowledged requests without an effect, apart from those that are `masked`."""
+        masked = {*self.masked}
+        missing = (name for name in self.with_outcome(Outcome.OK) if not self.new[name])
+        return [name for name in missing if name not in masked]
+
+    @property
+    def masked(self) -> list[str]:
+        """The acknowledged requests without an effect whose IDs were listed before the load.
+
+        The application may have taken them for repetitions, unless it has added a row for another
+        request with an old ID.
+        """
+        if any(0 < self.new[name] < self.listed[name] for name in self.attempts):
+            return []
+        acknowledged = self.with_outcome(Outcome.OK)
+        return [name for name in acknowledged if self.listed[name] and not self.new[name]]
 
     @property
     def has_page_size(self) -> bool:

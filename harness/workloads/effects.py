@@ -7,7 +7,8 @@
 
 Requests with the same ID are attempts of one request, as with an idempotency key. They count as
 acknowledged if one of them was, and as refused if all were. Rows that existed before the load are
-no effects. Any other row must be explained by a request.
+no effects, so a request that has only such a row proves nothing. Any other row must be explained by
+a request.
 """
 
 from collections import Counter
@@ -57,6 +58,8 @@ class Summary:
     """A sentence about what an invariant has checked, which is shown with any verdict."""
 
     text: str
+    is_warning: bool = False
+    """Whether it says what could not be checked."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,6 +119,7 @@ class Effects:
                     "see whether they are old; make that read succeed, or pass other_sources=True"
                 )
         if not violations:
+            yield from self._warn_of_old_ids(counts)
             self._require_late_effects(history, counts)
         yield from violations
         yield self._summary(counts)
@@ -215,10 +219,24 @@ class Effects:
                 f"effects were lost, and {self.__name__}(…, all_pages=True) reports that"
             )
 
+    def _warn_of_old_ids(self, counts: Counts) -> Iterator[Summary]:
+        """Raise UserCodeError if old rows could hide the loss of most requests."""
+        if not (masked := counts.masked):
+            return
+        acknowledged = len(counts.with_outcome(Outcome.OK))
+        text = (
+            f"{len(masked):,} of the {acknowledged:,} acknowledged requests of {self.request} may "
+            f"have been lost: they added no row, but {self.effects} listed their IDs before the "
+            f"load ({_some(masked)}); send other IDs, such as context.serial + 1_000_000"
+        )
+        if 2 * len(masked) > acknowledged:
+            raise UserCodeError(text)
+        yield Summary(text, is_warning=True)
+
     def _require_late_effects(self, history: History, counts: Counts) -> None:
         """A system that may lose some requests must still take up its work after the faults."""
         newest = reversed(counts.with_outcome(Outcome.OK))
-        silent = takewhile(lambda name: not counts.listed[name], newest)
+        silent = takewhile(lambda name: not counts.new[name], newest)
         times = [counts.attempts[name][0].call_time for name in silent]
         seconds = (times[0] - times[-1]) / NS_PER_S if times and history.has_times else 0
         if len(times) >= _SILENT_REQUESTS and seconds >= _SILENT_S:
