@@ -8,6 +8,7 @@
 The cluster is a `Supervisor` that asks an adapter how to start each node, and about its state.
 """
 
+import os
 import socket
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
@@ -20,6 +21,7 @@ from typing import Any, Final
 
 import trio
 
+from gong.harness.cluster import keeper
 from gong.harness.cluster.calling import ask
 from gong.harness.cluster.hooks import HookedNetwork, HookedServer, Hooks, missing_hooks
 from gong.harness.cluster.hosts.network import HostNetwork
@@ -31,6 +33,7 @@ from gong.harness.cluster.network.direct import Direct
 from gong.harness.cluster.network.interface import CLIENTS, Network
 from gong.harness.cluster.network.namespaces import Namespaces
 from gong.harness.cluster.network.ports import free_ports
+from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.network.routed import RoutedProxies
 from gong.harness.cluster.network.traffic import traffic_of
 from gong.harness.cluster.polling import polling
@@ -41,6 +44,7 @@ from gong.harness.cluster.session import Session
 from gong.harness.cluster.supervisor import ChangeRefused, Member, Supervisor
 from gong.harness.cluster.terms import terms_of
 from gong.harness.errors import StartError
+from gong.harness.virtual.supervisor import is_supervised
 from gong.harness.waiting import note_disturbance, notify
 from gong.node.runtime.nursery import bare_errors
 
@@ -54,6 +58,8 @@ _LINKS_OPEN_S: Final = 0.15
 """How long a proxy may take to find out that its port is open."""
 _WORKER_START_S: Final = 1.5
 """A node without a port counts as started when it has run for this long."""
+_WORKER_BUSY_S: Final = 30.0
+"""The further time for its imports, if it keeps computing and connects to nothing."""
 
 
 class SystemCluster(Supervisor):
@@ -166,10 +172,31 @@ class SystemCluster(Supervisor):
                 await trio.sleep(_LINKS_OPEN_S)
         if workers := [node for node in self.nodes if not self.layout.has_port(node)]:
             await trio.sleep(_WORKER_START_S)
+            if not is_supervised():  # in virtual time, computing takes no time
+                await self._wait_loaded(workers)
             await self.start(*workers)  # this reports those that have exited
         await prepare(system, system.begin, self.places)
         if restarted := sorted(layout.nodes_in(layout.restarted)):
             await self._nursery.start(self._restart_during_run, restarted)
+
+    async def _wait_loaded(self, workers: Sequence[int]) -> None:
+        """Wait until each worker has made a connection, has had nothing to compute, or has exited."""
+        with trio.move_on_after(min(_WORKER_BUSY_S, self.system.start_timeout_s)):
+            for node in workers:
+                idle_looks = 0
+                # A process that has exited may wait for its keeper, so one look is not enough.
+                while idle_looks < 2 and not self.has_connected(node):
+                    processes = self.processes(node)
+                    states = keeper.children_of({os.getpid()})
+                    is_busy = any(states.get(each) in {"R", "D"} for each in processes)
+                    idle_looks = 0 if is_busy else idle_looks + 1
+                    await trio.sleep(_PAUSE_S)
+
+    def has_connected(self, node: int) -> bool | None:
+        """Return whether the node has connected to another, or None if the network does not show it."""
+        if not isinstance(self.network, Proxies):
+            return None
+        return any(source == node for source, _ in self.network.connected)
 
     async def _restart_during_run(
         self, nodes: Sequence[int], task_status: trio.TaskStatus[None]

@@ -6,9 +6,10 @@ node is ready.
 """
 
 import shutil
+import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from signal import Signals
 from typing import Final
@@ -16,6 +17,7 @@ from typing import Final
 import trio
 
 from gong.harness.cluster.clocks import Clock
+from gong.harness.cluster.lifetimes import Lifetimes, OwnExit
 from gong.harness.cluster.log_excerpt import Exit, LastWords
 from gong.harness.cluster.polling import polling
 from gong.harness.cluster.servers import LocalServer, Server
@@ -57,6 +59,7 @@ class Member:
     """Whether the cluster was asked to remove the node, which allows its server to exit."""
     is_joining: bool = False
     """Whether the node was erased, and has not finished rejoining the cluster."""
+    lifetimes: Lifetimes = field(default_factory=Lifetimes)
 
 
 class Supervisor(ABC):
@@ -72,8 +75,6 @@ class Supervisor(ABC):
         self.forced_stops: dict[str, str] = {}
         """A warning for each node that `terminate` had to kill."""
         self.reported = LastWords()
-        self._exits: dict[str, list[int]] = {}
-        """The exit statuses after which `restart_after_exits` has restarted each node."""
 
     def is_up(self, node: int) -> bool:
         """Return whether the node's server is running. It may still be starting, or be paused."""
@@ -118,6 +119,7 @@ class Supervisor(ABC):
         assert not member.is_up, f"{member.name} is already running"
         await member.server.launch(is_first=not member.was_launched)
         member.is_up = member.was_launched = True
+        member.lifetimes.launched = time.monotonic_ns()
         note_disturbance()
 
     async def _wait_ready(self, node: int, grace_s: float = 0.0) -> None:
@@ -162,7 +164,8 @@ class Supervisor(ABC):
                 await until(lambda: member.is_up)  # a fault has ended it, and will start it
                 await self._wait_launches()
                 continue
-            self._exits.setdefault(member.name, []).append(status)
+            lifetimes = member.lifetimes
+            lifetimes.exits.append(OwnExit(status, lifetimes.launched, time.monotonic_ns()))
             is_loop, ends = trio.current_time() - started < _RESTART_S[1], member.ends
             delay_s = min(max(2 * delay_s * is_loop, _RESTART_S[0]), _RESTART_S[1])
             await trio.sleep(delay_s)
@@ -173,6 +176,7 @@ class Supervisor(ABC):
     async def _relaunch(self, member: Member) -> None:
         try:
             await member.server.launch(is_first=False)
+            member.lifetimes.launched = time.monotonic_ns()
         except StartError as error:
             member.is_up = False
             self.unexpected_ends.append(str(error))
@@ -190,10 +194,22 @@ class Supervisor(ABC):
     def restart_notes(self) -> list[str]:
         """Describe the exits after which `restart_after_exits` has stepped in."""
         return [
-            f"{name} exited by itself {times(len(exits))}, first with status {exits[0]}"
-            f"{_SIGNALS.get(exits[0], '')}. gong restarted it, as a process manager would."
-            for name, exits in self._exits.items()
+            f"{member.name} exited by itself {times(len(exits))}, first with status "
+            f"{exits[0].status}{_SIGNALS.get(exits[0].status, '')}. gong restarted it, as a "
+            "process manager would."
+            for member in dict.fromkeys(self._members.values())
+            if (exits := member.lifetimes.exits)
         ]
+
+    def lifetimes_of(self, node: int) -> Lifetimes:
+        """Return how long the node's processes have run so far."""
+        member = self._members[node]
+        self._note_running(member)
+        return member.lifetimes
+
+    def _note_running(self, member: Member) -> None:
+        if member.is_restarted and member.is_up and member.server.exit_status() is None:
+            member.lifetimes.note_running(time.monotonic_ns())
 
     def last_words(self, node: int) -> str:
         """Return what the node has logged about its problems since it was last launched."""
@@ -230,6 +246,7 @@ class Supervisor(ABC):
         member = self._members[node]
         assert member.is_up, f"{member.name} is not running"
         self._check_alive(member)
+        self._note_running(member)
         member.is_up = member.is_paused = False
         member.ends += 1
         note_disturbance()

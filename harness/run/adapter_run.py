@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 import trio
+from msgspec import structs
 
 from gong.harness.cluster.clients import Client, closing_all
 from gong.harness.cluster.final_reads import read_each_node
@@ -47,6 +48,7 @@ _FIRST_WRITE_S: Final = 15.0
 _READ_S: Final = 0.1
 """The additional time for each final read. It is a guess; most reads take about 1 ms."""
 _HEALTH_PAUSE_S: Final = 0.1
+_UNUSED_PROCESS: Final = 2**31 - 1
 
 
 def concurrency_of(options: RunOptions) -> int:
@@ -84,6 +86,7 @@ class AdapterRun(Loading):
         self._processes = processes or range(concurrency_of(context.options))
         self._clients: list[Client] = []
         self._regulars: list[Client] = []
+        self._initial_reads: Sequence[Event] = ()
         self._early_error = ""
         """How the final reads failed before the load, if that counts."""
         self._served = set() if served is None else served
@@ -134,6 +137,11 @@ class AdapterRun(Loading):
                 await play(self.workload.final(()), [perform], random=stream(0, "initial reads"))
         if problem := self._judge_initial_reads(client, "".join(errors[:1])):
             return problem
+        if not trying.cancelled_caught and not errors:
+            # They stand in for the final reads, when the load may have retired their process.
+            self._initial_reads = [
+                structs.replace(e, process=_UNUSED_PROCESS) for e in scratch.events
+            ]
         return record_initial(self.workload.invariants, scratch.events, self._context.recorder)
 
     def _judge_initial_reads(self, client: Client, error: str) -> str | None:
@@ -390,6 +398,7 @@ class AdapterRun(Loading):
                 patience,
                 self.cluster.advance_clocks,
                 when_idle=self._check_recovery,
+                initial_reads=self._initial_reads,
             )
         finally:
             context.progress.phase = "final reads"

@@ -6,6 +6,8 @@ from typing import Final
 
 from gong.harness.cluster.clients import Client
 from gong.harness.cluster.interface import Node
+from gong.harness.cluster.lifetimes import Suspect
+from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.roles import Layout, WithRoles, stated_settle_s
 from gong.harness.cluster.terms import terms_of
 from gong.harness.faults.aimed import kinds_of_stack
@@ -81,6 +83,27 @@ class Application(Topology):
 
 class ApplicationRun(AdapterRun):
     """The services of one run, and the clients of one load. Each client reaches every role."""
+
+    def end(self) -> None:
+        """Also note the services that may never have worked."""
+        super().end()
+        cluster, layout = self.cluster, self.cluster.layout
+        callers = {caller for caller, _ in layout.calls}
+        for node, name in enumerate(layout.names, start=1):
+            role, lifetimes = layout.role_of(node), cluster.lifetimes_of(node)
+            should_call = (role in callers or layout.learns_links) and not layout.has_port(node)
+            is_silent = should_call and cluster.has_connected(node) is False
+            if is_silent or lifetimes.exits:
+                words = excerpt(cluster.log_of(node))
+                self._context.observed.suspects.append(
+                    Suspect(
+                        name=name,
+                        role=role,
+                        lifetimes=lifetimes,
+                        is_silent=is_silent,
+                        last_words=words,
+                    )
+                )
 
     def _standbys(self) -> int:
         return 0

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from typing import Final, Literal
 
 from gong.harness.client_errors import Tracebacks
+from gong.harness.cluster.lifetimes import Suspect
 from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.faults.interface import FaultStats
 from gong.harness.run.result import FindingKind, VirtualTime
@@ -38,6 +39,8 @@ class Quiet:
     """How far gong has advanced the nodes' wall clocks, because work was still missing."""
     settle_s: float | None = None
     """The system's `settle_s`, if it states one."""
+    lasting: frozenset[tuple[str, str]] = frozenset()
+    """If the results kept changing, the invariants and messages that are no sign of a backlog."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,6 +109,7 @@ class Observed:
     unserved: list[Unserved] = field(default_factory=list)
     unused: list[str] = field(default_factory=list)
     """The roles of a stack to which no service has connected, although one has their address."""
+    suspects: list[Suspect] = field(default_factory=list)
     unexpected_ends: list[str] = field(default_factory=list)
     """A message for each server that exited unexpectedly."""
     last_words: LastWords = field(default_factory=LastWords)

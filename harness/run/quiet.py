@@ -3,7 +3,8 @@
 gong repeats the final reads, without recording them, until their results have stopped changing. A
 pause proves little, because work may resume when a lease expires. gong therefore waits even if the
 invariants hold, and much longer before it believes that they do not. It stops at once for a
-violation that waiting cannot undo.
+violation that waiting cannot undo. If the results never stop changing, `periodic` decides which
+violations to believe.
 
 Some queues redeliver a job only after hours, which would take too long even in virtual time. Before
 gong reports missing work there, it advances the wall clocks of all nodes, and waits again.
@@ -11,6 +12,7 @@ gong reports missing work there, it advances the wall clocks of all nodes, and w
 
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from math import inf
 from typing import Final, Literal
 
@@ -19,11 +21,12 @@ import trio
 from gong.harness.cluster.client_assertions import reporting_assertions
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.roles import stated_settle_s
-from gong.harness.run.checks.invariants import first_look
+from gong.harness.run.checks.invariants import Complaint, first_look
 from gong.harness.run.observations import Quiet
+from gong.harness.run.periodic import Persistence
 from gong.harness.run.topology import Topology
 from gong.harness.workloads import Workload
-from gong.history import Event, Ok
+from gong.history import Event, Invocation, Ok
 from gong.history.history import history_of
 
 _PAUSE_MIN_S: Final = 0.5
@@ -95,62 +98,120 @@ async def wait_quiet(
     advance_clocks: Callable[[float], None],
     *,
     when_idle: Callable[[], Awaitable[bool]] | None = None,
+    initial_reads: Sequence[Event] = (),
 ) -> tuple[Quiet | None, frozenset[str]]:
     """Return how the wait ended, and the last results. Without final reads, there is no wait.
 
     `read` performs the final reads and returns their events, or None if they cannot be completed.
     `before` has the events of the run so far. `when_idle` is awaited once, when the invariants hold
     and the results have not changed between two reads. It returns whether it has added to `before`.
+    `initial_reads` are the final reads as they were performed before the load, if they all succeeded.
     """
-    began = changed_at = advanced_at = trio.current_time()
+    wait, persistence = _Wait(patience, advance_clocks), Persistence()
     known: frozenset[str] | None = None
-    look, quiet_at, limit = "holds", inf, began + patience.drain_limit_s
-    advances_s, advanced_s = iter(patience.advances_s), 0.0
-
-    def ended(how: Literal["quiet", "changing", "cut short"]) -> Quiet:
-        unchanged_s = max(0.0, asked_at - changed_at)
-        return Quiet(how, asked_at - began, unchanged_s, advanced_s, patience.settle_s)
-
     while True:
-        asked_at = trio.current_time()
+        wait.asked_at = trio.current_time()
         if (events := await read()) is None:
-            return ended("cut short"), frozenset()
+            return wait.ended("cut short"), frozenset()
         if not events:
             if when_idle:
                 await when_idle()
             return None, frozenset()
         if known != (known := results_of(events)):
-            changed_at = trio.current_time()
-            if asked_at > limit:
-                return ended("changing"), known
-            look = await _look_at((*before, *events), workload)
-            if look == "permanently broken":
-                return ended("cut short"), known
-            quiet_at = changed_at + (patience.broken_s if look == "broken" else patience.holds_s)
-        elif when_idle and look == "holds":
+            complaints = await _look_at(before, events, workload)
+            wait.note_change(is_broken=bool(complaints))
+            if any(each.is_permanent for each in complaints):
+                return wait.ended("cut short"), known
+            persistence.note(complaints, events, wait.asked_at)
+            if wait.is_past_limit or wait.has_awaited_advance:
+                empty = await _look_at(before, initial_reads, workload) if initial_reads else None
+                lasting = persistence.lasting(wait.asked_at - patience.broken_s, empty)
+                is_over = not wait.advance() if lasting else wait.is_past_limit
+                if is_over:
+                    return wait.ended("changing", lasting), known
+        elif when_idle and not wait.is_broken:
             if await when_idle():
-                known, changed_at, quiet_at = None, trio.current_time(), inf
-                limit = changed_at + patience.drain_limit_s
+                known = None
+                wait.note_new_work()
             when_idle = None
-        elif asked_at >= quiet_at:
-            if look == "holds" or (offset_s := next(advances_s, None)) is None:
-                return ended("quiet"), known
-            advance_clocks(offset_s - advanced_s)
-            advanced_s, advanced_at = offset_s, asked_at
-            quiet_at, limit = asked_at + _AFTER_ADVANCE_S, asked_at + patience.drain_limit_s
-        now = trio.current_time()
+        elif wait.is_quiet and not (wait.is_broken and wait.advance()):
+            return wait.ended("quiet"), known
+        await wait.pause()
+
+
+class _Wait:
+    """The times and the deadlines of one wait."""
+
+    def __init__(self, patience: Patience, advance_clocks: Callable[[float], None]) -> None:
+        self._patience, self._advance_clocks = patience, advance_clocks
+        self._began = self._changed_at = self._advanced_at = trio.current_time()
+        self._quiet_at, self._limit = inf, self._began + patience.drain_limit_s
+        self._advances_s, self._advanced_s = iter(patience.advances_s), 0.0
+        self.asked_at = self._began
+        """When the latest reads began."""
+        self.is_broken = False
+
+    @property
+    def is_quiet(self) -> bool:
+        return self.asked_at >= self._quiet_at
+
+    @property
+    def is_past_limit(self) -> bool:
+        return self.asked_at > self._limit
+
+    @property
+    def has_awaited_advance(self) -> bool:
+        """Whether the application has had the time to react to a step of its clocks."""
+        return self._advanced_s > 0 and self.asked_at > self._advanced_at + _AFTER_ADVANCE_S
+
+    def note_change(self, *, is_broken: bool) -> None:
+        self._changed_at, self.is_broken = trio.current_time(), is_broken
+        patience_s = self._patience.broken_s if is_broken else self._patience.holds_s
+        self._quiet_at = self._changed_at + patience_s
+
+    def note_new_work(self) -> None:
+        self._changed_at, self._quiet_at = trio.current_time(), inf
+        self._limit = self._changed_at + self._patience.drain_limit_s
+
+    def advance(self) -> bool:
+        """Take the next step of the clocks, and return whether there was one."""
+        if (offset_s := next(self._advances_s, None)) is None:
+            return False
+        self._advance_clocks(offset_s - self._advanced_s)
+        self._advanced_s, self._advanced_at = offset_s, self.asked_at
+        self._quiet_at = self.asked_at + _AFTER_ADVANCE_S
+        self._limit = self.asked_at + self._patience.drain_limit_s
+        return True
+
+    async def pause(self) -> None:
+        """Wait until the next reads are due."""
+        now, growth = trio.current_time(), _GROWTH["broken" if self.is_broken else "holds"]
         pause_s = max(
             _PAUSE_MIN_S,
-            _GROWTH[look] * (now - max(changed_at, advanced_at)),
-            min((now - began) / 20, _PAUSE_BUSY_S),
+            growth * (now - max(self._changed_at, self._advanced_at)),
+            min((now - self._began) / 20, _PAUSE_BUSY_S),
         )
-        await trio.sleep_until(min(now + pause_s, quiet_at))
+        await trio.sleep_until(min(now + pause_s, self._quiet_at))
+
+    def ended(
+        self, how: Literal["quiet", "changing", "cut short"], lasting: Sequence[Complaint] = ()
+    ) -> Quiet:
+        return Quiet(
+            how,
+            waited_s=self.asked_at - self._began,
+            unchanged_s=max(0.0, self.asked_at - self._changed_at),
+            advanced_s=self._advanced_s,
+            settle_s=self._patience.settle_s,
+            lasting=frozenset((each.invariant, each.message) for each in lasting),
+        )
 
 
-async def _look_at(events: Sequence[Event], workload: Workload) -> str:
-    numbered = enumerate(events, start=1)
+async def _look_at(
+    before: Sequence[Event], reads: Sequence[Event], workload: Workload
+) -> frozenset[Complaint]:
+    numbered = enumerate((*before, *reads), start=1)
+    load_size = sum(isinstance(each, Invocation) for each in before)
     trial = history_of(numbered, source=None, format="gong", warnings=(), ranked_by_time=False)
     with reporting_assertions(None):  # the work may not be done yet
-        return await trio.to_thread.run_sync(
-            first_look, trial, workload.invariants, abandon_on_cancel=True
-        )
+        look = partial(first_look, trial, workload.invariants, load_size=load_size)
+        return await trio.to_thread.run_sync(look, abandon_on_cancel=True)

@@ -21,7 +21,8 @@ _REMEMBERED_MAX: Final = 2000
 """How many tries later runs learn about. They are passed on the command line."""
 _EMPTY_RUNS_MAX: Final = 4
 """A search gives up after this many runs if all of them were empty. A run is empty if it is undecided,
-and at least one kind of operation never succeeded in it."""
+and one kind of operation never succeeded in it, or a service never worked."""
+_SIGNS_OF_EMPTY: Final = (FindingKind.NO_SUCCESS, FindingKind.NEVER_WORKED)
 _REMARKS_MAX: Final = 5
 
 
@@ -88,6 +89,8 @@ class Tally:
     """The outcomes of the new runs. Stored steps that no longer fit say nothing about the test."""
     _load_s: float = 0.0
     _saw_leader: bool = False
+    _unconfirmed: RunResult | None = None
+    """The first run in which an invariant was broken, although it may only have needed more time."""
     _latest: dict[str, RunResult] = field(default_factory=dict)
     """The last run that passed, and the last that was undecided."""
     _points: set[str] = field(default_factory=set)
@@ -150,10 +153,12 @@ class Tally:
             self._add_warnings(seed, result)
             return [result]
         self._empty_runs += not result.ok or any(
-            each.kind == FindingKind.NO_SUCCESS for each in result.findings
+            each.kind in _SIGNS_OF_EMPTY for each in result.findings
         )
         self._undecided.add(seed, [str(result.reason)])
-        return [earlier] if earlier else []
+        if self._unconfirmed is None and _is_unconfirmed(result):
+            self._unconfirmed = result
+        return [earlier] if earlier and earlier is not self._unconfirmed else []
 
     def _add_failure(self, result: RunResult, retry: Retry | None) -> list[RunResult]:
         if self.failures and not self.keeps_going:
@@ -176,9 +181,11 @@ class Tally:
         self._warnings.forget(gap.text for gap in self._gaps if gap.subject in self._fully_tested)
 
     def deciding_run(self) -> RunResult | None:
-        """Return the run that failed, or an undecided run if most runs were undecided."""
+        """Return a run that failed or broke an invariant, or an undecided one if most were."""
         if self.failures:
             return self.failures[0].result
+        if self._unconfirmed is not None:
+            return self._unconfirmed
         votes = self._votes or self.outcomes
         is_mostly_undecided = votes["undecided"] > votes["passed"]
         return self._latest["undecided"] if is_mostly_undecided and not self.problem else None
@@ -244,6 +251,10 @@ class Tally:
             parts = [_first_run(self.folder)]
         limit = f" of {self.limit_s:g}" if elapsed_s <= self.limit_s else ""
         return f"searching, {elapsed_s:.0f}{limit} s: {', '.join(parts)}"
+
+
+def _is_unconfirmed(result: RunResult) -> bool:
+    return any(each.kind == FindingKind.UNCONFIRMED for each in result.findings)
 
 
 def _as_retried(result: RunResult, retry: Retry) -> RunResult:

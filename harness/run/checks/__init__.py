@@ -8,6 +8,7 @@ from typing import Final
 from gong.harness.run.checks.assertions import check_assertions
 from gong.harness.run.checks.coverage import check_coverage
 from gong.harness.run.checks.findings import Check
+from gong.harness.run.checks.hangs import check_hangs
 from gong.harness.run.checks.history import check_history
 from gong.harness.run.checks.logs import check_logs
 from gong.harness.run.checks.progress import check_progress
@@ -27,6 +28,7 @@ CHECKS: Final[tuple[Check, ...]] = (
     check_logs,
     check_outages,
     check_progress,
+    check_hangs,
     pass_on_remarks,
     remark_on_virtual_time,
     check_coverage,

@@ -1,21 +1,25 @@
 """Check that an application has recovered, and that a pass rests on work that it has done."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from gong.harness.plurals import count_of
-from gong.harness.report.coverage import faults_of
+from gong.harness.cluster.lifetimes import Suspect
+from gong.harness.plurals import count_of, times
+from gong.harness.report.coverage import Fault, faults_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
 from gong.harness.workloads.effects import Effects
 from gong.harness.workloads.validity import has_succeeded
+from gong.history.analysis import NS_PER_S
 
 _REQUESTS_MIN: Final = 10
 _SUCCESSES_MIN: Final = 0.2
 """The share of successes below which a run warns."""
 _LEVELS: Final = {"broken": Level.FAILURE, "unclear": Level.INCONCLUSIVE, "untested": Level.WARNING}
 _CALLS_SHOWN: Final = 5
+_START_S: Final = 10.0
+"""A process that runs for longer has probably started to work."""
 
 
 def check_recovery(run: EndedRun) -> Iterator[Finding]:
@@ -65,7 +69,12 @@ def check_refusals(run: EndedRun) -> Iterator[Finding]:
 
 
 def check_roles(run: EndedRun) -> Iterator[Finding]:
-    """A role whose address no service uses is not a part of the test."""
+    """A service that never works, or a role whose address none uses, is not a part of the test."""
+    for suspect in run.observed.suspects if run.history.operations else ():
+        if found := why_suspect(suspect, faults_of(run.history)):
+            level, text = found
+            kind = FindingKind.NEVER_WORKED if level is Level.INCONCLUSIVE else FindingKind.REMARK
+            yield Finding(level, text, UNLESS_FAILED, kind=kind, subject=suspect.role)
     for role in run.observed.unused if run.history.operations else ():
         yield Finding(
             Level.WARNING,
@@ -74,6 +83,34 @@ def check_roles(run: EndedRun) -> Iterator[Finding]:
             kind=FindingKind.UNUSED_ROLE,
             subject=role,
         )
+
+
+def why_suspect(suspect: Suspect, faults: Sequence[Fault]) -> tuple[Level, str] | None:
+    """Say why a service may never have worked, unless faults explain its exits."""
+    name, exits, words = suspect.name, suspect.lifetimes.exits, suspect.last_words
+    crashes = [each for each in exits if each.status]
+    unprovoked = [
+        crash
+        for crash in crashes
+        if not any(fault.start <= crash.ended and crash.launched <= fault.end for fault in faults)
+    ]
+    if not crashes:
+        silent = f"{name} never connected to another role, so it may have done no work: {words}"
+        return (Level.WARNING, silent) if suspect.is_silent else None
+    exited = f"exited {times(len(crashes))}, first with status {crashes[0].status}"
+    if suspect.is_silent:
+        return Level.INCONCLUSIVE, f"{name} never connected to another role, and {exited}: {words}"
+    if not unprovoked:
+        return None
+    longest_ns = max(each.ended - each.launched for each in crashes)
+    has_stayed_up = (
+        len(crashes) < len(exits)
+        or longest_ns > _START_S * NS_PER_S
+        or suspect.lifetimes.longest_ns > 2 * longest_ns + NS_PER_S
+    )
+    if len(crashes) > 1 and not has_stayed_up:
+        return Level.INCONCLUSIVE, f"{name} never stayed up, and {exited}: {words}"
+    return Level.WARNING, f"{name} exited with an error although no fault was active: {words}"
 
 
 def check_calls(run: EndedRun) -> Iterator[Finding]:
@@ -85,11 +122,23 @@ def check_calls(run: EndedRun) -> Iterator[Finding]:
 def untried_calls(of_runs: Iterable[Mapping[str, Any] | None]) -> str | None:
     """Return a warning about the calls that no fault has hit, given the field `calls` of results."""
     was_hit: dict[str, bool] = {}
+    polls: set[str] = set()
     calls = (call for each in of_runs if each for call in each["calls"] if call["may_write"])
     for call in sorted(calls, key=lambda call: -call["seen"]):
         name = f"{call['caller']} → {call['callee']}: {call['request']}"
-        was_hit[name] = was_hit.get(name) or bool(call["tried"])
-    if not (untried := [call for call, is_hit in was_hit.items() if not is_hit]):
+        is_hit = bool(call["tried"])
+        if is_hit and "polls" in call:
+            polls.add(name)
+            is_hit = call["polls"]["lost"] > 0
+        was_hit[name] = was_hit.get(name) or is_hit
+    untried = [
+        f"{name} (no fault lost a response in which this poll found work)"
+        if name in polls
+        else name
+        for name, is_hit in was_hit.items()
+        if not is_hit
+    ]
+    if not untried:
         return None
     total, more = count_of(len(was_hit), "call"), len(untried) - _CALLS_SHOWN
     heading = f"no fault hit {len(untried)} of the {total} that may change something:"

@@ -14,7 +14,12 @@ from gong.harness.guarantees import OUTCOMES, guarantees, holds, worst
 from gong.harness.report.fault_context import with_faults
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import first_loss
-from gong.harness.run.checks.invariants import check_invariants, guarantee_of, late_work
+from gong.harness.run.checks.invariants import (
+    Unconfirmed,
+    check_invariants,
+    guarantee_of,
+    late_work,
+)
 from gong.harness.run.checks.mistakes import UPDATES, find_mistake
 from gong.harness.run.definition import Test
 from gong.harness.run.observations import Observed
@@ -48,7 +53,9 @@ def check_history(run: EndedRun) -> Iterator[Finding]:
             f"{why or 'it found no violation'}",
             kind=FindingKind.CUT_SHORT,
         )
-    yield from findings(Level.INCONCLUSIVE, [why], kind=FindingKind.NOT_CHECKED)
+    is_broken = isinstance(run.verdict, Unconfirmed)
+    kind = FindingKind.UNCONFIRMED if is_broken else FindingKind.NOT_CHECKED
+    yield from findings(Level.INCONCLUSIVE, [why], kind=kind)
     yield from findings(Level.WARNING, [late_work(run.observed.quiet)], ["passed"])
 
 
@@ -167,7 +174,9 @@ def _check_invariants(
         else:
             sound.append(invariant)
     try:
-        verdict = check_invariants(history, invariants, JUDGE_TIME_LIMIT_S, observed.quiet)
+        verdict = check_invariants(
+            history, invariants, JUDGE_TIME_LIMIT_S, observed.quiet, observed.warnings
+        )
         if typos and isinstance(verdict, Invalid):
             verdict = check_invariants(history, sound, JUDGE_TIME_LIMIT_S, observed.quiet)
             if not isinstance(verdict, Invalid):

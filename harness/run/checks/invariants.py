@@ -7,7 +7,7 @@ from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass, fields
 from threading import Thread  # noqa: TID251 - checks run outside Trio
-from typing import Any, Final, Literal
+from typing import Any, Final, NamedTuple
 
 from gong.checker import Counterexample, Invalid, Undecided, Valid
 from gong.checker.counterexamples import counterexample_of
@@ -35,6 +35,26 @@ class SurplusExample(Counterexample):
     surplus: Sequence[str] = ()
 
 
+@dataclass(frozen=True, slots=True)
+class Unconfirmed(Undecided):
+    """An invariant is broken, but waiting for longer might have repaired it."""
+
+
+class Complaint(NamedTuple):
+    """What an invariant has reported, in a form that can be compared with a later look."""
+
+    invariant: str
+    message: str
+    evidence: tuple[int, ...]
+    """The operations of the load that it cites. A ready-made invariant has its count instead."""
+    is_permanent: bool = False
+
+    @property
+    def is_specific(self) -> bool:
+        """Whether it would change or go away if a backlog were worked off."""
+        return bool(self.evidence)
+
+
 def guarantee_of(invariants: Sequence[Invariant]) -> str:
     """Return a name such as "exactly once" if all invariants share one, or else `GUARANTEE`."""
     names = {each.guarantee if isinstance(each, Effects) else GUARANTEE for each in invariants}
@@ -46,55 +66,97 @@ def check_invariants(
     invariants: Sequence[Invariant],
     time_limit_s: float,
     quiet: Quiet | None = None,
+    warnings: list[str] | None = None,
 ) -> Valid | Invalid | Undecided:
     """Call each invariant on a history that is not empty.
 
-    If gong waited for the system in vain, only a violation counts that waiting cannot undo. Even that
-    does not count if it appeared only after gong had advanced the clocks. Raises UserCodeError if an
-    invariant has a bug or reaches the time limit, unless another is broken.
+    If gong waited for the system in vain, a violation counts only if waiting cannot undo it, or if it
+    has outlasted the wait. It does not count if it appeared only after gong had advanced the clocks.
+    The verdict still quotes those that do not count. What the invariants have left untested is added
+    to `warnings`.
+
+    Raises:
+        UserCodeError: an invariant has a bug or reaches the time limit, and no other is broken.
     """
     tally, names, mistakes = Tally(), [], []
     deadline = time.monotonic() + time_limit_s
-    is_early = quiet is not None and quiet.ending != "quiet"
+    unconfirmed: list[str] = []
     for invariant in invariants:
-        name = getattr(invariant, "__name__", type(invariant).__name__)
+        name = _name_of(invariant)
         try:
             findings = _call(invariant, name, history, deadline)
         except UserCodeError as mistake:
             mistakes.append(mistake)
             continue
         names.append(name)
-        tally.summary += (each.text for each in findings if isinstance(each, Summary))
-        for found in (each for each in findings if isinstance(each, Violation)):
-            counts = not (quiet and quiet.advanced_s) if found.is_permanent else not is_early
-            if counts and tally.is_first(found.anomaly, found.count):
+        summaries = [each for each in findings if isinstance(each, Summary)]
+        tally.summary += (each.text for each in summaries if not each.is_warning)
+        if warnings is not None:
+            warnings += (s.text for s in summaries if s.is_warning and s.text not in warnings)
+        broken = [each for each in findings if not isinstance(each, Summary)]
+        confirmed = [each for each in broken if _is_confirmed(name, each, quiet)]
+        if broken and not confirmed:
+            unconfirmed.append(f"the invariant {name} is broken ({_message_of(broken[0])})")
+        for found in (each for each in confirmed if isinstance(each, Violation)):
+            if tally.is_first(found.anomaly, found.count):
                 tally.examples[found.anomaly] = _example(found, quiet)
-        if (plain := [each for each in findings if isinstance(each, tuple)]) and not is_early:
+        if plain := [each for each in confirmed if isinstance(each, tuple)]:
             _explain(tally, name, plain, history, _waited(quiet))
-    if mistakes and not tally.examples:
+    if mistakes and not (tally.examples or unconfirmed):
         raise mistakes[0]
     tally.summary += (f"Not checked: {mistake}." for mistake in mistakes)
     tally.summary.append(f"Invariants checked: {', '.join(names)}.")
-    if quiet is not None and is_early:
+    if tally.examples:
+        tally.summary += (f"Not confirmed by waiting: {each}." for each in unconfirmed)
+    elif quiet is not None and unconfirmed:
+        reason = f"{' and '.join(unconfirmed)}, but that may be temporary: {_why_early(quiet)}"
+        return Unconfirmed(reason, findings=tally)
+    if quiet is not None and quiet.ending != "quiet":
         tally.undecided = _why_early(quiet)
     elif quiet is not None and not tally.examples:
         tally.summary.append(_waited(quiet))
     return tally.verdict(guarantee_of(invariants), keys=1)
 
 
+def _name_of(invariant: Invariant) -> str:
+    return getattr(invariant, "__name__", type(invariant).__name__)
+
+
+def _message_of(found: tuple[Sequence[Any], str] | Violation) -> str:
+    return found.summary if isinstance(found, Violation) else found[1]
+
+
+def _is_confirmed(
+    name: str, found: tuple[Sequence[Any], str] | Violation, quiet: Quiet | None
+) -> bool:
+    if quiet is None:
+        return True
+    if isinstance(found, Violation) and found.is_permanent:
+        return not quiet.advanced_s
+    return quiet.ending == "quiet" or (name, _message_of(found)) in quiet.lasting
+
+
 def first_look(
-    history: History, invariants: Sequence[Invariant]
-) -> Literal["holds", "broken", "permanently broken"]:
-    """Try the invariants on a system that may still be working."""
-    found: list[_Finding] = []
+    history: History, invariants: Sequence[Invariant], *, load_size: int
+) -> frozenset[Complaint]:
+    """Try the invariants on a system that may still be working.
+
+    The first `load_size` operations are those of the load, and the others are final reads.
+    """
+    complaints = set()
     deadline = time.monotonic() + _LOOK_TIME_LIMIT_S
     for invariant in invariants:
         # The mistake may be a result of the early look. Otherwise the check will report it.
         with suppress(UserCodeError):
-            found += _call(invariant, "", history, deadline)
-    if any(isinstance(each, Violation) and each.is_permanent for each in found):
-        return "permanently broken"
-    return "holds" if all(isinstance(each, Summary) for each in found) else "broken"
+            name = _name_of(invariant)
+            for found in _call(invariant, name, history, deadline):
+                if isinstance(found, Violation):
+                    evidence = (found.count,)
+                    complaints.add(Complaint(name, found.summary, evidence, found.is_permanent))
+                elif isinstance(found, tuple):
+                    cited = tuple(each.index for each in found[0] if each.index < load_size)
+                    complaints.add(Complaint(name, found[1], cited))
+    return frozenset(complaints)
 
 
 def _example(found: Violation, quiet: Quiet | None) -> Counterexample:
@@ -116,6 +178,11 @@ def _waited(quiet: Quiet | None) -> str:
         f"gong waited {quiet.waited_s:,.0f} s after healing, and nothing changed in the last "
         f"{quiet.unchanged_s:,.0f} s."
     )
+    if quiet.ending != "quiet":
+        waited = (
+            f"gong waited {quiet.waited_s:,.0f} s after healing. The results of the final reads "
+            "kept changing, as they do with a periodic job, but that repaired nothing."
+        )
     if quiet.advanced_s:
         waited += f" It also {_advanced(quiet)}, so that timeouts on the wall clock expired."
     advice = (

@@ -129,7 +129,7 @@ def test_a_mistake_in_the_test_is_neither_a_violation_nor_a_pass(
         ({0: [1], 3700: [1, 2]}, "quiet", (110, 150)),  # it expires when the clocks are advanced
         ({0: [1]}, "quiet", (220, 221)),
         ({0: [1, 2], 8: [1, 2, 2]}, "cut short", (8, 11)),
-        ({n: [1, *range(3, n)] for n in range(999)}, "changing", (200, 215)),
+        ({n: [1, *range(3, n // 5)] for n in range(0, 4200, 5)}, "changing", (320, 350)),
     ],
 )
 async def test_the_wait_outlasts_pauses_but_not_a_duplicate(

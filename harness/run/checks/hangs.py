@@ -1,0 +1,70 @@
+"""Check for requests that got no response, although no fault explains that.
+
+The outcome of such a request is unknown, so no model and no invariant objects to it.
+"""
+
+import re
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterator, Sequence
+from math import inf
+from typing import Final
+
+from gong.harness.plurals import count_of
+from gong.harness.report.coverage import Fault, faults_of
+from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.result import FindingKind
+from gong.history import Operation, Outcome
+from gong.history.analysis import NS_PER_S
+
+_TIMEOUT: Final = re.compile(r"no answer in time|timed? ?out|deadline", re.IGNORECASE)
+_WAITED_MIN_S: Final = 0.4
+"""A quicker error that mentions a timeout is a response, and not the lack of one."""
+_AFTERMATH_S: Final = 15.0
+"""For this long after a fault, a request may meet a stale connection or a backlog. It is a guess."""
+_IN_REAL_TIME_MIN: Final = 3
+"""A busy machine may cause a few timeouts."""
+
+
+def check_hangs(run: EndedRun) -> Iterator[Finding]:
+    """Each request must get a response while no fault is active."""
+    if not run.timings.has(Outcome.UNKNOWN).count(1):
+        return
+    faults, is_virtual = faults_of(run.history), run.options.virtual_time
+    first_fault = min((fault.start for fault in faults), default=inf)
+    for f, hung in hung_requests(run.history.operations, faults).items():
+        if len(hung) < _IN_REAL_TIME_MIN and not is_virtual:
+            continue
+        first = hung[0]
+        waited_s = ((first.return_time or 0) - first.call_time) / NS_PER_S
+        text = (
+            f"{count_of(len(hung), 'request')} of {f} got no response although no fault was active"
+            f"; the first (line {first.line}) ended after {waited_s:.1f} s with {first.error}. If "
+            "the system is only slow, lower --rate or raise the client's timeout"
+        )
+        # Replicas may hold an election at any time, and only virtual time rules out a busy machine.
+        is_proven = is_virtual and run.topology.errors_spread and first.call_time < first_fault
+        level = Level.INCONCLUSIVE if is_proven else Level.WARNING
+        yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.HUNG, subject=f)
+
+
+def hung_requests(
+    operations: Sequence[Operation], faults: Sequence[Fault]
+) -> dict[str, list[Operation]]:
+    """Return the timeouts of each operation that neither a fault nor a slow start explains."""
+    served: list[float] = []
+    timeouts: list[Operation] = []
+    for each in operations:
+        if each.outcome is Outcome.OK:
+            served.append(each.return_time or each.call_time)
+        elif each.outcome is Outcome.UNKNOWN and _TIMEOUT.search(str(each.error)):
+            timeouts.append(each)
+    served.sort()
+    hung: dict[str, list[Operation]] = {}
+    for each in timeouts:
+        start, end = each.call_time, each.return_time or each.call_time
+        ends = [fault.end + _AFTERMATH_S * NS_PER_S for fault in faults if fault.start <= end]
+        calm_from = max(ends, default=-inf)
+        was_serving = bisect_left(served, calm_from) < bisect_right(served, end)
+        if start >= calm_from and was_serving and end - start >= _WAITED_MIN_S * NS_PER_S:
+            hung.setdefault(each.f, []).append(each)
+    return hung
