@@ -16,11 +16,13 @@ from gong.harness.cli.run_options import given_by
 from gong.harness.cli.scheduler import connect, scheduler_options
 from gong.harness.exit_codes import ExitCode
 from gong.harness.futures import processors, result_of
+from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import show_line, summary
 from gong.harness.run.options import OPTIONS, as_arguments, flags_of
 from gong.harness.run.result import CODES
 from gong.harness.run.virtual_run import import_path_of
 from gong.harness.search.planning import try_check, try_out
+from gong.harness.search.replaced_calls import ReplacedCalls, calls_in
 from gong.harness.search.retries import Retry
 from gong.harness.search.running import Search
 from gong.harness.search.scenario import scenario_of
@@ -141,7 +143,8 @@ def _to_check(run: Path, given: dict[str, Any], *, is_local: bool) -> tuple[Retr
         run = run.parent / run.readlink()
     is_exact = is_local and not given and scenario.options["virtual_time"]
     first = (f"--replay={run}", "--own-environment") if is_exact else ()
-    return Retry(run, scenario, first), named | {"seed": seed}
+    replaced = ReplacedCalls(calls_in(RunDirectory(run).read_result()))
+    return Retry(run, scenario, first, replaced), named | {"seed": seed}
 
 
 async def _show_progress(tally: Tally) -> None:

@@ -3,12 +3,20 @@
 from collections import Counter
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Final
 
 import msgspec
 
 from gong.harness.plurals import count_of, times
 from gong.harness.run.result import RunResult
+from gong.harness.search.replaced_calls import ReplacedCalls
 from gong.harness.search.scenario import Attempt, Scenario, reached_by
+
+REACHED_MIN: Final = 4
+"""A fix is verified when this many runs have passed and reached each step. One of them has the old
+seed and may have the old schedule, so at least three schedules are new."""
+_RUNS_PER_REACH: Final = 3
+"""A check whose time is up goes on for this many runs for each one that has to reach the steps."""
 
 
 @dataclass(slots=True)
@@ -20,10 +28,13 @@ class Retry:
     scenario: Scenario
     first: tuple[str, ...] = ()
     """The arguments of a replay that goes first, because it is exact if nothing has changed."""
+    replaced: ReplacedCalls = field(default_factory=ReplacedCalls)
     started: int = 0
     outcomes: Counter[str] = field(default_factory=Counter)
     _reached: Counter[str] = field(default_factory=Counter)
     """How many of the runs that passed have reached each fault and event."""
+    _started_before_aiming: int = 0
+    """How many runs had started when gong learned which calls the fix has replaced."""
     _seen: set[str] = field(default_factory=set)
     _obstacles: set[str] = field(default_factory=set)
     """Events that seem to be gone. Waiting for one uses up the time of the later steps, which may be
@@ -31,23 +42,29 @@ class Retry:
 
     def next_arguments(self, usual: list[str]) -> list[str]:
         """Return the arguments of the next run, given those of a new run of the search."""
-        number = self.started - bool(self.first)
+        number = self.started
         self.started += 1
-        if number < 0:
+        if self.first and not number:  # it takes the place of the attempt with the old seed
             return [*self.first]
         skipped = self._obstacles - self._seen if number // 2 % 2 else ()
-        attempt = Attempt(self.scenario.without(skipped), number)
+        attempt = Attempt(self.replaced.aimed(self.scenario).without(skipped), number)
         return [*usual, f"--attempt={msgspec.json.encode(attempt).decode()}"]
 
     def add(self, result: RunResult) -> None:
         """Count a run. One that is undecided shows nothing, whatever it has reached."""
         self.outcomes[result.outcome] += 1
-        self._seen |= reached_by(result)
-        if (self.outcomes.total() - bool(self.first)) % 4 == 2:
-            known = self._seen | self._obstacles
+        if not self.replaced.successors(self.scenario):
+            self._started_before_aiming = self.started
+        self.replaced.add(result)
+        reached = reached_by(result)
+        successors = self.replaced.successors(self.scenario)
+        reached |= {old for old, new in successors.items() if not reached.isdisjoint(new)}
+        self._seen |= reached
+        if self.outcomes.total() % 4 == 2:
+            known = self._seen | self._obstacles | successors.keys()
             self._obstacles.update([goal for goal in self.scenario.goals if goal not in known][:1])
         if result.outcome == "passed":
-            self._reached.update(reached_by(result))
+            self._reached.update(reached)
 
     @property
     def times_reached(self) -> int:
@@ -56,14 +73,36 @@ class Retry:
         return min(counts, default=self.outcomes["passed"])
 
     @property
+    def is_verified(self) -> bool:
+        """Whether enough runs have passed to count as evidence of a fix."""
+        return self.times_reached >= REACHED_MIN and not self._untried_successors()
+
+    def _untried_successors(self) -> list[str]:
+        successors = self.replaced.successors(self.scenario).values()
+        return [call for calls in successors for call in calls if not self._reached[call]]
+
+    @property
     def had_its_chance(self) -> bool:
-        """Whether there is an answer, or else one of the runs had extra time to reach the steps."""
-        has_answer = self.times_reached or self.outcomes["failed"]
-        return bool(has_answer) or self.outcomes.total() >= 2 + bool(self.first)
+        """Whether there is an answer, or further runs are unlikely to give one."""
+        runs, outcomes = self.outcomes.total(), self.outcomes
+        if outcomes["failed"] or (self.is_verified and outcomes["passed"] >= outcomes["undecided"]):
+            return True
+        if successors := self.replaced.successors(self.scenario):
+            needed = max(REACHED_MIN, *map(len, successors.values()))
+            return runs >= self._started_before_aiming + _RUNS_PER_REACH * needed
+        # By the third run, one has had extra time to reach the steps.
+        return runs >= _RUNS_PER_REACH * (REACHED_MIN if self.times_reached else 1)
 
     def why_untested(self) -> str:
-        """Say why `times_reached` is 0."""
+        """Say why the runs are too little evidence."""
         runs = count_of(self.outcomes.total(), "run")
+        if untried := self._untried_successors():
+            return f"no run that passed reached {untried[0]}, which is new, in {runs}"
+        if self.times_reached:
+            return (
+                f"the steps were reached only {times(self.times_reached)} in {runs}, and a check "
+                f"of a fix needs {REACHED_MIN}"
+            )
         if not (missed := [goal for goal in self.scenario.goals if goal not in self._seen]):
             return f"the steps were not all reached with a verdict in {runs}"
         # The wait for the first may have left no time for the others, so they are not named.
@@ -80,6 +119,13 @@ class Retry:
         if not self.scenario.steps:
             return f"The load, which had no faults, was repeated {count}, and it did not fail."
         return f"The steps were reached {count} in {runs}, and it did not fail."
+
+    def replacements(self) -> list[str]:
+        """Say at which new calls the faults were aimed."""
+        return [
+            f"The code no longer makes {old}, so gong aimed its faults at {' and '.join(new)}."
+            for old, new in self.replaced.successors(self.scenario).items()
+        ]
 
     def comparison(self, failure: RunResult) -> str:
         """Say how a run of the scenario has failed."""

@@ -169,6 +169,8 @@ class Search:
         """Store the failures, and add what the search has shown about the earlier ones."""
         assert result.search is not None
         notes, warnings = [*result.notes], [*self.trial.warnings, *result.warnings]
+        if self.checked:
+            notes += self.checked.replacements()
         if self._why_real_time:
             warnings.append(f"the search changed to real time, because {self._why_real_time}")
         searched = replace(
@@ -188,7 +190,7 @@ class Search:
             return result
         if not self.checked.scenario.anomaly:
             warnings.insert(0, f"{self.checked.source} did not fail either, so this shows no fix")
-        if self.checked.times_reached:
+        if self.checked.is_verified:
             is_passed = result.outcome == "passed"
             return replace(result, answer=self.checked.evidence()) if is_passed else result
         return replace(

@@ -129,11 +129,12 @@ def test_steps_that_no_longer_apply_do_not_decide_a_search(search):
     [
         ([PASSED, failed("a")], 1, "It still fails"),
         ([failed("b")], 1, "in another way than before"),
-        ([PASSED, PASSED | {"reached": []}, PASSED], 0, "reached 2 times in 3 runs"),
-        ([PASSED | {"reached": []}] * 2, 2, "did not reach the event"),
-        ([PASSED | {"faults": {}}] * 2, 2, "did not reach the fault"),
-        ([PASSED | {"reached": []}, {"outcome": "undecided"}], 2, "with a verdict"),
-        ([PASSED, *[{"outcome": "undecided", "reason": "too quiet"}] * 2], 2, "too quiet"),
+        ([PASSED, PASSED | {"reached": []}, *[PASSED] * 3], 0, "reached 4 times in 5 runs"),
+        ([*[PASSED] * 3, *[PASSED | {"reached": []}] * 9], 2, "reached only 3 times in 12 runs"),
+        ([PASSED | {"reached": []}] * 3, 2, "did not reach the event"),
+        ([PASSED | {"faults": {}}] * 3, 2, "did not reach the fault"),
+        ([PASSED | {"reached": []}, *[{"outcome": "undecided"}] * 2], 2, "with a verdict"),
+        ([*[PASSED] * 4, *[{"outcome": "undecided", "reason": "too quiet"}] * 8], 2, "too quiet"),
     ],
 )
 def test_the_answer_to_whether_it_is_fixed(search, results, code, text):

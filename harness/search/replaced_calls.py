@@ -1,0 +1,96 @@
+"""Aim the faults of an earlier failure at the calls that have replaced those which they hit.
+
+The natural fix often changes the very call at which the fault struck, such as an `INSERT` that
+becomes an upsert, or `LPOP` that becomes `LMOVE`. The same fault must then be tried at each new call
+between the same two roles.
+"""
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final, TypeAlias
+
+from msgspec.structs import replace
+
+from gong.harness.faults.coverage.calls import HTTP_CALL, READ
+from gong.harness.faults.plan import LOSING, Moment, Step
+from gong.harness.run.result import RunResult
+from gong.harness.search.scenario import Scenario
+
+Calls: TypeAlias = Mapping[str, Mapping[str, Any]]
+"""The entries of a result's `calls`, by the `point` with which a step names each."""
+
+_REGULAR: Final = 5
+"""A call that is rarer than this, and than half of the old one, probably belongs to a start-up."""
+
+
+def calls_in(result: RunResult) -> Calls:
+    """Return the calls that a run has seen."""
+    listed = result.calls["calls"] if result.calls else ()
+    return {f"{each['caller']} → {each['callee']}: {each['request']}": each for each in listed}
+
+
+@dataclass(slots=True)
+class ReplacedCalls:
+    """Compares the calls of the run that failed with those of the runs that check its fix."""
+
+    before: Calls = field(default_factory=dict)
+    _ever: set[str] = field(default_factory=set)
+    _always: Calls | None = None
+    """The calls of all runs so far. One that only some runs make is no evidence of a change."""
+    _aims: Counter[str] = field(default_factory=Counter)
+
+    def add(self, result: RunResult) -> None:
+        """Learn the calls of a run."""
+        if calls := calls_in(result):
+            self._ever.update(calls)
+            known = calls if self._always is None else self._always
+            self._always = {point: call for point, call in known.items() if point in calls}
+
+    def successors(self, scenario: Scenario) -> dict[str, list[str]]:
+        """Return the new calls for each one that is gone, named as in `Scenario.goals`."""
+        moments = [step.at for entry in scenario.steps for step in entry.steps or () if step.at]
+        return {
+            at.place: [replace(at, point=point).place for point in points]
+            for at in moments
+            if (points := self._new_calls(at))
+        }
+
+    def aimed(self, scenario: Scenario) -> Scenario:
+        """Return the steps of the next run. The new calls take turns."""
+        entries = [
+            replace(entry, steps=tuple(map(self._aimed, entry.steps))) if entry.steps else entry
+            for entry in scenario.steps
+        ]
+        return replace(scenario, steps=tuple(entries))
+
+    def _aimed(self, step: Step) -> Step:
+        if not (step.at and self._always and (points := self._new_calls(step.at))):
+            return step
+        point = min(points, key=lambda each: self._aims[f"{step.kind} at {each}"])
+        self._aims[f"{step.kind} at {point}"] += 1
+        finds_work = bool(self._always[point].get("polls", {}).get("with_work"))
+        skips_empty = finds_work and step.kind in LOSING
+        return replace(step, at=replace(step.at, point=point, skips_empty=skips_empty))
+
+    def _new_calls(self, at: Moment) -> list[str]:
+        """Return the calls that may have replaced that of a moment, with the writes first."""
+        if not self._always or at.point in self._ever or at.point not in self.before:
+            return []
+        old = self.before[at.point]
+        new = {
+            point: call
+            for point, call in self._always.items()
+            if point not in self.before and _may_replace(call, old)
+        }
+        return sorted(new, key=lambda point: not new[point]["may_write"])
+
+
+def _may_replace(new: Mapping[str, Any], old: Mapping[str, Any]) -> bool:
+    new_words, old_words = new["request"].lstrip('"'), old["request"].lstrip('"')
+    return (
+        (new["caller"], new["callee"]) == (old["caller"], old["callee"])
+        and bool(new["may_write"] or READ.match(new_words))
+        and bool(HTTP_CALL.match(new_words)) == bool(HTTP_CALL.match(old_words))
+        and new["seen"] >= min(_REGULAR, old["seen"] / 2)
+    )
