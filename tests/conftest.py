@@ -1,5 +1,6 @@
 """Options and Hypothesis settings of all tests."""
 
+import os
 import signal
 from importlib.util import find_spec
 from pathlib import Path
@@ -61,6 +62,14 @@ def _private_state_directory(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
         yield
+
+
+@pytest.fixture
+def image_cache(tmp_path_factory, monkeypatch):
+    """Gives the test an empty cache of unpacked images, instead of the developer's own."""
+    home = tmp_path_factory.mktemp("cache")
+    monkeypatch.setenv("XDG_CACHE_HOME", str(home))
+    return home / "gong" / f"images-{os.geteuid()}"
 
 
 @pytest.fixture

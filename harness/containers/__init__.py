@@ -1,0 +1,1 @@
+"""Run programs in containers, without an engine and without root."""

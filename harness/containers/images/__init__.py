@@ -1,0 +1,20 @@
+"""Find container images, and keep each of them unpacked in the user's cache.
+
+Docker or Podman pulls and builds the images. `finding` asks the engine or searches a directory,
+`archives` and `layers` read what they deliver, and `cache` keeps the result.
+"""
+
+from gong.harness.containers.images.configuration import (
+    HealthCheck as HealthCheck,
+    ImageConfig as ImageConfig,
+    signal_number as signal_number,
+)
+from gong.harness.containers.images.finding import (
+    ImageSource as ImageSource,
+    Wanted as Wanted,
+    choosing_images as choosing_images,
+    find_images as find_images,
+    image_by_id as image_by_id,
+    source_of as source_of,
+)
+from gong.harness.containers.images.image import Account as Account, Image as Image

@@ -1,0 +1,1 @@
+"""Tests of containers and their images."""
