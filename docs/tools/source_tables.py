@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 import msgspec
 
 from gong.harness import workloads
-from gong.harness.faults import KINDS
+from gong.harness.faults import KINDS, Need, Role
 
 DOCS: Final = Path(__file__).parents[1]
 _TABLE: Final = re.compile(r"(?m)^(<!-- table: (.+) -->)\n(?:\n(?:\|.*\n)+)?")
@@ -132,9 +132,14 @@ def fields(reference: str, *omitted: str) -> str:
 
 
 def faults() -> str:
-    """List the built-in kinds of fault."""
-    rows = ([f"`{name}`", _summary(kind.__doc__)] for name, kind in KINDS.items())
-    return _table(["Fault", "Effect"], rows)
+    """List the built-in kinds of fault, with their needs other than kills and pauses."""
+    rows = []
+    for name, kind in KINDS.items():
+        needs = [Need.LEADER, *kind.needs] if kind.role is Role.LEADER else kind.needs
+        named = {need.name for need in needs if need not in (Need.KILL, Need.PAUSE)}
+        needed = ", ".join(sorted(named)).lower().replace("_", " ")
+        rows.append([f"`{name}`", _summary(kind.__doc__), needed, "yes" if kind.in_all else "no"])
+    return _table(["Fault", "Effect", "Needs", "In `all`"], rows)
 
 
 def built_in_workloads() -> str:
