@@ -8,6 +8,7 @@ between the same two roles.
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from math import inf
 from typing import Any, Final, TypeAlias
 
 from msgspec.structs import replace
@@ -35,6 +36,7 @@ class ReplacedCalls:
     """Compares the calls of the run that failed with those of the runs that check its fix."""
 
     before: Calls = field(default_factory=dict)
+    """A stored failure does not list its calls, so any call on the link may be the new one."""
     _ever: set[str] = field(default_factory=set)
     _always: Calls | None = None
     """The calls of all runs so far. One that only some runs make is no evidence of a change."""
@@ -75,22 +77,25 @@ class ReplacedCalls:
 
     def _new_calls(self, at: Moment) -> list[str]:
         """Return the calls that may have replaced that of a moment, with the writes first."""
-        if not self._always or at.point in self._ever or at.point not in self.before:
+        if not self._always or at.point in self._ever:
             return []
-        old = self.before[at.point]
+        seen_min = min(_REGULAR, self.before.get(at.point, {}).get("seen", inf) / 2)
         new = {
             point: call
             for point, call in self._always.items()
-            if point not in self.before and _may_replace(call, old)
+            if point not in self.before
+            and call["seen"] >= seen_min
+            and _may_replace(point, at.point, may_write=call["may_write"])
         }
         return sorted(new, key=lambda point: not new[point]["may_write"])
 
 
-def _may_replace(new: Mapping[str, Any], old: Mapping[str, Any]) -> bool:
-    new_words, old_words = new["request"].lstrip('"'), old["request"].lstrip('"')
+def _may_replace(new: str, old: str, *, may_write: bool) -> bool:
+    """Return whether a call reads or writes on the link of another, and in the same protocol."""
+    new_link, _, new_words = new.partition(': "')
+    old_link, _, old_words = old.partition(': "')
     return (
-        (new["caller"], new["callee"]) == (old["caller"], old["callee"])
-        and bool(new["may_write"] or READ.match(new_words))
+        new_link == old_link
+        and bool(may_write or READ.match(new_words))
         and bool(HTTP_CALL.match(new_words)) == bool(HTTP_CALL.match(old_words))
-        and new["seen"] >= min(_REGULAR, old["seen"] / 2)
     )

@@ -183,7 +183,9 @@ class Search:
             return result
         for retry in self.trial.retries:
             if retry.times_reached:
-                notes.append(f"{retry.source}: {retry.evidence()}")
+                notes.append(
+                    " ".join((f"{retry.source}:", *retry.replacements(), retry.evidence()))
+                )
             elif retry.outcomes:
                 warnings.append(f"{retry.source} was not tested: {retry.why_untested()}")
         if self.checked is None or self.tally.problem or not result.ok:

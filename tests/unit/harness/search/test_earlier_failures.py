@@ -144,6 +144,12 @@ def test_the_answer_to_whether_it_is_fixed(search, results, code, text):
     assert text in done.out
 
 
+def test_a_check_goes_on_after_its_time_until_it_has_tried_several_schedules(search, runs, capsys):
+    search([failed()], *SEARCH)
+    runs.results = [*[PASSED] * 3, failed()]
+    assert caller(capsys)(*CHECK, "--search=0.1", "--jobs=1").code == 1
+
+
 def test_some_runs_do_not_wait_for_an_event_that_is_gone(search, runs):
     search([failed()], *SEARCH)
     assert search([PASSED | {"reached": []}] * 5, *CHECK).code == 2

@@ -60,6 +60,13 @@ def test_a_row_of_a_fixture_may_have_the_id_of_a_request(copies, found):
     assert anomaly([None, None], [1, 9, 9, *[0] * copies], before=[0, 9, 9]) == found
 
 
+def test_old_rows_do_not_stand_in_for_the_effects_of_requests():
+    with pytest.raises(UserCodeError, match="3 of the 3 acknowledged requests of order may have"):
+        anomaly([None] * 3, range(9), before=[*range(9)])
+    assert anomaly([None] * 3, [*range(9), 0, 2], before=[*range(9)]) == "lost effect"
+    assert not anomaly([None] * 3, [*range(9), 0, 1, 2], before=[*range(9)])
+
+
 @pytest.mark.parametrize(("copies", "found"), [(0, None), (1, None), (2, "duplicate effect")])
 def test_a_result_of_false_leaves_the_outcome_open(copies, found):
     assert anomaly([True, False], [0, *[1] * copies]) == found

@@ -1,0 +1,66 @@
+"""The check of a fix aims the faults of calls that are gone at those that have replaced them."""
+
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from gong.harness.faults.plan import Moment, PlannedFault, Step
+from gong.harness.run.result import RunResult
+from gong.harness.search.replaced_calls import ReplacedCalls, calls_in
+from gong.harness.search.retries import Retry
+from gong.harness.search.scenario import Attempt, Scenario
+
+STEP = Step(kind="lose-response", at=Moment("response", 'worker → db: "INSERT a"'))
+ENTRY = PlannedFault(kind="calls", start_s=1, length_s=1, steps=(STEP,))
+
+
+def result(calls, point=""):
+    """A run that hit this point if it occurred. Calls are on one link unless they name a callee."""
+    listed = [
+        {"caller": "worker", "callee": callee or "db", "request": f'"{words}"', "seen": seen}
+        | {"may_write": not words.startswith(("SELECT", "BEGIN")), "tried": {}}
+        for name, seen in calls.items()
+        for callee, _, words in [name.rpartition(": ")]
+    ]
+    is_hit = any(point.endswith(each["request"]) for each in listed)
+    return RunResult(
+        outcome="passed" if is_hit else "undecided",
+        calls={"calls": listed},
+        faults={"calls": 1} if is_hit else {},
+        reached=[f"the call {point}"] if is_hit else [],
+    )
+
+
+def checked(*calls_of_runs):
+    """Return the check when it has ended, and the words of the calls at which it aimed."""
+    before = ReplacedCalls(calls_in(result({"INSERT a": 50, "DELETE a": 50})))
+    retry = Retry(Path(), Scenario(anomaly="lost", options={}, steps=(ENTRY,)), replaced=before)
+    aims = []
+    while not retry.had_its_chance:
+        (argument,) = retry.next_arguments([])
+        steps = msgspec.json.decode(argument.partition("=")[2], type=Attempt).scenario.steps
+        point = steps[0].steps[0].at.point if steps else ""
+        retry.add(result(calls_of_runs[len(aims) % len(calls_of_runs)], point))
+        aims.append(point.partition('"')[2].rstrip('"'))
+    return retry, aims
+
+
+def test_each_new_call_on_the_link_gets_the_fault():
+    others = {"DELETE a": 50, "BEGIN a": 50, "CREATE INDEX": 1, "cache: SET a": 50}
+    retry, aims = checked({"SELECT b": 50, "UPSERT b": 50} | others)
+    assert aims == ["INSERT a", "UPSERT b", "SELECT b", "UPSERT b", "SELECT b"]
+    assert retry.is_verified
+    assert 'aimed its faults at the call worker → db: "UPSERT b" and' in retry.replacements()[0]
+
+
+def test_a_call_that_still_occurs_keeps_its_fault():
+    retry, aims = checked({"INSERT a": 50, "UPSERT b": 50})
+    assert (aims, retry.is_verified) == (["INSERT a"] * 4, True)
+
+
+@pytest.mark.parametrize("calls", [[{"DELETE a": 50}], [{"GET x": 9}, {"GET y": 9}]])
+def test_a_call_that_is_gone_without_a_regular_successor_shows_no_fix(calls):
+    retry, _ = checked(*calls)
+    assert not retry.is_verified
+    assert "no longer reaches" in retry.why_untested()

@@ -1,0 +1,76 @@
+"""A run does not pass in silence if a service never worked, or requests hung without a fault."""
+
+from math import inf
+
+import pytest
+
+from gong.harness.cluster.lifetimes import Lifetimes, OwnExit, Suspect
+from gong.harness.report.coverage import Fault
+from gong.harness.run.checks.application import why_suspect
+from gong.harness.run.checks.findings import Level
+from gong.harness.run.checks.hangs import hung_requests
+from gong.history import Operation, Outcome
+
+SECOND = 10**9
+
+
+def fault(start_s, end_s):
+    start = start_s * SECOND
+    return Fault(name="kill", nodes=(), start=start, in_place=start, end=end_s * SECOND, value={})
+
+
+@pytest.mark.parametrize(
+    ("exits", "longest_s", "is_silent", "level"),
+    [
+        ([(1, 0, 30)], 0, True, Level.INCONCLUSIVE),
+        ([], 60, True, Level.WARNING),
+        ([(1, 0, 2), (1, 3, 5)], 1, False, Level.INCONCLUSIVE),
+        ([(1, 0, 2), (1, 3, 5)], 40, False, Level.WARNING),  # it waited for another service
+        ([(0, 0, 2), (0, 3, 5)], 1, False, None),  # it exits after each batch
+        ([(1, 0, 51), (1, 52, 53), (1, 54, 55)], 1, False, None),  # its database was down
+    ],
+)
+def test_a_service_is_blamed_only_for_what_no_fault_explains(exits, longest_s, is_silent, level):
+    own = [OwnExit(status, launched * SECOND, ended * SECOND) for status, launched, ended in exits]
+    suspect = Suspect(
+        name="worker",
+        role="worker",
+        lifetimes=Lifetimes(exits=own, longest_ns=longest_s * SECOND),
+        is_silent=is_silent,
+        last_words="ImportError",
+    )
+    found = why_suspect(suspect, [fault(50, 60)])
+    assert (found and found[0]) == level
+    assert found is None or found[1].endswith(": ImportError")
+
+
+def request(start_s, seconds, error=None):
+    return Operation(
+        index=0,
+        process=0,
+        f="order",
+        outcome=Outcome.UNKNOWN if error else Outcome.OK,
+        call=0,
+        return_=None,
+        call_time=start_s * SECOND,
+        return_time=(start_s + seconds) * SECOND,
+        error=error,
+    )
+
+
+@pytest.mark.parametrize(
+    ("operation", "faults", "has_hung"),
+    [
+        (request(20, 5, "timed out"), [], True),
+        (request(20, 15, "no answer in time"), [fault(40, inf)], True),
+        (request(80, 5, "ReadTimeout: "), [fault(20, 30)], True),
+        (request(20, 5, "timed out"), [fault(24, 30)], False),
+        (request(35, 5, "timed out"), [fault(20, 30)], False),  # a connection may be stale
+        (request(0, 5, "timed out"), [], False),  # the system has not started to serve
+        (request(20, 5, "500 Internal Server Error"), [], False),
+        (request(20, 0.01, "504 Gateway Timeout"), [], False),
+    ],
+)
+def test_a_timeout_needs_a_fault_that_explains_it(operation, faults, has_hung):
+    served = [request(10, 1), request(70, 1)]
+    assert bool(hung_requests([*served, operation], faults)) == has_hung
