@@ -19,6 +19,7 @@ from typing import Final
 import msgspec
 
 from gong.harness.file_watch import watching_files
+from gong.harness.full_disk import full_disk_error
 
 POLL_S: Final = 0.02
 """The precision of the times while the logs keep growing."""
@@ -66,7 +67,12 @@ def timing_logs(
         changed = {log: n for log, n in log_sizes(directory).items() if n != sizes.get(log, 0)}
         if changed:
             sizes.update(changed)
-            file.write(encoder.encode_lines(Arrival(log, clock(), n) for log, n in changed.items()))
+            arrivals = (Arrival(log, clock(), size) for log, size in changed.items())
+            try:
+                file.write(encoder.encode_lines(arrivals))
+            except OSError as error:
+                if not full_disk_error(error):  # the run reports a full disk when it has ended
+                    raise
 
     def keep_recording() -> None:
         while not done.wait(_IDLE_POLL_S if is_idle() else POLL_S):

@@ -1,14 +1,145 @@
-"""Recognize the values that gong must not store by the names of their variables."""
+"""Recognize the secrets that gong was given, and mask them in what it stores or prints.
 
+A mask is as long as its secret, so that offsets into logs and the framing of protocols stay valid.
+A value that is masked by mistake makes logs and calls harder to read. The less a variable's name
+says, the more its value must therefore look like a secret.
+"""
+
+import json
 import re
-from collections.abc import Iterable
-from typing import Final
+from base64 import b64encode
+from collections.abc import Iterable, Iterator
+from typing import Any, Final, TypeAlias
+from urllib.parse import quote, quote_plus, unquote
 
-_NAME: Final = re.compile("KEY|TOKEN|SECRET|PASS|CREDENTIAL|AUTH|DSN|URL", re.IGNORECASE)
+Variable: TypeAlias = tuple[str, str]
+"""A name and a value."""
+
 _LENGTH_MIN: Final = 6
+_RANDOM_LENGTH_MIN: Final = 16
+_CERTAIN_NAME: Final = re.compile(
+    r"(?i)(pass(word|wd|phrase|code)?|.pwd|secret|token|credentials?|masterauth"
+    r"|(api|access|secret|private)[_-]?key)$"
+)
+_LIKELY_NAME: Final = re.compile(
+    r"(?i)secret|token|passw|credential|key$|(^|[_.-])(keys?|pass|pw|auth|authorization|salt|pepper"
+    r"|private|cookie|sig|signature|sk|pat|jwt|bearer|dsn|licen[sc]e)($|[_.-])"
+)
+_HARMLESS_NAME: Final = re.compile(
+    r"(?i)(routing|partition|queue|cache|sort|public)_key$"
+    r"|_(file|path|dir|host|name|prefix|model|class|backend|domain|ttl|lifetime)$"
+)
+_ACCOUNT_NAME: Final = re.compile(r"(?i)(user|name|db|database|host)$")
+_DEFAULTS: Final = frozenset(
+    {"password", "secret", "postgres", "postgresql", "mariadb", "rabbitmq", "example", "default"}
+)
+"""Logs and calls are full of these words, and they protect nothing."""
+_ISSUED: Final = re.compile(
+    r"\b(?:[rs]k_(?:live|test)_|whsec_|sk-|gh[opsu]_|github_pat_"
+    r"|glpat-|xox[abp]-|SG\.|AKIA|AIza|eyJ)[\w.-]{16,}"
+)
+"""The keys of well-known providers, and JSON Web Tokens."""
+_ASSIGNMENT: Final = re.compile(
+    r"""(?x) (?: (?<![\w.-]) ([\w.-]+) (?: = | ":\s*(?=") ) | (?<!\S) (--[\w.-]+) \s+ (?!-) )
+    (?= (?: "([^"]*)" | '([^']*)' | ([^\s&;]+) ) )"""
+)
+"""A secret within a command, a query, a connection string or JSON."""
+_URL: Final = re.compile(r"://(?:([^\s:/@]*)(?::([^\s/]*))?@)?[^\s/]*(/[^\s?#]*)?")
+MARKED: Final = (
+    re.compile(rb"""(://[^\s:/@"]*:)([^\s/@"\\]+)(?=@)"""),
+    re.compile(rb"(Bearer )((?=[a-z]*[A-Z\d._-])[\w.~+/=-]{8,})"),
+    re.compile(rb"""(uthorization["']?[:=,] ?b?["']?(?:Basic|Token) )([\w.~+/=-]+)"""),
+)
+"""The second group of each is a secret, whether gong was given it or not."""
+SECRET_HEADER: Final = (
+    r"(?!.*(?:idempoten|request|routing|partition))"  # noqa: S105 - it is a pattern
+    r"(?:.*-)?(?:auth(?:orization|entication)?|cookie"
+    r"|\w*key|\w*token|\w*secret|passw\w+|credentials?|jwt)(?:-.*)?"
+)
+"""Matches the whole name of a header, in lower case, whose value is a credential."""
 
 
-def secrets_among(variables: Iterable[tuple[str, str]]) -> list[str]:
-    """Return the values that may be secret, with the longest first."""
-    found = (value for name, value in variables if _NAME.search(name) and len(value) >= _LENGTH_MIN)
-    return sorted(found, key=len, reverse=True)
+class Secrets:
+    """The secrets of one test."""
+
+    def __init__(self, values: Iterable[str] = ()) -> None:
+        self.values: Final = _longest_first(values)
+        spellings = _longest_first(each for value in self.values for each in _spellings(value))
+        self.spellings: Final = [each.encode(errors="surrogateescape") for each in spellings]
+        """The values as they are, and as URLs, JSON and base64 encode them."""
+
+    def masked(self, data: bytes) -> bytes:
+        """Replace each byte of a secret with an asterisk."""
+        for secret in self.spellings:
+            data = data.replace(secret, b"*" * len(secret))
+        for pattern in MARKED:
+            data = pattern.sub(lambda found: found[1] + b"*" * len(found[2]), data)
+        return data
+
+    def masked_text(self, text: str) -> str:
+        """Like `masked`, for a string."""
+        return self.masked(text.encode(errors="surrogatepass")).decode(errors="surrogatepass")
+
+    def masked_json(self, value: Any) -> Any:  # noqa: ANN401 - any JSON value
+        """Mask the strings in a JSON value. Its keys and numbers stay, so it keeps its type."""
+        if isinstance(value, dict):
+            return {name: self.masked_json(each) for name, each in value.items()}
+        if isinstance(value, list | tuple):
+            return [self.masked_json(each) for each in value]
+        return self.masked_text(value) if isinstance(value, str) else value
+
+
+def secrets_among(variables: Iterable[Variable]) -> list[str]:
+    """Return the values, and the parts of values, that may be secret, with the longest first."""
+    variables = list(variables)
+    # In development, a password is often the name of its user or of the project.
+    names = {v for name, v in variables if _ACCOUNT_NAME.search(name) and v.isalpha()}
+    found = (secret for name, value in variables for secret in _secrets_in(name, value.strip()))
+    return _longest_first(
+        each
+        for each in found
+        if len(each) >= _LENGTH_MIN and each.lower() not in _DEFAULTS and each not in names
+    )
+
+
+def is_secret(name: str, value: str) -> bool:
+    """Return whether the whole value of a variable may be secret."""
+    if _CERTAIN_NAME.search(name):
+        return not value.startswith("/run/secrets/")
+    is_likely = _LIKELY_NAME.search(name) and not _HARMLESS_NAME.search(name)
+    is_place = value.startswith(("/", "./", "{")) or "://" in value
+    has_letters_and_digits = re.search(r"\d", value) and re.search("[A-Za-z]", value)
+    is_random = has_letters_and_digits or len(value) >= _RANDOM_LENGTH_MIN
+    return bool(is_likely and is_random and not is_place)
+
+
+def _secrets_in(name: str, value: str) -> Iterator[str]:
+    if is_secret(name, value):
+        yield value
+        lines = map(str.strip, value.splitlines())  # a program may log a key line by line
+        yield from (line for line in lines if len(line) >= _RANDOM_LENGTH_MIN and " " not in line)
+    yield from _ISSUED.findall(value)
+    for key, flag, *quoted in _ASSIGNMENT.findall(value):
+        if is_secret(key or flag, part := "".join(quoted)):
+            yield from (part, unquote(part))
+    for user, password, path in _URL.findall(value):
+        yield from (password, unquote(password))
+        # A webhook has its token in the path, and Sentry has it in the place of the user.
+        parts = (user, *path.split("/")) if value.startswith("http") else ()
+        yield from (each for each in parts if len(each) >= _RANDOM_LENGTH_MIN)
+
+
+def _spellings(secret: str) -> Iterator[str]:
+    data = secret.encode(errors="surrogateescape")
+    yield from (secret, quote(data), quote(data, safe=""), quote_plus(data))
+    yield json.dumps(secret)[1:-1]
+    yield b64encode(data).decode()
+    # Within a longer text, such as `user:password`, the characters at both ends also depend on the
+    # neighbouring bytes. Each character stands for six bits.
+    for offset in range(3):
+        first, end = (8 * offset + 5) // 6, 8 * (offset + len(data)) // 6
+        yield b64encode(bytes(offset) + data).decode()[first:end]
+
+
+def _longest_first(texts: Iterable[str]) -> list[str]:
+    return sorted(dict.fromkeys(texts), key=len, reverse=True)

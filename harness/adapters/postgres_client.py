@@ -6,6 +6,8 @@
 
 import json
 from collections.abc import Sequence
+from datetime import timedelta
+from enum import Enum
 from struct import pack, unpack
 from typing import Any, Final, NamedTuple
 
@@ -13,6 +15,8 @@ from gong.harness.adapters.connection import Connection, Declined
 
 _VERSION: Final = 3 << 16
 _BOOLEAN: Final = 16
+_JSON: Final = (114, 3802)
+_LISTS: Final = (list, tuple, set, frozenset, range)
 _LIKE_JSON: Final = (20, 21, 23, 114, 700, 701, 1700, 3802)
 """The identifiers of the types whose text is JSON: the numbers, json and jsonb."""
 _UNKNOWN_AFTER: Final = ("08", "40003", "58", "XX")
@@ -27,6 +31,7 @@ class Result(NamedTuple):
     tag: str
     types: Sequence[int] = ()
     """The type of each column, if the statement was described."""
+    parameter_types: Sequence[int] = ()
 
     @property
     def changed(self) -> int:
@@ -49,17 +54,29 @@ class Session:
         self._send(statement, parameters, b"")
         return self._result(self._connection)
 
-    def query(self, statement: str, *parameters: str) -> list[list[Any]]:
-        """Like `run`, but return the rows with numbers, booleans and JSON decoded."""
-        self._send(statement, parameters, _message(b"D", b"P\0"))
+    def query(self, statement: str, *parameters: object) -> list[list[Any]]:
+        """Like `run`, but take Python's values, and decode numbers, booleans and JSON in the rows."""
+        # Only the server knows whether a list stands for an array or for JSON.
+        has_list = any(isinstance(each, _LISTS) for each in parameters)
+        kinds = dict(enumerate(self._parameter_types(statement))) if has_list else {}
+        texts = [_encoded(each, kinds.get(number)) for number, each in enumerate(parameters)]
+        self._send(statement, texts, _message(b"D", b"P\0"))
         result = self._result(self._connection)
         return [[*map(_decoded, row, result.types)] for row in result.rows]
 
-    def _send(self, statement: str, parameters: Sequence[str], describe: bytes) -> None:
+    def _parameter_types(self, statement: str) -> Sequence[int]:
         self._connection.open()
-        bound = b"".join(pack("!i", len(each.encode())) + each.encode() for each in parameters)
+        self._connection.send(_parse(statement) + _message(b"D", b"S\0") + _message(b"S", b""))
+        return self._result(self._connection).parameter_types
+
+    def _send(self, statement: str, parameters: Sequence[str | None], describe: bytes) -> None:
+        self._connection.open()
+        bound = b"".join(
+            pack("!i", -1) if each is None else pack("!i", len(each.encode())) + each.encode()
+            for each in parameters
+        )
         self._connection.send(
-            _message(b"P", b"\0" + statement.encode() + b"\0" + pack("!h", 0))
+            _parse(statement)
             + _message(b"B", b"\0\0" + pack("!hh", 0, len(parameters)) + bound + pack("!h", 0))
             + describe
             + _message(b"E", b"\0" + pack("!i", 0))
@@ -81,6 +98,7 @@ class Session:
         """Read messages up to ReadyForQuery."""
         rows: list[Sequence[str | None]] = []
         tag, error, types = "", None, list[int]()
+        parameter_types: Sequence[int] = ()
         while True:
             kind = connection.exactly(1)
             body = connection.exactly(unpack("!i", connection.exactly(4))[0] - 4)
@@ -89,6 +107,8 @@ class Session:
                     rows.append(_row(body))
                 case b"T":
                     types = _types(body)
+                case b"t":
+                    parameter_types = unpack(f"!{len(body) // 4}I", body[2:])
                 case b"C":
                     tag = body[:-1].decode()
                 case b"E":
@@ -101,13 +121,42 @@ class Session:
                 case b"Z":
                     if error is not None:
                         raise error
-                    return Result(rows, tag, types)
+                    return Result(rows, tag, types, parameter_types)
                 case _:
                     pass  # notices, parameter status, ParseComplete and BindComplete
 
 
 def _message(kind: bytes, body: bytes) -> bytes:
     return kind + pack("!i", len(body) + 4) + body
+
+
+def _parse(statement: str) -> bytes:
+    return _message(b"P", b"\0" + statement.encode() + b"\0" + pack("!h", 0))
+
+
+def _encoded(value: object, kind: int | None = None) -> str | None:
+    """Return a parameter in PostgreSQL's text format, or None for NULL. `kind` is its type."""
+    if value is None:
+        return None
+    if isinstance(value, Enum):
+        return _encoded(value.value, kind)
+    if isinstance(value, bytes | bytearray | memoryview):
+        return f"\\x{value.hex()}"
+    if isinstance(value, timedelta):
+        return f"{value.days} days {value.seconds} seconds {value.microseconds} microseconds"
+    if isinstance(value, dict) or (isinstance(value, list | tuple) and kind in _JSON):
+        return json.dumps(value, default=str)
+    if isinstance(value, _LISTS):
+        return "{" + ",".join(map(_element, value)) + "}"
+    return str(value)
+
+
+def _element(value: object) -> str:
+    if (text := _encoded(value)) is None:
+        return "NULL"
+    if isinstance(value, _LISTS):
+        return text
+    return '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
 
 
 def _row(body: bytes) -> Sequence[str | None]:

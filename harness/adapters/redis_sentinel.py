@@ -29,16 +29,16 @@ return 1
 """
 
 
-def ask(connection: Connection, *words: str) -> Any:  # noqa: ANN401 - any RESP value
+def ask(connection: Connection, *words: str | bytes) -> Any:  # noqa: ANN401 - any RESP value
     """Send a command and return its reply; raises Declined if the reply is an error."""
     connection.open()
     return _request(connection, *words)
 
 
-def _request(connection: Connection, *words: str) -> Any:  # noqa: ANN401 - any RESP value
+def _request(connection: Connection, *words: str | bytes) -> Any:  # noqa: ANN401 - any RESP value
     command = b"*%d\r\n" % len(words)
     for word in words:
-        encoded = word.encode()
+        encoded = word if isinstance(word, bytes) else word.encode()
         command += b"$%d\r\n%b\r\n" % (len(encoded), encoded)
     connection.send(command)
     return _reply(connection)

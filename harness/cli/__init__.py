@@ -144,11 +144,18 @@ def main(arguments: list[str] | None = None) -> None:
     except (Exception, BaseExceptionGroup) as error:
         if isinstance(error, BaseExceptionGroup) and error.subgroup(KeyboardInterrupt):
             sys.exit(ExitCode.UNDECIDED)  # Ctrl-C in the middle of a nursery
-        import traceback  # noqa: PLC0415 - only needed after a crash
-
-        traceback.print_exc()
-        click.echo(
-            "gong: this is a bug in gong; please report it with the traceback above", err=True
-        )
-        code = ExitCode.DEFECT
+        code = _report_crash(error)
     sys.exit(code if code is not None else ExitCode.VALID)
+
+
+def _report_crash(error: BaseException) -> ExitCode:
+    import traceback  # noqa: PLC0415 - these are only needed after a crash
+
+    from gong.harness.full_disk import full_disk_error  # noqa: PLC0415
+
+    if full := full_disk_error(error):
+        click.echo(f"gong: {full}", err=True)
+        return ExitCode.WRONG_INPUT
+    traceback.print_exception(error)
+    click.echo("gong: this is a bug in gong; please report it with the traceback above", err=True)
+    return ExitCode.DEFECT

@@ -245,7 +245,7 @@ class _Call:
         client.note(error, getattr(kind, self._request.method or self._request.f, None))
         client.tracebacks.add(said, self._request.key, error)
         write = client.recorder.info
-        if not is_connected or client.system.is_definite(error):
+        if not is_connected or (self._session and self._session.is_refused_by(error)):
             write = client.recorder.fail  # type: ignore[assignment]
         self._respond(write, said)
 

@@ -32,6 +32,11 @@ class TracksOperations:
     def _begin_operation(self) -> None:
         """Forget the previous operation."""
 
+    def _had_effect_before(self, error: BaseException) -> bool:
+        """Return whether the operation may have had an effect although `error` is definite."""
+        del error
+        return False
+
 
 class DualMethod(partial[Any]):
     """A client's blocking method. A run calls its equivalent `on_trio`, which needs no thread."""
@@ -85,6 +90,13 @@ class Session:
         """Tell the client that the next call is a new operation, if it wants to know."""
         if isinstance(self.made, TracksOperations):
             self.made._begin_operation()  # noqa: SLF001 - a public method would be an operation
+
+    def is_refused_by(self, error: BaseException) -> bool:
+        """Return whether this error proves that the whole current operation had no effect."""
+        made = self.made
+        if isinstance(made, TracksOperations) and made._had_effect_before(error):  # noqa: SLF001
+            return False
+        return self.system.is_definite(error)
 
     def methods(self) -> set[str]:
         """Return the names of the client's public methods."""

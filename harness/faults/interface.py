@@ -20,6 +20,7 @@ from gong.harness.faults.coverage.events import EventCoverage
 from gong.harness.faults.coverage.points import PointCoverage
 from gong.harness.faults.plan import CallFault, Crash, FaultTimes, Moment, PlannedFault, Step
 from gong.harness.faults.traits import Traits
+from gong.harness.secret_values import Secrets
 from gong.harness.workloads.steering import Steering
 from gong.history import Recorder
 from gong.old_members import with_old_members
@@ -248,6 +249,8 @@ class Target:
     """The time limit of the run, on Trio's clock."""
     among: Sequence[int] = ()
     """The nodes to which a fault is confined, if it is aimed at a role."""
+    secrets: Secrets = field(default_factory=Secrets)
+    """What is masked in log lines, after which stored steps are named."""
 
     @property
     def hosts(self) -> list[int]:

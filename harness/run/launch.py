@@ -7,21 +7,28 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import nullcontext
 from copy import copy
 from dataclasses import asdict, dataclass, replace
-from functools import partial
 from os import PathLike
 from pathlib import Path
 from signal import raise_signal
-from typing import Any, Literal, TypeAlias
+from typing import Any, Final, Literal, TypeAlias
 
 import click
 import trio
 
 from gong.harness.errors import InputError
 from gong.harness.exit_codes import ExitCode
+from gong.harness.faults.fault import Need
+from gong.harness.full_disk import (
+    full_disk_error,
+    reporting_full_disk,
+    require_space,
+    require_space_for_servers,
+)
 from gong.harness.report import write_run_report
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import show_progress, showing_phase, summary
+from gong.harness.run.masking import mask_files
 from gong.harness.run.migrated_data import migrated_data
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.options import ALIASES
@@ -32,10 +39,13 @@ from gong.harness.run.runner import run_cluster
 from gong.harness.run.system_under_test import NodePlace
 from gong.harness.run.verdicts import judge
 from gong.harness.run.virtual_run import pickled_test, preloaded_runner, run_virtually
+from gong.harness.secret_values import Secrets
 from gong.node.runtime.descriptors import raise_limit
 
 Reporting: TypeAlias = Literal["always", "unless-passed", "never"]
 """When a run gets its HTML report."""
+_PATHS: Final = ("run", "replay", "tracebacks")
+"""These fields of a result must work even if a directory has the same name as a password."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +107,7 @@ def run(
     else:
         prepared = prepare_replay(Path(replay), given, test=changed)
     directory, observed = perform(prepared)
-    finished = save(directory, judge(prepared, directory, observed))
+    finished = _conclude(prepared, directory, observed)
     if observed.signal is not None:
         raise_signal(observed.signal)  # Ctrl-C must also stop the caller, such as pytest
     return finished
@@ -126,7 +136,14 @@ def launch(
     """Perform the run, check its history, and store the result and the report."""
     directory, observed = perform(run, shows_progress=shows_progress)
     with showing_phase("checking") if shows_progress else nullcontext():
-        return save(directory, judge(run, directory, observed), report=report)
+        return _conclude(run, directory, observed, report=report)
+
+
+def _conclude(
+    run: PreparedRun, directory: RunDirectory, observed: Observed, *, report: Reporting = "always"
+) -> FinishedRun:
+    with reporting_full_disk(directory.path):
+        return save(directory, judge(run, directory, observed), run.secrets, report=report)
 
 
 def launch_and_keep(run: PreparedRun, announce: Callable[[FinishedRun], None]) -> FinishedRun:
@@ -147,17 +164,20 @@ def launch_and_keep(run: PreparedRun, announce: Callable[[FinishedRun], None]) -
         result = await trio.to_thread.run_sync(
             judge, run, directory, copy(observed), abandon_on_cancel=True
         )
-        finished = await trio.to_thread.run_sync(partial(save, directory, result, keeps_data=True))
+        finished = await trio.to_thread.run_sync(_store, directory, result, run.secrets, "always")
         nodes = [asdict(place) for place in places]
         announce(replace(finished, result=finished.result | {"nodes": nodes}))
         await trio.sleep_forever()
 
     directory, observed = perform(run, shows_progress=True, keep=keep)
     if finished is None:
-        finished = save(directory, judge(run, directory, observed), keeps_data=True)
+        finished = save(directory, judge(run, directory, observed), run.secrets, keeps_data=True)
         announce(finished)
-    elif observed.problem != problem_before:  # for example, a fault could not be undone
-        click.echo(f"gong: {observed.problem}", err=True)
+        return finished
+    mask_files(directory.path, run.secrets)  # the servers have written to them until now
+    write_run_report(directory.path)
+    if observed.problem != problem_before:  # for example, a fault could not be undone
+        click.echo(run.secrets.masked_text(f"gong: {observed.problem}"), err=True)
     return finished
 
 
@@ -211,22 +231,50 @@ def perform(
         try:
             directory = RunDirectory.create(run.options, model=run.model)
         except OSError as error:
-            raise InputError(f"--out: {error.filename}: {error.strerror}") from error
-        supply(directory.path)
-        return directory, trio.run(run_and_show)
+            problem = InputError(f"--out: {error.filename}: {error.strerror}")
+            raise full_disk_error(error, run.options.out) or problem from error
+        try:
+            with reporting_full_disk(directory.path):
+                supply(directory.path)
+                observed = trio.run(run_and_show)
+            _require_space(run, directory)
+        except BaseException:
+            mask_files(directory.path, run.secrets)  # `save` will not be called
+            raise
+        return directory, observed
+
+
+def _require_space(run: PreparedRun, directory: RunDirectory) -> None:
+    """Servers that fail for lack of space must not be blamed."""
+    require_space(directory.path)
+    if not any(Need.DISK in run.kinds[fault.kind].needs for fault in run.plan):
+        require_space_for_servers(directory.path / "logs")
 
 
 def save(
     directory: RunDirectory,
     result: RunResult,
+    secrets: Secrets | None = None,
     *,
     keeps_data: bool = False,
     report: Reporting = "always",
 ) -> FinishedRun:
     """Store the result and the report, and remove the nodes' data if the run has passed."""
+    secrets = secrets or Secrets()
+    if result.outcome == "passed" and not keeps_data:
+        directory.remove_data()
+    mask_files(directory.path, secrets)
+    return _store(directory, result, secrets, report)
+
+
+def _store(
+    directory: RunDirectory, result: RunResult, secrets: Secrets, report: Reporting
+) -> FinishedRun:
+    fields = result.as_json()
+    masked = secrets.masked_json(fields) | {n: fields[n] for n in _PATHS if n in fields}
+    if masked != fields:
+        result = RunResult.of(masked)
     directory.write_result(result)
     if report == "always" or (report == "unless-passed" and result.outcome != "passed"):
         write_run_report(directory.path)
-    if result.outcome == "passed" and not keeps_data:
-        directory.remove_data()
     return FinishedRun(directory, result.as_json(), CODES[result.outcome])

@@ -32,10 +32,10 @@ _SEED: Final = int.from_bytes(b"migrate")
 """No run has this seed, so none draws the identifiers that the migrations have drawn."""
 _VERSIONS_MAX: Final = 3
 """If the data is out of date more often, each further run migrates by itself."""
-_GENERATED: Final = ("node_modules", "__pycache__")
-_MARKS: Final = {"pyvenv.cfg", "run.json", "CACHEDIR.TAG"}
+_MIRRORS: Final = (".git", ".hg", ".svn", "__pycache__")
+_OUTPUTS: Final = (("run.json", "plan.json"), ("suite.json", "junit.xml"))
+"""The files by which the directory of a run or a suite is recognized."""
 _SCRATCH: Final = "/var/tmp"  # noqa: S108 - only as the parent of a private directory
-_LOGS: Final = (".log", ".out", ".pid")
 
 
 @contextmanager
@@ -79,22 +79,27 @@ def state_of(sources: Sequence[Path], out: Path) -> str:
     files: _Files = {}
     outputs = {os.path.realpath(f"/proc/{pid}/fd/{n}") for pid in _ancestors() for n in (1, 2)}
     roots = [*dict.fromkeys(map(Path.resolve, sources))]
-    for source in roots:
-        for directory, folders, names in os.walk(source):
-            if Path(directory) != source and (_MARKS & {*names} or Path(directory) == out):
-                folders.clear()
-                continue
-            folders[:] = [name for name in folders if name[0] != "." and name not in _GENERATED]
-            for link in filter(Path.is_symlink, (Path(directory, name) for name in folders)):
-                target = link.resolve()
-                files[f"{link} -> {target}"] = 0, 0
-                if target not in (*roots, *source.parents, out):
+    for root in roots:
+        for directory, folders, names in os.walk(root):
+            folders[:] = [n for n in folders if not _is_left_out(Path(directory, n), out)]
+            for folder in (Path(directory, name) for name in folders):
+                target = folder.resolve() if folder.is_symlink() else folder
+                files[f"{folder} -> {target}"] = 0, 0
+                if target != folder and target not in (*roots, *root.parents, out):
                     roots.append(target)
-            for path in {f"{directory}/{n}" for n in names if not n.endswith(_LOGS)} - outputs:
+            for path in {f"{directory}/{name}" for name in names} - outputs:
+                files[path] = 0, 0
                 with suppress(OSError):  # a link may lead nowhere
-                    status = Path(path).stat()
+                    status = os.stat(path)  # noqa: PTH116 - a project has many files
                     files[path] = status.st_size, status.st_ctime_ns
     return xxh3_128_hexdigest(ascii(sorted(files.items())).encode())
+
+
+def _is_left_out(folder: Path, out: Path) -> bool:
+    """Return whether a folder only mirrors other files, or holds gong's own output."""
+    if folder.name in _MIRRORS or folder == out or folder.name.startswith(".search-"):
+        return True
+    return any(all(os.access(folder / name, os.F_OK) for name in each) for each in _OUTPUTS)
 
 
 def _ancestors() -> Iterator[int]:

@@ -56,6 +56,15 @@ class Unserved:
     waited_s: float
 
 
+@dataclass(frozen=True, slots=True)
+class MissedIds:
+    """The calls or messages of the load in which a stand-in has found no ID."""
+
+    text: str
+    is_all: bool
+    """Whether none had an ID."""
+
+
 @dataclass(slots=True)
 class Progress:
     """The current state of a run, for the progress display."""
@@ -110,6 +119,8 @@ class Observed:
     unused: list[str] = field(default_factory=list)
     """The roles of a stack to which no service has connected, although one has their address."""
     suspects: list[Suspect] = field(default_factory=list)
+    missed_ids: dict[str, MissedIds] = field(default_factory=dict)
+    """The stand-ins that have missed some, by their roles."""
     unexpected_ends: list[str] = field(default_factory=list)
     """A message for each server that exited unexpectedly."""
     last_words: LastWords = field(default_factory=LastWords)

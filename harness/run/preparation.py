@@ -29,6 +29,7 @@ from gong.harness.run.references import PYTEST, UNNAMED, is_reference, load_refe
 from gong.harness.run.replay import replayed_options, replayed_plan
 from gong.harness.run.system_under_test import SystemFactory
 from gong.harness.run.variation import varied
+from gong.harness.secret_values import Secrets
 from gong.harness.virtual.supervisor import why_not as why_no_virtual_time
 from gong.harness.workloads import Workload
 
@@ -68,6 +69,11 @@ class PreparedRun:
     def shares_servers(self) -> bool:
         """Whether no other run may use the servers or their hosts meanwhile."""
         return self.system.shares_servers
+
+    @property
+    def secrets(self) -> Secrets:
+        """The values that the run must neither store nor print."""
+        return self.system.secrets(self.options)
 
     @property
     def model(self) -> str:

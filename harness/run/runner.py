@@ -181,6 +181,7 @@ class _Run:
             disks=testbed.disks,
             clocks=testbed.clocks,
             maintenance=context.options.maintenance,
+            secrets=run.secrets,
         )
         self.schedule = Schedule(
             target,

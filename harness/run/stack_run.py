@@ -1,10 +1,12 @@
 """What the run of a stack adds to that of any adapter: the application must show that it recovers."""
 
+from collections.abc import Iterator
 from typing import Final
 
 import trio
 
 from gong.harness.cluster.clients import Client, closing_all
+from gong.harness.cluster.interface import Node
 from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.roles import CLIENTS_ROLE
@@ -12,11 +14,13 @@ from gong.harness.errors import StartError
 from gong.harness.report.coverage import faults_of
 from gong.harness.run.application import ApplicationRun
 from gong.harness.run.masked_outages import masked_outages
+from gong.harness.run.observations import MissedIds
 from gong.harness.run.quiet import patience_for
 from gong.harness.run.recovery import Recovery, answer_of
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
 from gong.harness.stack.stack import Stack
+from gong.harness.stack.stand_ins.recording import StandIn, records_in, remarks_in
 from gong.harness.workloads import Load, Request, Worker, play
 from gong.history import Response, load
 
@@ -34,6 +38,30 @@ class StackRun(ApplicationRun):
         self._recovery = Recovery()
         self._entries = [role for caller, role in layout.calls if caller == CLIENTS_ROLE]
         self._stuck: str | None = None
+        self._received_before: dict[str, int] = {}
+        """The number of records that each stand-in had when the load began."""
+
+    async def load(self) -> None:
+        """Leave out what the stand-ins have received so far, such as a mail to a new user."""
+        for role, _, node in self._stand_ins():
+            self._received_before[role] = len(records_in(node.data))
+        await super().load()
+
+    def _stand_ins(self) -> Iterator[tuple[str, StandIn, Node]]:
+        assert isinstance(self._system, Stack)
+        for role, part in self._system._parts.items():  # noqa: SLF001
+            if isinstance(part, StandIn):
+                yield role, part, self.cluster.places[self._layout.roles[role][0] - 1]
+
+    def _review_stand_ins(self) -> None:
+        observed = self._context.observed
+        for role, stand_in, node in self._stand_ins():
+            if role in self._received_before:
+                observed.warnings += (f"{role} {each}" for each in remarks_in(node.data))
+                records = records_in(node.data)[self._received_before[role] :]
+                if missed := stand_in.without_id(records):
+                    text = f"{role} {stand_in.describe_missed(missed, total=len(records))}"
+                    observed.missed_ids[role] = MissedIds(text, is_all=len(missed) == len(records))
 
     def _paced(self, load: Load) -> Load:
         return super()._paced(self._recovery.following(load))
@@ -111,6 +139,7 @@ class StackRun(ApplicationRun):
     def end(self) -> None:
         """Also note the roles to which no service has connected, if the network shows that."""
         super().end()
+        self._review_stand_ins()
         observed = self._context.observed
         assert isinstance(self._system, Stack)
         if observed.problem:

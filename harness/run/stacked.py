@@ -1,6 +1,6 @@
 """A stack as the system of a run: its default options, its network and the faults that it allows."""
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from random import Random
@@ -28,7 +28,10 @@ from gong.harness.run.options import RunOptions
 from gong.harness.run.result import FindingKind
 from gong.harness.run.stack_run import StackRun
 from gong.harness.run.variation import between, leaves_room, pool_of, rare_focus
+from gong.harness.secret_values import Variable
+from gong.harness.stack.given_values import variables_of
 from gong.harness.stack.stack import Stack
+from gong.harness.workloads.effects import Effects
 
 _RATES: Final = (2.5, 3.5, 5.0)
 """Requests take much of a run's CPU time, and a fault at a call needs only one of them."""
@@ -55,6 +58,7 @@ class Stacked(Adapted):
         self.checks = (
             check_recovery,
             check_refusals,
+            _check_stand_ins,
             check_roles,
             check_calls,
             _remark_on_disks,
@@ -112,6 +116,10 @@ class Stacked(Adapted):
         """Prefer proxies, because each service gets its addresses from gong."""
         return "namespaces" if any(each in needs for each in OF_PACKETS) else "proxies"
 
+    def variables(self) -> Iterable[Variable]:
+        """Return the variables, the commands and the accounts of all roles."""
+        return variables_of(self.stack)
+
     def migration_sources(self) -> list[Path]:
         """Ask the stack."""
         return self.stack.migration_sources()
@@ -130,6 +138,19 @@ class Stacked(Adapted):
             "roles": roles,
             "dependencies": sorted(layout.dependencies),
         }
+
+
+def _check_stand_ins(run: EndedRun) -> Iterator[Finding]:
+    """An effect whose ID a stand-in cannot find looks like a lost one."""
+    workload = run.test.own_workload
+    invariants = workload.invariants if workload else ()
+    counted = {each.effects for each in invariants if isinstance(each, Effects)}
+    for role, missed in run.observed.missed_ids.items():
+        if missed.is_all and role.replace("-", "_") in counted:
+            text = f"the test has a mistake: {missed.text}"
+            yield Finding(Level.MEANINGLESS, text, kind=FindingKind.MISTAKE, subject=role)
+        else:
+            yield Finding(Level.WARNING, missed.text, ["failed", "undecided"])
 
 
 def _remark_on_disks(run: EndedRun) -> Iterator[Finding]:

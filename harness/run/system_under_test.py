@@ -4,8 +4,9 @@ A `SystemFactory` is one kind of system, configured for one test. It opens a `Sy
 whose methods are the phases of the run.
 """
 
+import os
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -25,6 +26,7 @@ from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.options import RunOptions
 from gong.harness.run.result import RunResult
 from gong.harness.run.topology import REPLICAS, Topology
+from gong.harness.secret_values import Secrets, Variable, secrets_among
 from gong.history import Recorder
 
 
@@ -179,6 +181,15 @@ class SystemFactory(ABC):
     @abstractmethod
     def open(self, context: RunContext) -> AbstractAsyncContextManager[SystemUnderTest]:
         """Prepare the system without starting it. Leaving the block ends all its processes."""
+
+    def variables(self) -> Iterable[Variable]:
+        """Return what the test passes to its programs, apart from the options and the shell."""
+        return ()
+
+    def secrets(self, options: RunOptions) -> Secrets:
+        """Return the values that a run must neither store nor print."""
+        settings = (each.partition("=")[::2] for each in options.settings)
+        return Secrets(secrets_among([*os.environ.items(), *settings, *self.variables()]))
 
     def migration_sources(self) -> list[Path]:
         """Return the directories on which migrated data depends, if runs can share such data."""

@@ -14,6 +14,7 @@ from gong.harness.cluster.roles import Layout
 from gong.harness.faults.fault import Need
 from gong.harness.log_times import log_sizes
 from gong.harness.run.system_under_test import RunContext, SystemFactory, SystemUnderTest
+from gong.harness.secret_values import Secrets
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,9 +67,9 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
             layout = system.topology.layout(options.replicas)
             is_recorded = bool(layout.calls) and isinstance(tested.cluster.network, Proxies)
             is_followed = is_recorded or Need.CALLS in context.needs
-            calls = _follow_calls(tested, layout) if is_followed else None
+            calls = _follow_calls(tested, layout, system.secrets(options)) if is_followed else None
             if calls and is_recorded:
-                calls.journal = Journal()
+                calls.journal = Journal(calls.secrets)
             try:
                 yield Testbed(tested, disks, clocks, calls)
             finally:
@@ -78,8 +79,8 @@ async def open_testbed(system: SystemFactory, context: RunContext) -> AsyncItera
                     calls.journal.write(run, (CLIENT, *layout.names))
 
 
-def _follow_calls(tested: SystemUnderTest, layout: Layout) -> Calls:
+def _follow_calls(tested: SystemUnderTest, layout: Layout, secrets: Secrets) -> Calls:
     network = tested.cluster.network
     assert isinstance(network, Proxies), "a run with Need.CALLS has proxies"
-    network.follow_calls(calls := Calls(layout.role_of))
+    network.follow_calls(calls := Calls(layout.role_of, secrets))
     return calls

@@ -21,6 +21,7 @@ from gong.checker.user_code import module_from_file
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.traits import Traits
+from gong.harness.full_disk import full_disk_error
 from gong.harness.quick_exit import quick_exit
 from gong.harness.run.checks.mistakes import ClientOutline
 from gong.harness.run.definition import Test
@@ -181,6 +182,15 @@ def _without_live_objects(observed: Observed) -> Observed:
 
 def main() -> None:
     """Perform the run whose directory is at `MOUNT_POINT`."""
+    try:
+        _perform()
+    except Exception as error:
+        if not full_disk_error(error):
+            raise
+        quick_exit(1)  # the parent finds the disk full too, and reports that
+
+
+def _perform() -> None:
     raise_limit()
     if migrate_if_wanted(read_test):
         quick_exit(0)

@@ -21,15 +21,18 @@ import trio
 from gong.harness.cluster.network.listeners import listening_ports, open_table
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Need
+from gong.harness.full_disk import require_space
 from gong.harness.interrupts import until_signal
 from gong.harness.run import virtual_child as child
 from gong.harness.run.changes import CHANGES, read_changes
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import REFRESH_S
+from gong.harness.run.masking import mask_files
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import FindingKind, VirtualTime
+from gong.harness.secret_values import Secrets
 from gong.harness.stored_json import read_json
 from gong.harness.virtual import supervisor
 from gong.harness.virtual.fingerprint import (
@@ -130,6 +133,7 @@ async def run_virtually(
         (folder / child.TEST).write_bytes(test)
     evicted_before = evicted_pages()
     signals = await _supervise(run, runner, folder, progress)
+    require_space(folder)
     has_disks = any(Need.DISK in kind.needs for kind in run.kinds.values())
     had_evictions = has_disks and evicted_pages() > evicted_before
     if run.changes is None:
@@ -222,6 +226,7 @@ async def _supervise(
     """Run the child to its end, and return the signals that have interrupted it."""
     earlier = None if run.replayed is None else run.replayed / child.FOLDER / _TRACE
     signals: list[int] = []
+    secrets = run.secrets
     with (folder / _OUTPUT).open("ab") as output, (folder / _OUTPUT).open("rb") as printed:
         # This does not use Trio, whose thread would end, and take the supervisor with it.
         process = supervisor.start(
@@ -246,10 +251,10 @@ async def _supervise(
         try:
             async with until_signal(interrupt):
                 try:
-                    await _follow(process, folder, printed, progress)
+                    await _follow(process, folder, printed, progress, secrets)
                 finally:
                     with trio.move_on_after(_STOP_TIMEOUT_S if signals else 0, shield=True):
-                        await _follow(process, folder, printed, progress)
+                        await _follow(process, folder, printed, progress, secrets)
         finally:
             process.kill()
             process.wait()
@@ -257,25 +262,29 @@ async def _supervise(
 
 
 async def _follow(
-    process: subprocess.Popen[bytes], folder: Path, printed: BinaryIO, progress: Progress
+    process: subprocess.Popen[bytes],
+    folder: Path,
+    printed: BinaryIO,
+    progress: Progress,
+    secrets: Secrets,
 ) -> None:
     """Pass on the child's progress and output until the supervisor has ended."""
     if process.poll() is None:
         async with trio.open_nursery() as showing:
-            showing.start_soon(_show, folder, printed, progress)
+            showing.start_soon(_show, folder, printed, progress, secrets)
             await trio.to_thread.run_sync(process.wait, abandon_on_cancel=True)
             showing.cancel_scope.cancel()
-    _pass_on(printed)
+    _pass_on(printed, secrets)
 
 
-def _pass_on(printed: BinaryIO) -> None:
+def _pass_on(printed: BinaryIO, secrets: Secrets) -> None:
     if text := printed.read():
-        click.echo(text.decode(errors="replace"), err=True, nl=False)
+        click.echo(secrets.masked(text).decode(errors="replace"), err=True, nl=False)
 
 
-async def _show(folder: Path, printed: BinaryIO, progress: Progress) -> None:
+async def _show(folder: Path, printed: BinaryIO, progress: Progress, secrets: Secrets) -> None:
     while True:
-        _pass_on(printed)
+        _pass_on(printed, secrets)
         if shown := child.read_progress(folder.parent):
             for name, value in shown.figures.items():
                 setattr(progress, name, value)
@@ -361,6 +370,7 @@ def _describe(
     if earlier.digest == own.digest:
         return msgspec.structs.replace(described, replay="identical")
     outputs = changed(earlier.outputs, own.outputs)
+    mask_files(directory.path, run.secrets)  # as in the earlier run, or they would differ in masks
     if is_in_logs := only_logs_differ(earlier, own, report):
         where = how_logs_differ(run.replayed, directory.path, outputs)
     else:

@@ -134,6 +134,7 @@ def _origin(run: PreparedRun, chosen: Mapping[str, Any]) -> Origin:
         faults=tuple(faults) if "nemesis" in chosen else None,
         settings=settings_of(RunOptions(settings=fixed.get("settings", ()))),
         has_isolation="isolation" in fixed,
+        secrets=run.secrets.values,
     )
 
 

@@ -6,7 +6,7 @@ the verdict, so that a file can neither reveal them nor undo a fix that has chan
 
 import os
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from hashlib import sha256
 from pathlib import Path
@@ -19,13 +19,13 @@ from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.plan import Moment
 from gong.harness.run.options import OPTIONS, RUNS, SERVERS, STORE, TYPES, VERDICT, validate
 from gong.harness.search.scenario import Scenario
-from gong.harness.secret_values import secrets_among
 from gong.harness.stored_json import read_json
 
 _NOT_STORED: Final = {
     *(name for name, each in OPTIONS.items() if each.section in {RUNS, SERVERS, STORE, VERDICT}),
     *("system", "network", "workload_file", "fault_files", "already_tried", "choices"),
 } - {"settings"}
+_SUSPECT: Final = re.compile("KEY|TOKEN|SECRET|PASS|CREDENTIAL|AUTH|DSN|URL", re.IGNORECASE)
 _SECRET_MIN: Final = 6
 _PASSWORD_IN_URL: Final = r"(?<=://)[^/\s@]+(?=@)"  # noqa: S105 - it is a pattern
 
@@ -49,6 +49,7 @@ class Origin:
     settings: Mapping[str, str]
     """The settings that the user has chosen. Only those that a run has drawn are stored."""
     has_isolation: bool
+    secrets: Sequence[str] = ()
 
 
 def read_failures(folder: Path) -> dict[Path, StoredFailure]:
@@ -109,8 +110,10 @@ def _private(origin: Origin) -> re.Pattern[str]:
     """Match paths and secrets, also in the name of an event, where "#" stands for any number."""
 
     def patterns() -> Iterator[str]:
-        values = [*os.environ.items(), *origin.settings.items()]
-        secrets = secrets_among(values)
+        # Users commit these files, so a mere suspicion is enough to leave a value out.
+        variables = [*os.environ.items(), *origin.settings.items()]
+        suspects = [v for n, v in variables if _SUSPECT.search(n) and len(v) >= _SECRET_MIN]
+        secrets = sorted([*origin.secrets, *suspects], key=len, reverse=True)
         places = [each for each in (str(Path.cwd()), os.environ.get("HOME", "")) if len(each) > 1]
         for text in (*secrets, *places):
             yield re.escape(text)

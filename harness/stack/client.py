@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, ClassVar, Literal
 
-from gong.harness.adapters import Node
+from gong.harness.adapters import Node, NotExecuted
 from gong.harness.cluster.session import TracksOperations
 from gong.harness.stack.handles import Handle, OperationState
 
@@ -26,6 +26,7 @@ class StackClient(TracksOperations):
 
     _handles: Mapping[str, Handle] = {}
     _state: OperationState
+    _is_new = True
 
     @classmethod
     def _create(cls, handles: Mapping[str, Handle], state: OperationState) -> "StackClient":
@@ -35,7 +36,17 @@ class StackClient(TracksOperations):
         return client
 
     def _begin_operation(self) -> None:
-        self._state.may_have_effect = False
+        state = self._state
+        if self._is_new:  # what has happened so far was done by `__init__`
+            state.has_own_library, self._is_new = state.has_given_address, False
+        state.may_have_effect = state.has_written = False
+
+    def _had_effect_before(self, error: BaseException) -> bool:
+        """A library's error concerns only its own request, but the test's concerns the operation."""
+        module = type(error).__module__
+        is_stated = type(error) is NotExecuted or module == type(self).__module__
+        is_stated |= isinstance(error, NotExecuted) and not module.startswith("gong.")
+        return self._state.has_written and not is_stated
 
     @property
     def served_by(self) -> Node | None:

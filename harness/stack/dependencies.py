@@ -20,6 +20,7 @@ from gong.harness.adapters.redis_sentinel import ask, find_server
 from gong.harness.adapters.settings import Configurable
 from gong.harness.errors import InputError
 from gong.harness.json_values import as_json_value
+from gong.harness.secret_values import Variable
 from gong.harness.stack import postgres_template
 from gong.harness.stack.dependency import Dependency, credentials, version_of
 from gong.harness.stack.handles import Handle, OperationState
@@ -80,6 +81,10 @@ class _Database(Dependency):
         words = (["bash", "-o", "pipefail", "-c", FromFile(script)] for script in scripts)
         return [Service(each, env=env) for each in words]
 
+    def variables(self) -> list[Variable]:
+        """Add the variables of `init`."""
+        return [*super().variables(), *((name, str(value)) for name, value in self._env.items())]
+
     def handle_for(self, node: Node, url: str, state: OperationState) -> Handle:
         """Give the handle the account, because the URL may have any driver's syntax."""
         if isinstance(handle := super().handle_for(node, url, state), _DatabaseHandle):
@@ -95,8 +100,11 @@ class _PostgresHandle(_DatabaseHandle):
     def query(self, statement: str, *parameters: object, database: str = "") -> list[list[Any]]:
         """Run one SQL statement, whose parameters are `$1`, `$2` and so on. Return its rows."""
         user, database = self.account["user"], database or self.account["database"]
-        with closing(Session(self.address, user, database)) as session:
-            return session.query(statement, *map(str, parameters))
+        self.note_sent()
+        with closing(Session(self.node.address(), user, database)) as session:
+            rows = session.query(statement, *parameters)
+        self.note_done()
+        return rows
 
 
 class _PostgresServer(postgres.System):
@@ -172,6 +180,7 @@ class _MariaDBHandle(_DatabaseHandle):
         ) as connection:
             cursor = connection.cursor()
             cursor.execute(statement, parameters or None)
+            self.note_done()
             return [[*map(as_json_value, row)] for row in cursor.fetchall()]
 
 
@@ -211,6 +220,10 @@ class MariaDB(_Database):
         """Return the name and the version of the server."""
         return version_of("MariaDB", find_program("mariadbd"))
 
+    def variables(self) -> list[Variable]:
+        """Add the password of root."""
+        return [*super().variables(), *(("password", each) for each in self._root.values())]
+
     def _passwords(self) -> dict[str, str]:
         return self._root | {self._account["user"]: self._account["password"]}
 
@@ -239,10 +252,15 @@ class MariaDB(_Database):
 class _RedisHandle(Handle):
     def command(self, *words: object) -> Any:  # noqa: ANN401 - any reply
         """Send one command, such as `"LRANGE", "done", 0, -1`, and return the reply."""
-        with closing(Connection(self.address)) as connection:
-            if password := urlsplit(self.url).password:
+        if None in words:
+            raise TypeError(f"Redis has no value for None, but the command is {words!r:.80}")
+        self.note_sent()
+        with closing(Connection(self.node.address())) as connection:
+            if password := urlsplit(self._url).password:
                 ask(connection, "AUTH", unquote(password))
-            return ask(connection, *map(str, words))
+            reply = ask(connection, *(w if isinstance(w, bytes) else str(w) for w in words))
+        self.note_done()
+        return reply
 
 
 class Redis(Dependency):

@@ -12,6 +12,7 @@ from gong.harness.adapters import Node, System
 from gong.harness.adapters.settings import Configurable
 from gong.harness.cluster.interface import MAIN
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.secret_values import Variable
 from gong.harness.shared_cache import shared
 from gong.harness.stack.handles import Handle, OperationState
 from gong.harness.stack.service import Service, names_in, require_port
@@ -78,6 +79,12 @@ class Dependency(ABC):
         """Return `url`, with the credentials that the settings and these further ones require."""
         del overrides
         return self.url
+
+    def variables(self) -> list[Variable]:
+        """Return the values that it was given, some of which may be secret."""
+        return [
+            (name, str(value)) for name, value in (*self.fields.items(), *self.settings.items())
+        ]
 
     def fill_caches(self) -> None:  # noqa: B027 - most servers start quickly
         """Do what later runs need not repeat. Raises StartError."""

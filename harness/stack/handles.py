@@ -9,13 +9,16 @@ effect, so a retry that is refused does not hide an earlier attempt that timed o
 """
 
 import json as json_module
-from collections.abc import Collection, Mapping
+import zlib
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field
 from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from http.cookiejar import CookieJar, DefaultCookiePolicy
+from io import IOBase
 from mimetypes import guess_type
+from string import punctuation
 from typing import Any, Final
 from urllib.parse import quote, urlencode
 from urllib.request import Request
@@ -30,6 +33,7 @@ _UNCERTAIN: Final = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.CONFLICT)
 """A conflict often means that an attempt of the same request has already taken effect."""
 _SAFE: Final = ("GET", "HEAD", "OPTIONS")
 _QUOTED_MAX: Final = 100
+_ZLIB_OR_GZIP: Final = zlib.MAX_WBITS | 32
 
 
 @dataclass(slots=True)
@@ -39,6 +43,11 @@ class OperationState:
     node: Node | None = None
     """The node that it called last."""
     may_have_effect: bool = False
+    has_written: bool = False
+    """Whether gong itself has sent a request that may have had an effect."""
+    has_given_address: bool = False
+    has_own_library: bool = False
+    """Whether the client took an address when it was created. gong cannot see what it sends there."""
     cookies: CookieJar = field(default_factory=lambda: CookieJar(_AsInProduction()))
     """These outlast the operation. All roles share them, as the ports of one host do."""
 
@@ -80,12 +89,17 @@ class HttpResponse:
 
     @property
     def text(self) -> str:
-        """The body, decoded as UTF-8."""
-        return self.body.decode(errors="replace")
+        """The body, decompressed and decoded as UTF-8."""
+        return self._decompressed().decode(errors="replace")
 
     def json(self) -> Any:  # noqa: ANN401 - any JSON value
         """Return the value of a JSON body."""
-        return json_module.loads(self.body)
+        return json_module.loads(self._decompressed())
+
+    def _decompressed(self) -> bytes:
+        if self.body and self.headers.get("content-encoding", "").lower() in {"gzip", "deflate"}:
+            return zlib.decompress(self.body, _ZLIB_OR_GZIP)
+        return self.body
 
 
 class HttpError(OSError):
@@ -113,16 +127,22 @@ class Handle:
     def address_of(self, port: str) -> str:
         """Return the `host:port` of one of the role's further `ports`."""
         self.note_sent()
+        self._state.has_given_address = True
         return self.node.address(port)
 
     def note_sent(self) -> None:
         """Note a request to the node whose effect gong cannot tell."""
         self._state.node, self._state.may_have_effect = self.node, True
 
+    def note_done(self) -> None:
+        """Note that a request which may have had an effect has succeeded."""
+        self._state.has_written = True
+
     @property
     def address(self) -> str:
         """The `host:port` for a client library of your own."""
         self.note_sent()
+        self._state.has_given_address = True
         return self.node.address()
 
     @property
@@ -182,13 +202,15 @@ class HttpHandle(Handle):
         if not path.startswith("/"):
             raise TypeError(f"the path {path!r} must begin with a slash")
         state, what = self._state, f"{method} {path}"
-        state.node, had_effect = self.node, state.may_have_effect
-        refusal = HttpError if had_effect else Refused
+        state.node, before = self.node, (state.may_have_effect, state.has_written)
+        is_read = method.upper() in _SAFE
+        is_uncertain = state.may_have_effect or (is_read and state.has_own_library)
+        refusal = HttpError if is_uncertain else Refused
         body, described = _encoded(json, data) if files is None else _multipart(data or {}, files)
-        if params:
-            path += ("&" if "?" in path else "?") + urlencode(params, doseq=True)
+        path = _with_query(path, params or {})
         given = {**described, **self.headers, **(headers or {})}
-        asked = Request(f"http://localhost{path}", headers={n: str(v) for n, v in given.items()})
+        texts = {name: _header_text(value) for name, value in given.items() if value is not None}
+        asked = Request(f"http://localhost{path}", headers=texts)
         state.cookies.add_cookie_header(asked)
         sent = {name.title(): value for name, value in asked.header_items()}
         with closing(
@@ -198,7 +220,8 @@ class HttpHandle(Handle):
                 connection.connect()
             except OSError as error:
                 raise refusal(f"{what}: cannot connect to {self.node.name}: {error}") from error
-            state.may_have_effect |= method.upper() not in _SAFE
+            if not is_read:
+                state.may_have_effect = state.has_written = True
             try:
                 connection.request(method, path, body, sent)
                 raw = connection.getresponse()
@@ -213,7 +236,7 @@ class HttpHandle(Handle):
         if "location" in response.headers and status not in (*refused, *unknown):
             said += "; if that acknowledges the request, pass ok="
         if status in refused or (status // 100 == 4 and status not in (*_UNCERTAIN, *unknown)):
-            state.may_have_effect = had_effect
+            state.may_have_effect, state.has_written = before
             raise refusal(said, response)
         raise HttpError(said, response)
 
@@ -247,6 +270,31 @@ def _read(raw: HTTPResponse) -> HttpResponse:
     return HttpResponse(raw.status, _Headers(headers), raw.read(), cookies)
 
 
+def _pairs(fields: Mapping[str, object] | Iterable[tuple[str, object]]) -> list[tuple[str, object]]:
+    """Repeat a field for each of several values, and leave out None, as the library requests does."""
+    return [
+        (name, each)
+        for name, value in (fields.items() if isinstance(fields, Mapping) else fields)
+        for each in (value if isinstance(value, list | tuple | set | range) else [value])
+        if each is not None
+    ]
+
+
+def _with_query(path: str, params: Mapping[str, object]) -> str:
+    path, query = quote(path, safe=punctuation), urlencode(_pairs(params))
+    return f"{path}{'&' if '?' in path else '?'}{query}" if query else path
+
+
+def _as_bytes(value: object) -> bytes:
+    if isinstance(value, IOBase):
+        value = value.read()
+    return bytes(value) if isinstance(value, bytes | bytearray) else str(value).encode()
+
+
+def _header_text(value: object) -> str:
+    return value.decode("latin-1") if isinstance(value, bytes) else str(value)
+
+
 def _encoded(
     json: object, data: Mapping[str, object] | str | bytes | None
 ) -> tuple[bytes | None, dict[str, str]]:
@@ -256,7 +304,7 @@ def _encoded(
             raise TypeError("pass either json= or data=, but not both")
         return json_module.dumps(json).encode(), {"Content-Type": "application/json"}
     if isinstance(data, Mapping):
-        return urlencode(data, doseq=True).encode(), {
+        return urlencode(_pairs(data)).encode(), {
             "Content-Type": "application/x-www-form-urlencoded"
         }
     return data.encode() if isinstance(data, str) else data, {}
@@ -269,14 +317,13 @@ def _multipart(
     if not isinstance(data, Mapping):
         raise TypeError("with files=, data= must be a dictionary")
     parts = [
-        f'name="{quote(name, "[]")}"\r\n\r\n{each}'.encode()
-        for name, value in data.items()
-        for each in (value if isinstance(value, list | tuple) else [value])
+        f'name="{quote(name, "[]")}"\r\n\r\n'.encode() + _as_bytes(value)
+        for name, value in _pairs(data)
     ]
     for name, (file, contents) in files.items():
         kind = guess_type(file)[0] or "application/octet-stream"
         head = f'name="{quote(name, "[]")}"; filename="{quote(file, " ")}"\r\nContent-Type: {kind}'
-        parts.append(f"{head}\r\n\r\n".encode() + contents)
+        parts.append(f"{head}\r\n\r\n".encode() + _as_bytes(contents))
     boundary = xxh3_128_hexdigest(b"".join(parts))
     start = f"--{boundary}\r\nContent-Disposition: form-data; ".encode()
     body = b"".join(start + part + b"\r\n" for part in parts) + f"--{boundary}--\r\n".encode()

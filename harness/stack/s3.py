@@ -14,8 +14,8 @@ from gong.harness.stack.handles import Handle, HttpHandle, OperationState
 from gong.harness.stack.service import Service, names_in
 
 
-def _api(node: Node, port: str) -> HttpHandle:
-    api = HttpHandle(node, "", OperationState(), port=port)
+def _api(node: Node, port: str, state: OperationState | None = None) -> HttpHandle:
+    api = HttpHandle(node, "", state or OperationState(), port=port)
     api.headers["Accept"] = "application/json"
     return api
 
@@ -28,10 +28,10 @@ class _Buckets(Handle):
 
     def read(self, bucket: str, key: str) -> bytes:
         """Return the contents of an object."""
-        return _api(self.node, "filer").get(quote(f"/buckets/{bucket}/{key}")).body
+        return _api(self.node, "filer", self._state).get(quote(f"/buckets/{bucket}/{key}")).body
 
     def _files(self, directory: str) -> Iterator[str]:
-        filer, page = _api(self.node, "filer"), {"limit": 1000, "lastFileName": ""}
+        filer, page = _api(self.node, "filer", self._state), {"limit": 1000, "lastFileName": ""}
         while entries := filer.get(quote(f"{directory}/"), params=page).json()["Entries"]:
             for entry in entries:
                 path, is_directory = entry["FullPath"], entry["Mode"] >> 31

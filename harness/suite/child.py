@@ -5,6 +5,7 @@ is a fork of a worker that has imported gong; see `gong.harness.cli.supervised_r
 """
 
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -15,14 +16,16 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from tempfile import TemporaryFile
+from tempfile import TemporaryFile, gettempdir
 from typing import Final
 
 import msgspec
 import trio
 from msgspec.structs import replace
 
+from gong.harness.errors import InputError
 from gong.harness.exit_codes import ExitCode
+from gong.harness.full_disk import FULL, require_space
 from gong.harness.run.result import RunResult
 from gong.harness.shared_cache import contents_of, open_cache
 
@@ -99,6 +102,9 @@ class _Worker:
                 if line.startswith(b'{"outcome":'):  # an adapter may print too
                     return RunResult.of(msgspec.json.decode(line))
         complaints = contents_of(self._errors.fileno()).decode(errors="replace")
+        if full := re.search(f"(?m)^gong: ({FULL}.*)", complaints):
+            raise InputError(full[1])
+        require_space(Path(gettempdir()))  # the worker's output is there
         last = " ".join(complaints.strip().splitlines()[-2:])
         return RunResult(outcome="undecided", reason=f"exit status {status}: {last}")
 
@@ -140,7 +146,10 @@ def reusing_workers() -> Iterator[None]:
 
 
 async def run_in_child(arguments: Sequence[str], out: Path) -> RunResult:
-    """Return the result of `gong run` with these arguments. A run that breaks is undecided."""
+    """Return the result of `gong run` with these arguments. A run that breaks is undecided.
+
+    Raises InputError if the disk is full, because all further runs would break too.
+    """
     with reusing_workers():
         pool = _POOL.get()
         worker = pool.idle.pop() if pool.idle else pool.start_worker()

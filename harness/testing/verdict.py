@@ -133,7 +133,7 @@ class ManualRun:
         if day := os.environ.get(DATE_VARIABLE):
             replay += f" --gong-date={day}"
         self.finished = save(
-            directory, msgspec.structs.replace(result, replay=replay), keeps_data=True
+            directory, msgspec.structs.replace(result, replay=replay), run.secrets, keeps_data=True
         )
         return self.finished
 

@@ -14,6 +14,7 @@ import msgspec
 
 from gong.harness.cluster.network.call_names import ENCRYPTED, Name
 from gong.harness.cluster.network.call_texts import Reader
+from gong.harness.secret_values import Secrets
 from gong.harness.stored_json import read_json
 
 CALLS_FILE: Final = "calls.json"
@@ -69,7 +70,8 @@ class Entry:
 class Journal:
     """The first `EXCHANGES_MAX` calls of a run."""
 
-    def __init__(self) -> None:
+    def __init__(self, secrets: Secrets | None = None) -> None:
+        self._secrets = secrets or Secrets()
         self._entries: list[Entry] = []
         self.is_complete = True
         """Once this is false, no further calls are kept."""
@@ -86,10 +88,12 @@ class Journal:
         kinds: dict[str, int] = {}
         # The calls that gong decrypts are added at once, and the others in batches.
         for each in sorted(self._entries, key=lambda entry: entry.start):
+            # A secret may have been split between two chunks.
+            sent, received = (self._secrets.masked(bytes(d)) for d in (each.sent, each.received))
             request, status, response = (
                 (ENCRYPTED, "", "")
                 if each.name.words == ENCRYPTED
-                else readers[each.connection].read(bytes(each.sent), bytes(each.received))
+                else readers[each.connection].read(sent, received)
             )
             exchange = Exchange(
                 caller=names[each.link[0]],

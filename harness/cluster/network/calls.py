@@ -10,7 +10,6 @@ late or the connection is reset.
 """
 
 import os
-import re
 import time
 from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Iterator
@@ -31,14 +30,14 @@ from gong.harness.cluster.network.call_responses import (
     is_interim,
     is_unfinished_interim,
 )
-from gong.harness.secret_values import secrets_among
+from gong.harness.cluster.network.logins import Logins
+from gong.harness.secret_values import Secrets, secrets_among
 from gong.harness.waiting import notify, until
 
 CALLS_MAX: Final = 300
 _PAUSE_NS: Final = 20_000_000
 """Bytes that are sent sooner than this after others continue the same request or response."""
 _SENT_BYTES_MAX: Final = 2048
-_REDIS_LOGIN: Final = re.compile(rb"(?is)(?<=\$4\r\nAUTH\r\n).*|(?<=\AAUTH ).*")
 _OTHER: Final = Name(CUT)
 """The name of all further calls, once there are `CALLS_MAX`."""
 
@@ -102,7 +101,7 @@ class Stop:
 class Calls:
     """The calls of all links."""
 
-    def __init__(self, role_of: Callable[[int], str]) -> None:
+    def __init__(self, role_of: Callable[[int], str], secrets: Secrets | None = None) -> None:
         self._seen: Counter[Call] = Counter()
         self._links: dict[Call, set[tuple[int, int]]] = defaultdict(set)
         self._responses: Counter[str] = Counter()
@@ -110,8 +109,8 @@ class Calls:
         self._contents: Counter[tuple[Call, Content]] = Counter()
         self.journal: Journal | None = None
         self.connection_numbers = count()
-        self._secrets = [*map(os.fsencode, secrets_among(os.environ.items()))]
-        self.needed_bytes = _SENT_BYTES_MAX + max(map(len, self._secrets), default=0)
+        self.secrets = secrets or Secrets(secrets_among(os.environ.items()))
+        self.needed_bytes = _SENT_BYTES_MAX + max(map(len, self.secrets.spellings), default=0)
         """How much of each chunk matters. A secret that is cut off could not be masked."""
         self.catch_up: Callable[[], None] = lambda: None
         """Makes the network report the calls so far, and tells it whether there are holders."""
@@ -185,9 +184,7 @@ class Calls:
 
     def masked(self, data: bytes) -> bytes:
         """Return the bytes to name and to record. Secrets keep their lengths, as framing needs."""
-        for secret in self._secrets:
-            data = data.replace(secret, b"*" * len(secret))
-        return _REDIS_LOGIN.sub(b"", data[:_SENT_BYTES_MAX])
+        return self.secrets.masked(data[: self.needed_bytes])[:_SENT_BYTES_MAX]
 
     def count(self, source: int, target: int, name: Name) -> Request:
         """Count a request."""
@@ -220,7 +217,7 @@ class Conversation:
 
     def __init__(self, calls: Calls, link: tuple[int, int], connection: Connection) -> None:
         self._calls, self._link, self._connection = calls, link, connection
-        self._namer = Namer()
+        self._namer, self._logins = Namer(), Logins()
         self._unanswered: Request | None = None
         self._sent_at = self._answered_at = -inf
         self._number = next(calls.connection_numbers)
@@ -240,7 +237,8 @@ class Conversation:
 
     def note_request(self, data: bytes, sent: int, now: int, *, may_hold: bool) -> Hold | None:
         """Note the bytes that the caller sent at the time `sent`, and that arrive `now`."""
-        shown, pause, self._sent_at = self._calls.masked(data), sent - self._sent_at, sent
+        shown = self._logins.masked_request(self._calls.masked(data))
+        pause, self._sent_at = sent - self._sent_at, sent
         if not data:
             self._unanswered = None
         elif self._unanswered is None or _is_new_request(self._unanswered, data, pause):
@@ -267,7 +265,8 @@ class Conversation:
             entry = self._add_entry(entry.name, bytearray(), now)
         if entry.end is None:
             entry.end, self._answered_at = now, sent
-        entry.received.extend(self._calls.masked(data)[: _SENT_BYTES_MAX - len(entry.received)])
+        shown = self._logins.masked_response(self._calls.masked(data))
+        entry.received.extend(shown[: _SENT_BYTES_MAX - len(entry.received)])
         if request is not None:
             stop = Stop(request, "response", self._connection, data)
             self._calls.classify(stop)

@@ -42,7 +42,7 @@ def new_lines(run: Target, offsets: dict[int, int]) -> Iterator[Event]:
         with log.open("rb") as file:
             if file.seek(max(offset, size - _READ_BYTES)) > offset:
                 file.readline(_READ_BYTES)
-            *lines, torn = file.read(_READ_BYTES).split(b"\n")
+            *lines, torn = run.secrets.masked(file.read(_READ_BYTES)).split(b"\n")
             offsets[node] = file.tell() - len(torn)
         yield from (Event(LOG, node, text) for line in lines if (text := plain_text(line).strip()))
 

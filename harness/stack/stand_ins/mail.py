@@ -7,6 +7,7 @@ from typing import Any, ClassVar
 
 from gong.harness.adapters.settings import Configurable
 from gong.harness.errors import as_input_error
+from gong.harness.plurals import count_of
 from gong.harness.stack.stand_ins.certificates import SERVER
 from gong.harness.stack.stand_ins.recording import Program, StandIn
 
@@ -59,6 +60,14 @@ class Mail(StandIn):
             return self._id(effect)
         found = self._id.search("\n".join((effect.subject, effect.text, *effect.recipients)))
         return found and found[min(1, self._id.groups)]
+
+    def describe_missed(self, missed: Sequence[Message], *, total: int) -> str:
+        """Quote a subject."""
+        sought = "its `id` function" if callable(self._id) else f"id={self._id.pattern!r}"
+        return (
+            f"received {count_of(total, 'message')}, of which {len(missed):,} had no ID for "
+            f"{sought}; the subject of the first is {missed[0].subject!r}"
+        )
 
     def _adapter(self) -> Configurable:
         options = {"key": self._key, "certificate": self.has_certificate and str(SERVER)}

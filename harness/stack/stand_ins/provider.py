@@ -4,19 +4,25 @@ import json
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Final
 from urllib.parse import urlsplit
 
 from gong.harness.adapters.settings import Configurable
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.plurals import count_of
 from gong.harness.stack.service import names_in
 from gong.harness.stack.stand_ins.certificates import SERVER
 from gong.harness.stack.stand_ins.recording import Program, StandIn
 
+_SHOWN_MAX: Final = 300
+
 
 @dataclass(frozen=True, slots=True)
 class ReceivedCall:
-    """A request that has taken effect. The names of its headers are in lower case."""
+    """A request that has taken effect. The names of its headers are in lower case.
+
+    The values of credentials, such as that of `authorization`, are masked.
+    """
 
     method: str
     path: str
@@ -77,6 +83,17 @@ class Provider(StandIn):
     def id_of(self, effect: ReceivedCall) -> object:
         """Return the field that holds the ID."""
         return self._id(effect) if callable(self._id) else effect.fields.get(self._id)
+
+    def describe_missed(self, missed: Sequence[ReceivedCall], *, total: int) -> str:
+        """Name the fields that the calls have."""
+        call = missed[0]
+        names = [name for name, each in call.fields.items() if not isinstance(each, dict | list)]
+        fields = f"the fields {', '.join(names)[:_SHOWN_MAX]}" if names else "no fields"
+        sought = "its `id` function" if callable(self._id) else f"id={self._id!r}"
+        return (
+            f"received {count_of(total, 'call')}, of which {len(missed):,} had no ID for {sought}; "
+            f"the first, {call.method} {call.path}, has {fields}"
+        )
 
     def _adapter(self) -> Configurable:
         options = {

@@ -1,15 +1,20 @@
 """The program of `gong.Provider`. Its one port accepts HTTP with and without TLS."""
 
+import gzip
 import json
 import os
 import re
 import socket
 import ssl
 import sys
-from collections.abc import Iterator
+import zlib
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from fnmatch import fnmatchcase
+from functools import partial
 from http import HTTPStatus
+from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
 from socketserver import BaseRequestHandler, ThreadingTCPServer
 from threading import Lock  # noqa: TID251 - importing Trio would double the time of a start
@@ -20,6 +25,7 @@ import h11
 
 _SAFE: Final = ("GET", "HEAD", "OPTIONS")
 _FIELD: Final = re.compile(r"\{([\w.]+)\}")
+_PACKAGES: Final = {"br": "brotli", "zstd": "zstandard"}
 _REASONS: Final = {each.value: each.phrase for each in HTTPStatus}
 
 
@@ -38,23 +44,19 @@ class Ledger:
         self._calls = [*map(json.loads, lines)]
 
     def answer(
-        self, method: str, target: str, headers: dict[str, str], text: str
+        self, method: str, target: str, headers: dict[str, str], data: bytes
     ) -> tuple[int, Any]:
         """Return the status and the JSON value of the response."""
-        url, key = urlsplit(target), headers.get(self._key)
-        for call in self._calls if key and method not in _SAFE else ():
-            if (call["headers"].get(self._key), call["method"], call["path"]) == (
-                key,
-                method,
-                url.path,
-            ):
-                return call["status"], call["response"]
+        url = urlsplit(target)
         try:
-            body = json.loads(text)
-        except ValueError:
-            body = dict(parse_qsl(text))
-        body = body if isinstance(body, dict) else {"id": body}
-        fields, serial = dict(_flat(dict(parse_qsl(url.query)) | body)), len(self._calls) + 1
+            data = _decompressed(data, headers.get("content-encoding", ""))
+        except ValueError as why:
+            self._remark(f"could not read the body of {method} {url.path}: {why}")
+        text, body = _parsed(data, headers.get("content-type", ""))
+        fields, serial = dict(_flat(_form(parse_qsl(url.query)) | body)), len(self._calls) + 1
+        if first := self._first_with_key(method, url.path, headers):
+            self._compare(first, fields)
+            return first["status"], first["response"]
         routes = (each for each in self._responses if fnmatchcase(f"{method} {url.path}", each[0]))
         if route := next(routes, None):
             status, response = route[1], _filled(route[2], fields | {"serial": serial})
@@ -70,6 +72,33 @@ class Ledger:
                 os.fsync(stored)
         return status, response
 
+    def _first_with_key(self, method: str, path: str, headers: dict[str, str]) -> Any:  # noqa: ANN401
+        """Return the recorded call that this one repeats, or None."""
+        key = headers.get(self._key)
+        for call in self._calls if key else ():
+            if (call["headers"].get(self._key), call["method"], call["path"]) == (
+                key,
+                method,
+                path,
+            ):
+                return call
+        return None
+
+    def _compare(self, first: dict[str, Any], fields: dict[str, Any]) -> None:
+        """Some providers refuse a key with other fields and others do not, so this only warns."""
+        earlier = first["fields"]
+        names = [name for name in earlier | fields if earlier.get(name) != fields.get(name)]
+        if names:
+            self._remark(
+                f"received {first['method']} {first['path']} again with the same idempotency key, "
+                f"but with another value of {max(names, key=len)}; it repeated its first response, "
+                "but a provider such as Stripe refuses that call"
+            )
+
+    def _remark(self, text: str) -> None:
+        with self._file.with_name("remarks.txt").open("a", errors="replace") as file:
+            file.write(" ".join(text.split()) + "\n")
+
     def _look_up(self, path: str, query: dict[str, Any]) -> tuple[int, Any]:
         """Serve what was created. An invented "not found" could make a correct caller repeat a call."""
         for call in reversed(self._calls):
@@ -80,12 +109,88 @@ class Ledger:
         return 501, {"error": f"gong.Provider has no response to GET {path}; add it to `responses`"}
 
 
+def _decompressed(data: bytes, encodings: str) -> bytes:
+    """Undo a Content-Encoding. Raises ValueError."""
+    for name in reversed(re.findall(r"[\w-]+", encodings.lower()) if data else []):
+        try:
+            data = _decompressor(name, data)(data)
+        except Exception as error:  # each library has errors of its own
+            raise ValueError(f"its Content-Encoding is {name}, but {error}") from error
+    return data
+
+
+def _decompressor(name: str, data: bytes) -> Callable[[bytes], bytes]:
+    if name in {"gzip", "x-gzip"}:
+        return gzip.decompress
+    if name == "deflate":  # some clients leave out the header of RFC 1950
+        has_header = data[0] % 16 == 8 and int.from_bytes(data[:2]) % 31 == 0
+        return partial(zlib.decompress, wbits=zlib.MAX_WBITS if has_header else -zlib.MAX_WBITS)
+    if name in {"identity", "utf-8"}:  # a character set is a common mistake here
+        return bytes
+    if name not in _PACKAGES:
+        raise ValueError("gong does not know that encoding")
+    if not find_spec(package := _PACKAGES[name]):
+        raise ValueError(f"the package {package} is not installed")
+    module = import_module(package)
+    decoder = module if name == "br" else module.ZstdDecompressor().decompressobj()
+    return decoder.decompress  # type: ignore[no-any-return]
+
+
+def _parsed(data: bytes, content_type: str) -> tuple[str, dict[str, Any]]:
+    """Return the text of a body, and its fields. Many clients declare a wrong type, or none."""
+    charset = re.search(r'(?i)charset="?([\w-]+)', content_type)
+    try:
+        text = data.decode(charset[1] if charset else "utf-8", errors="replace")
+    except LookupError:
+        text = data.decode(errors="replace")
+    if content_type.lower().startswith("multipart/"):
+        return text, _form(_parts(data, content_type))
+    text = text.removeprefix("\ufeff")
+    with suppress(ValueError):
+        body = json.loads(text)
+        return text, body if isinstance(body, dict) else {"id": body}
+    with suppress(ValueError):  # one JSON value on each line
+        if lines := [json.loads(line) for line in text.split("\n") if line.strip()]:
+            return text, {"id": lines}
+    return text, _form(parse_qsl(text))
+
+
+def _parts(data: bytes, content_type: str) -> Iterator[tuple[str, str]]:
+    """Yield the fields of a form with files; see RFC 7578. A file stands for its name."""
+    from email import message_from_bytes, policy  # noqa: PLC0415 - it would delay each start
+
+    head = f"Content-Type: {content_type}\r\n\r\n".encode("latin-1")
+    for number, part in enumerate(message_from_bytes(head + data, policy=policy.HTTP).iter_parts()):
+        name = part.get_param("name", str(number), header="content-disposition")
+        contents = part.get_payload(decode=True)
+        text = contents.decode(errors="replace") if isinstance(contents, bytes) else ""
+        is_file = part.get_filename() and not part.get_content_type().endswith("json")
+        yield str(name), str(part.get_filename()) if is_file else text
+
+
+def _form(pairs: Iterable[tuple[str, str]]) -> dict[str, str]:
+    """A repeated name keeps its last value. Its values are also numbered, as those of a list are."""
+    values: dict[str, list[str]] = {}
+    for name, value in pairs:
+        values.setdefault(name, []).append(value)
+    form = {}
+    for name, each in values.items():
+        form[name] = each[-1]
+        if len(each) > 1 or name.endswith("[]"):
+            form |= {f"{name.removesuffix('[]')}[{n}]": value for n, value in enumerate(each)}
+    return form
+
+
 def _flat(value: dict[Any, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
     for key, each in value.items():
-        name = prefix + str(key).replace("[", ".").replace("]", "")
+        name, inner = prefix + str(key).replace("[", ".").replace("]", ""), each
         yield name, each
-        if isinstance(each, dict | list):
-            yield from _flat(each if isinstance(each, dict) else dict(enumerate(each)), f"{name}.")
+        if isinstance(each, str) and each.startswith(("{", "[")):
+            with suppress(ValueError):  # a field may hold JSON, as Slack's `payload` does
+                inner = json.loads(each)
+        if isinstance(inner, dict | list):
+            nested = inner if isinstance(inner, dict) else dict(enumerate(inner))
+            yield from _flat(nested, f"{name}.")
 
 
 def _filled(value: object, fields: dict[str, Any]) -> object:
@@ -106,6 +211,7 @@ class _Server(ThreadingTCPServer):
 
     def __init__(self, options: dict[str, Any]) -> None:
         self._ledger = Ledger(Path("received.jsonl"), options["key"], options["responses"])
+        self._key, self._secret_header = options["key"], re.compile(options["secret_header"])
         self._lock, self._tls = Lock(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         if options["certificate"]:
             self._tls.load_cert_chain(options["certificate"])
@@ -122,19 +228,21 @@ class _Server(ThreadingTCPServer):
                 sys.stderr.write(f"a connection ended without a complete request: {error}\n")
 
     def _converse(self, peer: socket.socket, http: h11.Connection) -> None:
-        request, body = None, b""
+        request, body = None, bytearray()
         while not isinstance(event := http.next_event(), h11.ConnectionClosed):
             if event is h11.NEED_DATA:
                 if http.they_are_waiting_for_100_continue:
                     peer.sendall(http.send(h11.InformationalResponse(status_code=100, headers=[])))
                 http.receive_data(peer.recv(1 << 16))
             elif isinstance(event, h11.Request):
-                request, body = event, b""
+                request, body = event, bytearray()
             elif isinstance(event, h11.Data):
                 body += event.data
             else:
                 assert request is not None
-                peer.sendall(b"".join(http.send(e) or b"" for e in self._respond(request, body)))
+                peer.sendall(
+                    b"".join(http.send(e) or b"" for e in self._respond(request, bytes(body)))
+                )
                 if http.our_state is not h11.DONE or http.their_state is not h11.DONE:
                     return
                 http.start_next_cycle()
@@ -142,11 +250,15 @@ class _Server(ThreadingTCPServer):
     def _respond(self, request: h11.Request, body: bytes) -> Iterator[h11.Event]:
         method, target = request.method.decode(), request.target.decode("latin-1")
         headers = {name.decode(): value.decode("latin-1") for name, value in request.headers}
+        for name, text in headers.items():
+            if name != self._key and self._secret_header.fullmatch(name):
+                scheme = re.match(r"[A-Za-z][\w-]* ", text) if "authorization" in name else None
+                headers[name] = f"{scheme[0] if scheme else ''}***"
         with self._lock:
-            status, value = self._ledger.answer(
-                method, target, headers, body.decode(errors="replace")
-            )
-        sys.stderr.write(f"{method} {target} {status}\n")
+            status, value = self._ledger.answer(method, target, headers, body)
+        sys.stderr.write(
+            f"{method} {target.partition('?')[0]} {status}\n"
+        )  # a query may hold a key
         data = b"" if method == "HEAD" or status in {204, 304} else json.dumps(value).encode()
         described = [("Content-Type", "application/json"), ("Content-Length", str(len(data)))]
         yield h11.Response(status_code=status, headers=described, reason=_REASONS.get(status, ""))

@@ -4,13 +4,33 @@ import json
 import sys
 from abc import abstractmethod
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 from gong.harness.adapters import Node
+from gong.harness.secret_values import SECRET_HEADER
 from gong.harness.stack.dependency import Dependency, OnlyServer
 from gong.harness.stack.handles import Handle, OperationState
+
+RECEIVED: Final = "received.jsonl"
+_REMARKS: Final = "remarks.txt"
+_REMARKS_SHOWN: Final = 3
+
+
+def records_in(data: Path) -> list[dict[str, Any]]:
+    """Return what a stand-in has recorded in its directory."""
+    *lines, _unfinished = (data / RECEIVED).read_bytes().split(b"\n")
+    return [*map(json.loads, lines)]
+
+
+def remarks_in(data: Path) -> list[str]:
+    """Return what a stand-in has to say about its calls. Each sentence lacks its subject."""
+    if not (path := data / _REMARKS).exists():
+        return []
+    *lines, _unfinished = path.read_text(errors="replace").split("\n")
+    return [*dict.fromkeys(lines)][:_REMARKS_SHOWN]
 
 
 class Program(OnlyServer):
@@ -21,7 +41,8 @@ class Program(OnlyServer):
 
     def command(self, node: Node) -> Sequence[str]:
         """Pass the options as JSON."""
-        options = json.dumps({**self._options, "host": node.host, "port": node.port()})
+        common = {"host": node.host, "port": node.port(), "secret_header": SECRET_HEADER}
+        options = json.dumps({**self._options, **common})
         return [sys.executable, "-P", str(Path(__file__).with_name(self._file)), options]
 
     def missing(self) -> str:
@@ -45,6 +66,19 @@ class StandIn(Dependency):
         """Return the name of the class."""
         return f"gong.{type(self).__name__}"
 
+    def without_id(self, records: Sequence[dict[str, Any]]) -> list[Any]:
+        """Return the effects in which the test finds no ID."""
+        missed = []
+        for effect in map(self.effect_of, records):
+            with suppress(Exception):  # if `id` raises, the client's read has reported that
+                if self.id_of(effect) is None:
+                    missed.append(effect)
+        return missed
+
+    @abstractmethod
+    def describe_missed(self, missed: Sequence[Any], *, total: int) -> str:
+        """Return a sentence about the result of `without_id`, without its subject."""
+
     @abstractmethod
     def effect_of(self, record: dict[str, Any]) -> object:
         """Return a line of the file as a message or a call."""
@@ -61,8 +95,7 @@ class Recorded(Handle):
 
     def received(self) -> list[Any]:
         """Return the messages or the calls that have taken effect, in their order."""
-        *lines, _unfinished = (self.node.data / "received.jsonl").read_bytes().split(b"\n")
-        return [self.stand_in.effect_of(json.loads(line)) for line in lines]
+        return [*map(self.stand_in.effect_of, records_in(self.node.data))]
 
     def __call__(self) -> list[object]:
         """Return the ID of a request for each effect, as `gong.exactly_once` needs it."""

@@ -2,6 +2,8 @@
 
 from email import message_from_bytes
 
+import pytest
+
 import gong
 from gong.harness.cluster.network.call_names import Namer
 from gong.harness.cluster.network.call_texts import Reader
@@ -32,14 +34,14 @@ def test_a_provider_remembers_its_keys_after_a_kill_during_a_write(tmp_path):
         return Ledger(file, "key", [("POST /c*", 201, {"id": "c{serial}", "for": "{m.order}"})])
 
     file, first = tmp_path / "calls", (201, {"id": "c1", "for": "7"})
-    assert ledger().answer("POST", "/charges", {"key": "a"}, "m[order]=7") == first
+    assert ledger().answer("POST", "/charges", {"key": "a"}, b"m[order]=7") == first
     file.write_bytes(file.read_bytes() + b'{"torn')
-    assert ledger().answer("POST", "/charges", {"key": "a"}, "m[order]=7") == first
-    assert ledger().answer("POST", "/charges", {}, '{"m": {"order": 7}}')[1] == {
+    assert ledger().answer("POST", "/charges", {"key": "a"}, b"m[order]=7") == first
+    assert ledger().answer("POST", "/charges", {}, b'{"m": {"order": 7}}')[1] == {
         "id": "c2",
         "for": 7,
     }
-    assert ledger().answer("GET", "/charges/c1", {}, "") == (200, first[1])
+    assert ledger().answer("GET", "/charges/c1", {}, b"") == (200, first[1])
 
 
 def test_a_form_with_files_can_be_parsed():
@@ -83,3 +85,17 @@ def test_a_write_to_a_file_of_another_group_is_explained(tmp_path, monkeypatch):
     [advice] = refused_writes(tmp_path)
     assert advice.startswith("web.log")
     assert "primary group" in advice
+
+
+@pytest.mark.parametrize(
+    ("name", "matters"),
+    [
+        *((name, True) for name in (".state/1", "seen.log", "node_modules/.cache/1", "empty/")),
+        *((name, False) for name in (".git/index", "__pycache__/a.pyc", "runs/1/history.jsonl")),
+    ],
+)
+def test_migrated_data_depends_on_every_file_of_the_project(tmp_path, name, matters):
+    before = state_of([tmp_path], tmp_path / "runs")
+    (tmp_path / name.rpartition("/")[0]).mkdir(parents=True, exist_ok=True)
+    (tmp_path / name).touch()
+    assert (state_of([tmp_path], tmp_path / "runs") != before) == matters

@@ -1,0 +1,68 @@
+"""Recognize that the disk has filled up, which is a fault neither of gong nor of the tested system."""
+
+import errno
+import os
+import shutil
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from tempfile import TemporaryFile
+from typing import Final
+
+from gong.harness.errors import InputError
+
+FULL: Final = "the disk is full"
+"""The beginning of the message, by which a parent recognizes this error in a child."""
+_ERRORS: Final = (errno.ENOSPC, errno.EDQUOT)
+_PROBE_BYTES: Final = 1 << 16
+_NEARLY_FULL_BYTES: Final = 64 << 20
+"""A database that cannot allocate a segment of its log removes it, and so leaves some space free."""
+_TAIL_BYTES: Final = 1 << 16
+
+
+def full_disk_error(error: BaseException, place: Path | None = None) -> InputError | None:
+    """Return the error for the user, if a write to a full disk has caused `error`."""
+    if isinstance(error, OSError) and error.errno in _ERRORS:
+        return _error(place or error.filename, os.strerror(error.errno))
+    causes = error.exceptions if isinstance(error, BaseExceptionGroup) else [error.__cause__]
+    return next(filter(None, (full_disk_error(each, place) for each in causes if each)), None)
+
+
+@contextmanager
+def reporting_full_disk(place: Path) -> Iterator[None]:
+    """Raise InputError if the block fails because the disk is full. It writes to `place`."""
+    try:
+        yield
+    except Exception as error:
+        if full := full_disk_error(error, None if getattr(error, "filename", None) else place):
+            raise full from None
+        require_space(place)  # a file that was cut short can cause any error
+        raise
+
+
+def require_space(directory: Path) -> None:
+    """Raise InputError if the disk is full. Unlike a look at the free space, a write sees quotas."""
+    try:
+        with TemporaryFile(dir=directory, buffering=0) as file:
+            for _ in range(2):  # the write that fills the disk succeeds in part
+                file.write(bytes(_PROBE_BYTES))
+    except OSError as error:
+        if full := full_disk_error(error, directory):
+            raise full from None
+
+
+def require_space_for_servers(logs: Path) -> None:
+    """Raise InputError if the disk is nearly full, and a server has complained about that."""
+    if not logs.is_dir() or shutil.disk_usage(logs).free > _NEARLY_FULL_BYTES:
+        return
+    complaint = os.strerror(errno.ENOSPC)
+    for log in sorted(logs.glob("*.log")):
+        with log.open("rb") as file:
+            file.seek(max(0, log.stat().st_size - _TAIL_BYTES))
+            if complaint.encode().lower() in file.read().lower():
+                raise _error(logs.parent, f'{log.name} says "{complaint}"')
+
+
+def _error(place: object, evidence: str) -> InputError:
+    where = f" at {place}" if place else ""
+    return InputError(f"{FULL}{where} ({evidence}); free some space, or write to another disk")

@@ -1,0 +1,129 @@
+"""No secret that gong was given, or that a protocol marks as one, is stored."""
+
+import json
+from base64 import b64encode
+from urllib.parse import quote
+
+import pytest
+
+import gong
+from gong.harness.cluster.network.call_journal import CALLS_FILE, Journal
+from gong.harness.cluster.network.calls import Calls, Conversation
+from gong.harness.run.masking import mask_files
+from gong.harness.run.preparation import prepare
+from gong.harness.secret_values import Secrets, secrets_among
+from gong.harness.stack.given_values import variables_of
+
+MYSQL_LOGIN = b"\x40\0\0\1" + b"\1" * 9 + bytes(23) + b"ann\0"
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("DB_PASSWORD", "hunter22"),
+        ("STRIPE_KEY", "hunter22"),
+        ("BROKER", "amqp://ann:hunter22@mq/"),
+        ("MAPS", "https://maps.example.com/?a=1&api_key=hunter22&b=2"),
+        ("CONNECTION", "host=db password='hunter22'"),
+        ("ACCOUNT", '{"client_secret": "hunter22"}'),
+        ("", "redis-server --requirepass hunter22 --port 1"),
+    ],
+)
+def test_a_secret_is_found_in_a_variable(name, value):
+    assert secrets_among([(name, value)]) == ["hunter22"]
+
+
+def test_ordinary_values_are_not_masked():
+    variables = {
+        "POSTGRES_PASSWORD": "postgres",
+        "DB_USER": "django",
+        "DB_PASSWORD": "django",
+        "QUEUE_KEY": "orders.v1",
+        "TOKEN_TTL": "604800",
+        "REDIS_URL": "redis://cache:6379/0",
+        "PWD": "/srv/shop",
+        "DB_PASSWORD_FILE": "/run/secrets/db1",
+    }
+    assert secrets_among(variables.items()) == []
+
+
+def test_a_stack_knows_the_secrets_of_all_its_sources(tmp_path):
+    (tmp_path / ".env").write_text("A_TOKEN=of-the-dotenv")
+    (tmp_path / "api.env").write_text("B_TOKEN=of-the-env-file")
+    (tmp_path / "licence").write_text("of-the-secret\n")
+    (tmp_path / "compose.yaml").write_text(
+        "services: {api: {image: python, command: 'sh --token ${A_TOKEN}',"
+        " env_file: api.env, secrets: [a]}}\n"
+        "secrets: {a: {file: licence}}"
+    )
+    stack = gong.Stack.from_compose(tmp_path, cache=gong.Redis(password="of-the-server"))
+    expected = {"of-the-dotenv", "of-the-env-file", "of-the-secret", "of-the-server"}
+    assert {*secrets_among(variables_of(stack))} >= expected
+
+
+def test_a_setting_is_a_secret_of_its_run():
+    run = prepare({"settings": ()})
+    options = type(run.options)(settings=("db.requirepass=hunter22",))
+    assert "hunter22" in run.system.secrets(options).values
+
+
+@pytest.mark.parametrize("user", ["", "a", "an"])
+def test_an_encoded_secret_is_masked(user):
+    secrets = Secrets([secret := 'open "sésame"/42'])
+    for text in quote(secret), json.dumps(secret), b64encode(f"{user}:{secret}!".encode()).decode():
+        masked = secrets.masked_text(text)
+        assert len(masked) == len(text)
+        assert masked.count("*") >= len(secret)
+
+
+def test_the_files_of_a_run_are_masked_and_stay_readable(tmp_path):
+    run, own = tmp_path / "run", tmp_path / ".env"
+    (run / "logs").mkdir(parents=True)
+    own.write_text("123456")
+    (run / "linked").symlink_to(own)
+    (run / "shared").hardlink_to(own)
+    (run / "logs/a.log").write_text("123456 db://ann:other@db Bearer abc.defgh")
+    (run / "history.jsonl").write_text('{"time": 1234567, "error": "no 123456"}\n')
+    (run / "received.jsonl").write_text('{"fields": {"password": "sesame"}, "text": "=sesame"}\n')
+    mask_files(run, Secrets(["123456"]))
+    assert (run / "logs/a.log").read_text() == "****** db://ann:*****@db Bearer *********"
+    assert json.loads((run / "history.jsonl").read_text()) == {
+        "time": 1234567,
+        "error": "no ******",
+    }
+    assert "sesame" not in (run / "received.jsonl").read_text()
+    assert own.read_text() == "123456"
+
+
+@pytest.mark.parametrize(
+    "dialogue",
+    [
+        [b"AUTH LOGIN\r\n", b"334 VQ==\r\n", b"ann\r\n", b"334 UA==\r\n", b"hunter\r\n", b"235"],
+        [b"auth plain\r\n", b"334 \r\n", b"hunter\r\n", b"235"],
+        [b"a1 LOGIN ann hunter\r\n", b"a1 OK\r\n"],
+        [b"PASS hunter\r\n", b"+OK\r\n"],
+        [b"*4\r\n$6\r\nCONFIG\r\n$3\r\nSET\r\n$11\r\nrequirepass\r\n$6\r\nhunter\r\n", b"+OK\r\n"],
+        [b'CONNECT {"jwt":"hunter"}\r\n', b"+OK\r\n"],
+        [b"CONNECT\nlogin:ann\npasscode:hunter\n\n\0", b"CONNECTED\n"],
+        [b"\x10\x20\0\4MQTT\4\xc2\0\x3c\0\1c\0\3ann\0\6hunter", b"\x20\2\0\0"],
+        [b"\0\0\0\x20\0\x24\0\1\0\0\0\1\0\1c\0ann\0hunter", b"\0\0\0\1"],
+        [MYSQL_LOGIN + b"\6hunter", b"\1\0\0\2\xfe", b"\7\0\0\3hunter\0", b"\7\0\0\4\0"],
+        [b"p\0\0\0\x0bhunter\0", b"R\0\0\0\x08\0\0\0\0"],
+        [b"X-Api-Key: hunter\r\n\r\n", b"Set-Cookie: id=hunter\r\n\r\n"],
+        [b'POST / HTTP/1.1\r\n\r\n--a\r\nform-data; name="password"\r\n\r\nhunter\r\n--a--', b"ok"],
+    ],
+)  # fmt: skip
+async def test_a_login_is_in_no_name_and_no_record(tmp_path, dialogue):
+    calls = Calls(str)
+    calls.journal = Journal()
+    conversation, messages = (
+        Conversation(calls, (0, 1), None),
+        [*dialogue, b"\5\0\0\0\3later", b"ok"],
+    )
+    for sent, received in zip(messages[::2], messages[1::2], strict=True):
+        await conversation.from_caller(sent, 0)
+        await conversation.from_callee(received, 0)
+    calls.journal.write(tmp_path, "ab")
+    stored = f"{calls.seen} {(tmp_path / CALLS_FILE).read_text()}"
+    assert "hunter" not in stored
+    assert "later" in stored
