@@ -68,13 +68,18 @@ class Project:
     """The merged contents of some files. `variables` override all others. Raises InputError."""
 
     def __init__(self, files: Sequence[Path], variables: Mapping[str, str]) -> None:
+        self.files = [*files]
         self.directory = files[0].parent.resolve()
         self._values = 0
         self.variables = _dotenv(self.directory) | os.environ | {"PWD": str(self.directory)}
         self.variables |= variables
-        self.variables.setdefault("COMPOSE_PROJECT_NAME", self.directory.name.lower())
         self.interpolation = Interpolation(self.variables)
+        self.name = self.variables["COMPOSE_PROJECT_NAME"] = self._name()
         tree = self._merged(files, self.directory, ())
+        self.keys: dict[str, _Tree] = tree["services"]
+        """All attributes of each service, including those that `Container` lacks."""
+        self.networks: dict[str, _Tree] = tree["networks"]
+        self.volumes: dict[str, _Tree] = tree["volumes"]
         self.containers: dict[str, Container] = {}
         for name, service in tree["services"].items():
             with as_input_error(*_MISTAKES, where=f"{files[0]}: the service {name}"):
@@ -86,6 +91,15 @@ class Project:
         with as_input_error(*_MISTAKES, where=f"{files[0]}: secrets or configs"):
             self.secrets = convert(tree["secrets"], dict[str, Source])
             self.configs = convert(tree["configs"], dict[str, Source])
+
+    def _name(self) -> str:
+        """Return the name of the project, with which those of its images and volumes begin."""
+        name = self.variables.get("COMPOSE_PROJECT_NAME")
+        for file in reversed(self.files):
+            if not name and isinstance(given := _load(file).get("name"), str):
+                with as_input_error(InputError, where=f"{file}: name"):
+                    name = self.interpolation(given)
+        return re.sub(r"[^a-z0-9_-]", "", (name or self.directory.name).lower()).lstrip("_-")
 
     def _merged(self, files: Sequence[Path], directory: Path, chain: tuple[Path, ...]) -> _Tree:
         merged: _Tree = {}
@@ -140,18 +154,10 @@ class Project:
     def _read(self, file: Path, directory: Path) -> tuple[_Tree, list[_Place]]:
         """Return a file in the long form, and the places whose earlier values it discards."""
         tagged: list[_Place] = []
-        try:
-            loaded = yaml.load(text_of(file), _Loader)  # noqa: S506 - it is a SafeLoader
-        except yaml.MarkedYAMLError as error:
-            line = error.problem_mark.line + 1 if error.problem_mark else 1
-            raise InputError(f"{file}, line {line}: this is not YAML: {error.problem}") from error
-        except (yaml.YAMLError, RecursionError) as error:
-            raise InputError(f"{file} is not YAML: {str(error).splitlines()[0]}") from error
-        if not isinstance(loaded, dict | None):
-            raise InputError(f"{file}: expected a mapping with the key `services`")
+        loaded = _load(file)
         with as_input_error(*_MISTAKES, where=str(file)):
-            tree = self._plain(loaded or {}, (), tagged)
-        for section in "services", "secrets", "configs":
+            tree = self._plain(loaded, (), tagged)
+        for section in "services", "secrets", "configs", "networks", "volumes":
             with as_input_error(*_MISTAKES, where=f"{file}: {section}"):
                 entries = convert(tree.get(section) or {}, dict[str, dict[str, Any] | None])
             tree[section] = {name: {} for name in entries}
@@ -179,6 +185,19 @@ class Project:
             return [self._plain(each, (*place, str(n)), tagged) for n, each in enumerate(value)]
         with as_input_error(InputError, where=".".join(place)):
             return self.interpolation(value) if isinstance(value, str) else value
+
+
+def _load(file: Path) -> _Tree:
+    try:
+        loaded = yaml.load(text_of(file), _Loader)  # noqa: S506 - it is a SafeLoader
+    except yaml.MarkedYAMLError as error:
+        line = error.problem_mark.line + 1 if error.problem_mark else 1
+        raise InputError(f"{file}, line {line}: this is not YAML: {error.problem}") from error
+    except (yaml.YAMLError, RecursionError) as error:
+        raise InputError(f"{file} is not YAML: {str(error).splitlines()[0]}") from error
+    if not isinstance(loaded, dict | None):
+        raise InputError(f"{file}: expected a mapping with the key `services`")
+    return loaded or {}
 
 
 def _dotenv(directory: Path) -> dict[str, str]:
