@@ -7,7 +7,8 @@ A system that has `allow_outside`, as a stack does, is *confined*.
 | another node, without their link | is led over the link | is reported as a bypass |
 | nothing that the test has started | is refused | is allowed |
 
-In virtual time, the supervisor confines every system.
+In virtual time, the supervisor confines every system. A stack with containers has the same
+private namespaces in real time.
 """
 
 import errno
@@ -40,7 +41,7 @@ from gong.harness.cluster.network.socket_tables import (
     receivers_of,
 )
 from gong.harness.cluster.nodes import SystemCluster
-from gong.harness.virtual.supervisor import is_supervised
+from gong.harness.virtual.supervised import is_sandboxed
 from gong.node.runtime.nursery import bare_errors
 
 OnRefusal: TypeAlias = Callable[[int | None, str], None]
@@ -184,12 +185,12 @@ async def watching_connections(
     watch = _Watch(cluster, warnings, on_refusal)
     with bare_errors():
         async with trio.open_nursery() as nursery:
-            if (logs := watch.logs()) and sys.platform == "linux" and not is_supervised():
+            if (logs := watch.logs()) and sys.platform == "linux" and not is_sandboxed():
                 await nursery.start(intercept, logs, watch)
             try:
                 yield
             finally:
-                if watch.has_links and not is_supervised():
+                if watch.has_links and not is_sandboxed():
                     watch.note_datagram_sockets()
                 warnings += watch.dead_ends()
                 warnings += bypasses_of(cluster.network).warnings([n.name for n in cluster.places])

@@ -30,6 +30,7 @@ from gong.harness.cluster.interface import DEFECTS, MAIN, Node, System, listens
 from gong.harness.cluster.leadership import Leadership, wait_leaders
 from gong.harness.cluster.listening import wrong_address
 from gong.harness.cluster.network.direct import Direct
+from gong.harness.cluster.network.hub import fixed_ports_of
 from gong.harness.cluster.network.interface import CLIENTS, Network
 from gong.harness.cluster.network.namespaces import Namespaces
 from gong.harness.cluster.network.ports import free_ports
@@ -514,7 +515,7 @@ async def open_system(
             used = network.hosts[number].used_ports if isinstance(network, HostNetwork) else ()
             while (free := free_ports(1, random)[0]) in used:
                 pass
-            ports[number, name] = free
+            ports[number, name] = fixed_ports_of(network).get((number, name), free)
             # Health checks run in this process, and may use ports that no client uses.
             if name not in system.peer_ports:
                 network.way(CLIENTS, number, ports[number, name])

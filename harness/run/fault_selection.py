@@ -23,7 +23,7 @@ from gong.harness.run.choices import FAULT, tries_of
 from gong.harness.run.options import RunOptions
 from gong.harness.run.system_under_test import SystemFactory
 from gong.harness.run.topology import REPLICAS, Topology
-from gong.harness.virtual.supervisor import is_supervised
+from gong.harness.virtual.supervised import is_sandboxed
 
 NO_MESSAGES: Final = "gong sees the messages only of Maelstrom nodes"
 NO_CALLS: Final = "gong sees calls only in its proxies, and this run has another network"
@@ -182,7 +182,7 @@ def _lacks(
     if Need.MAINTENANCE in needs and not ((declared := system.declared()) and declared.maintenance):
         lacks[Need.MAINTENANCE] = "the system needs an adapter that declares `varied_maintenance`"
     probes = {Need.DISK: lambda: why_no_disks(options.out), Need.CLOCK: why_no_clocks}
-    if is_supervised():  # the process that has prepared the run has already mounted a disk
+    if is_sandboxed():  # the process that has prepared the run has already mounted a disk
         del probes[Need.DISK]
     for need, why_missing in probes.items():
         if need in needs and need not in lacks and (problem := why_missing()):

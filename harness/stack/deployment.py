@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, TypeAlias
 
+from gong.harness.stack.attachment import Attachment
 from gong.harness.stack.commands import path_of_services
 from gong.harness.stack.dependency import Dependency, version_of
 from gong.harness.stack.service import Service
@@ -25,6 +26,10 @@ class Deployment:
     """The number under which the application expects a role's main port."""
     published: dict[int, tuple[str, int]] = field(default_factory=dict)
     """For each port of localhost, a role and its fixed port."""
+    attachments: dict[str, Attachment] = field(default_factory=dict)
+    """The networks of each role that has its own addresses."""
+    subnets: dict[str, str] = field(default_factory=dict)
+    """The subnet of each network that declares one."""
     depends_on: dict[str, list[str]] = field(default_factory=dict)
     late_commands: list[Service] = field(default_factory=list)
     """The commands that run once after all services have started."""

@@ -35,6 +35,7 @@ from gong.harness.stack.service import Server, Service, names_in, require_variab
 from gong.harness.stack.surroundings import Surroundings, open_surroundings
 from gong.harness.stack.wiring import MIGRATE, wire
 from gong.harness.user_code import with_place
+from gong.harness.virtual.supervised import is_sandboxed
 from gong.harness.virtual.supervisor import MOUNT_POINT, is_supervised
 
 _HTTP: Final = "http://{}"
@@ -253,8 +254,15 @@ class Stack(WithRoles, Configurable):
         needs = [*(part.adapter({}).missing() for part in parts), *self.deployment.missing]
         return "; ".join(dict.fromkeys(filter(None, needs)))
 
+    @property
+    def has_containers(self) -> bool:
+        """Whether any role has a network namespace of its own."""
+        return self._wiring.addresses.assignment is not None
+
     def why_not_in_real_time(self) -> str:
         """Return why the stack can run only in virtual time, or ""."""
+        if self.has_containers:
+            return ""
         fixed = [role for role, part in self._parts.items() if part.needs_own_network]
         owner = "a Compose file" if self.deployment.roles else ", ".join(fixed)
         return owner and (
@@ -302,11 +310,18 @@ class Stack(WithRoles, Configurable):
         return [self._directory / each for each in places]
 
     def network(self, nodes: int, random: Random) -> AbstractAsyncContextManager[Network] | None:
-        """Return a network with the application's own addresses, if the run is in virtual time."""
+        """Return a network with the application's own addresses, if the run has its own namespaces."""
         del nodes
-        if not is_supervised() and (problem := self.why_not_in_real_time()):
+        if is_supervised() or (self.has_containers and is_sandboxed()):
+            return self._own_network(random)
+        if self.has_containers:
+            raise InputError(
+                "containers exist only in the private namespaces of a run; mark the pytest test "
+                "with gong_virtual_time, or call gong.run"
+            )
+        if problem := self.why_not_in_real_time():
             raise InputError(problem)
-        return self._own_network(random) if is_supervised() else None
+        return None
 
     @asynccontextmanager
     async def _own_network(self, random: Random) -> AsyncIterator[Network]:

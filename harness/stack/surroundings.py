@@ -1,4 +1,4 @@
-"""What a stack gets in virtual time: host names, fixed ports, certificates and private files."""
+"""What a stack gets in its own namespaces: host names, fixed ports, certificates and private files."""
 
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -9,32 +9,39 @@ from ssl import PROTOCOL_TLS_SERVER, SSLContext
 import trio
 
 from gong.harness.cluster.interface import Node
-from gong.harness.cluster.network.opening import open_network
+from gong.harness.cluster.network.addressed import AddressedProxies
+from gong.harness.cluster.network.hub import mounting_hub
+from gong.harness.cluster.network.hub_relay import HubProxies
+from gong.harness.cluster.network.proxies import open_proxies
 from gong.harness.cluster.network.routed import RoutedProxies
 from gong.harness.stack import migrations
 from gong.harness.stack.addresses import Resolver
 from gong.harness.stack.dependency import Dependency
 from gong.harness.stack.deployment import Deployment, Part
-from gong.harness.stack.private_files import PrivateFiles
+from gong.harness.stack.private_files import STORAGE, PrivateFiles
 from gong.harness.stack.stand_ins import certificates
 from gong.harness.stack.wiring import Wiring
+from gong.harness.virtual.supervised import is_supervised
+from gong.node.runtime.nursery import bare_errors
 
 
 class Surroundings:
     """The network and the files of one run. Created by `open_surroundings`."""
 
-    def __init__(self, wiring: Wiring, network: RoutedProxies, files: PrivateFiles) -> None:
-        self._wiring, self.network, self._files = wiring, network, files
+    def __init__(self, wiring: Wiring, network: AddressedProxies, files: PrivateFiles) -> None:
+        self._wiring, self.network, self.files = wiring, network, files
         self.resolver = Resolver(wiring.addresses, wiring.layout, network)
         self.variables = {"no_proxy": "*"}  # a proxy of the machine is out of reach
         self.migrated_at: float | None = None
         """When the migrations ended, if the run has received their result."""
+        self._files_of: dict[int, dict[Path, Path]] = {}
+        self._has_authority = False
 
     def install(
         self, nodes: Sequence[Node], parts: Mapping[str, Part], deployment: Deployment, base: Path
     ) -> None:
         """Prepare everything for the first node's start. Raises StartError."""
-        files, wiring = self._files, self._wiring
+        files, wiring = self.files, self._wiring
         if migrations.ARCHIVE.exists():
             self.migrated_at = migrations.restore()
         files.protect(deployment.protected)
@@ -51,22 +58,41 @@ class Surroundings:
             bundles = [base / name for part in secure.values() for name in part.bundles]
             certificates.install(hosts, bundles, files)
             self.variables |= certificates.TRUSTING
+            self._has_authority = True
             (context := SSLContext(PROTOCOL_TLS_SERVER)).load_cert_chain(certificates.SERVER)
             of_http = (role for role, part in secure.items() if part.url.startswith("http"))
             for node in wiring.layout.nodes_in(of_http):
                 self.network.decrypt(node, context)
 
+    def files_for(self, node: int, root: Path | None) -> dict[Path, Path]:
+        """Return the files that a container needs for its network, by their paths inside it.
+
+        `root` is its unpacked image, or None for this machine's files. `install` must come first.
+        """
+        if node not in self._files_of:
+            self._files_of[node] = self.resolver.create_files(node, self.files)
+        trusted = certificates.files_for(root) if self._has_authority else {}
+        return self._files_of[node] | trusted
+
 
 @asynccontextmanager
 async def open_surroundings(wiring: Wiring, random: Random) -> AsyncIterator[Surroundings]:
-    """Open the network. That succeeds only under the supervisor, where mounts are private."""
-    async with (
-        open_network("proxies", nodes=len(wiring.layout.names), random=random) as network,
-        trio.open_nursery() as serving,
-    ):
-        assert isinstance(network, RoutedProxies)
-        with PrivateFiles() as files:
-            surroundings = Surroundings(wiring, network, files)
-            serving.start_soon(surroundings.resolver.serve)
-            yield surroundings
-        serving.cancel_scope.cancel()
+    """Open the network. That succeeds only in a run that has private namespaces.
+
+    In real time, the stack must have containers.
+    """
+    kind = RoutedProxies if is_supervised() else HubProxies
+    plan = wiring.addresses.plan(wiring.layout, moves_ports=is_supervised())
+    with bare_errors():
+        async with (
+            open_proxies(len(wiring.layout.names), random, kind) as network,
+            trio.open_nursery() as serving,
+        ):
+            assert isinstance(network, AddressedProxies)
+            with PrivateFiles() as files:
+                if plan is not None:
+                    network.create_hub(files.enter_context(mounting_hub(plan, STORAGE)))
+                surroundings = Surroundings(wiring, network, files)
+                await serving.start(surroundings.resolver.serve)
+                yield surroundings
+            serving.cancel_scope.cancel()

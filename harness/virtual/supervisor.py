@@ -15,7 +15,11 @@ from typing import Final
 import msgspec
 
 from gong.harness.shared_cache import shared
-from gong.harness.virtual.supervised import VARIABLE, is_supervised as is_supervised  # noqa: PLC0414
+from gong.harness.virtual.supervised import (
+    REAL_TIME_VARIABLE,
+    VARIABLE,
+    is_supervised as is_supervised,  # noqa: PLC0414
+)
 from gong.native_parts import SUPERVISOR_MACHINES, path_of, why_missing
 
 MOUNT_POINT: Final = Path("/dev/shm/gong-run")  # noqa: S108 - the run has its own /dev/shm
@@ -220,6 +224,22 @@ def start(
         cwd=cwd,
         env=variables or environment(),
         start_new_session=True,  # Ctrl-C in the terminal is for gong to handle
+    )
+
+
+def start_in_real_time(
+    command: Sequence[str], *, output: int, directory: Path
+) -> subprocess.Popen[bytes]:
+    """Like `start`, but only give the command the same namespaces. Nothing is traced."""
+    options = ("--real-time", f"--directory={directory}", f"--mount-point={MOUNT_POINT}")
+    variables = {name: text for name, text in environment().items() if name != VARIABLE}
+    return subprocess.Popen(  # noqa: S603
+        [str(program()), *options, "--", *command],
+        stdin=subprocess.DEVNULL,
+        stdout=output,
+        stderr=output,
+        env=variables | {REAL_TIME_VARIABLE: "1"},
+        start_new_session=True,
     )
 
 

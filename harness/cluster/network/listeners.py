@@ -9,7 +9,9 @@ import struct
 from collections.abc import Iterator
 from typing import Final
 
-_NETLINK_SOCK_DIAG: Final = 4
+_AF_NETLINK, _NETLINK_SOCK_DIAG = 16, 4
+TABLE: Final = _AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG
+"""The arguments that create the socket of `open_table`."""
 _SOCK_DIAG_BY_FAMILY: Final = 20
 _REQUEST_DUMP: Final = 0x301
 _LISTENING: Final = 1 << 10
@@ -17,7 +19,7 @@ _LISTENING: Final = 1 << 10
 
 def open_table() -> socket.socket:
     """Return a socket that describes the current namespace, whichever process holds it later."""
-    return socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG)
+    return socket.socket(*TABLE)
 
 
 def listening_ports(table: socket.socket, host: str) -> set[int]:

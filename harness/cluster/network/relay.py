@@ -151,7 +151,7 @@ class Port:
         while True:
             # An OSError here means that no file descriptor is left.
             with trio.move_on_after(_LOOK_TIMEOUT_S), suppress(OSError), socket.socket() as probe:
-                if not await _connect(probe, self._target):
+                if not await connect(probe, self._target):
                     return
             self.has_probed.set()
             await trio.sleep(pause_s)
@@ -186,7 +186,7 @@ class Port:
         try:
             target = socket.socket()
         except OSError:  # no descriptor is left
-            _close(accepted, abort=True)
+            reset_now(accepted)
             return
         # An error on one connection must not affect the others.
         with accepted, target, suppress(OSError):
@@ -197,10 +197,10 @@ class Port:
             while self._forward.is_cut or self._backward.is_cut:
                 await self._forward.wait_open()
                 await self._backward.wait_open()
-            if error := await _connect(target, self._target):
+            if error := await connect(target, self._target):
                 if error == errno.ECONNREFUSED:
                     self._stop_listening()
-                _close(accepted, abort=True)
+                reset_now(accepted)
                 return
             connection = RelayedConnection(
                 self._mover, accepted, target, self._forward, self._backward
@@ -407,7 +407,7 @@ def is_listening(listener: socket.socket) -> bool:
     return bool(listener.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN))
 
 
-async def _connect(end: socket.socket, address: tuple[str, int]) -> int:
+async def connect(end: socket.socket, address: tuple[str, int]) -> int:
     """Connect the socket, and return 0 or the error number."""
     end.setblocking(False)
     error = end.connect_ex(address)
@@ -420,10 +420,10 @@ async def _connect(end: socket.socket, address: tuple[str, int]) -> int:
 async def _reset(end: socket.socket, link: Link) -> None:
     """Reset one end of a connection as soon as the link to it is open."""
     await link.wait_open()
-    _close(end, abort=True)
+    reset_now(end)
 
 
-def _close(end: socket.socket, *, abort: bool) -> None:
-    if abort:
-        end.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _ABORT)
+def reset_now(end: socket.socket) -> None:
+    """Close the socket, and reset its connection."""
+    end.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _ABORT)
     end.close()

@@ -9,7 +9,7 @@ see `harness/virtual/native/network_links.hpp`. This process sees no traffic, un
 import socket
 import struct
 from collections.abc import Callable
-from contextlib import AsyncExitStack
+from contextlib import ExitStack
 from enum import IntEnum
 from functools import partial
 from random import Random
@@ -18,13 +18,13 @@ from typing import Final
 
 import trio
 
+from gong.harness.cluster.network.addressed import AddressedProxies
 from gong.harness.cluster.network.calls import Calls
 from gong.harness.cluster.network.capture import Capture
-from gong.harness.cluster.network.decryption import decrypted
 from gong.harness.cluster.network.direct import LOOPBACK
+from gong.harness.cluster.network.hub import Hub
 from gong.harness.cluster.network.interface import CLIENTS, Ability
-from gong.harness.cluster.network.proxies import Proxies
-from gong.harness.cluster.network.relay import Follow, RelayedConnection
+from gong.harness.cluster.network.relay import Follow
 from gong.harness.cluster.network.relay_fast_path import Mover
 from gong.harness.cluster.network.threads import on_trio
 from gong.harness.cluster.network.traffic import Tap
@@ -33,11 +33,14 @@ _LEVEL: Final = int.from_bytes(b"gong")
 """The level of the socket options through which the supervisor takes orders."""
 _Order = IntEnum(
     "_Order",
-    "OPEN CLOSE ALIAS WATCH CUT SLOW BREAK HEAL NAME MOVE PUBLISH DECRYPT FLUSH PASS HAND_OVER",
+    "OPEN CLOSE ALIAS WATCH CUT SLOW BREAK HEAL NAME MOVE PUBLISH DECRYPT FLUSH PASS HAND_OVER "
+    "CREATE_HUB OWN",
     start=0,
 )
 _Notice = IntEnum(
-    "_Notice", "CONNECTED DELAYED BYPASSED UNANSWERED LISTENING CAPTURED HANDED_OVER", start=0
+    "_Notice",
+    "CONNECTED DELAYED BYPASSED UNANSWERED LISTENING CAPTURED HANDED_OVER REFUSED",
+    start=0,
 )
 _NOTICE_HEAD: Final = struct.Struct("3i")
 _NOTICE_BYTES_MAX: Final = 100 * 1024
@@ -63,20 +66,12 @@ class _Taps(list[Tap]):
         self._on_change()
 
 
-class RoutedProxies(Proxies):
+class RoutedProxies(AddressedProxies):
     """A `Network` whose proxy is the supervisor."""
 
     def __init__(self, nodes: int, random: Random, nursery: trio.Nursery, mover: Mover) -> None:
         super().__init__(nodes, random, nursery, mover)
         self.taps = _Taps(self._tell_interests)
-        self._aliases: dict[tuple[int, int], socket.socket] = {}
-        """For each node and port, a socket that reserves the port which the clients use."""
-        self._relayed: dict[RelayedConnection, tuple[int, int]] = {}
-        self.unanswered: list[tuple[int, int, int]] = []
-        """Each caller, host and port of a connection that led nowhere. The host 0 is localhost."""
-        self.listening: list[tuple[int, int]] = []
-        """Each node and real port on which it has listened. Both lists need named hosts."""
-        self._decrypted: dict[int, SSLContext] = {}
         self._capture: Capture | None = None
         self._waiting = 0
         self._hits: dict[Ability, int] = {}
@@ -94,23 +89,28 @@ class RoutedProxies(Proxies):
 
     def inside(self, node: int) -> tuple[str, ...]:
         """Return the prefix that tells the supervisor to which node a process belongs."""
-        return ("env", f"GONG_ROUTES={self._channel.fileno()}:{node}")
+        return ("env", f"GONG_ROUTES={self._channel.fileno()}:{node}", *super().inside(node))
 
     def way(self, source: int, target: int, port: int) -> str:
         """Return the port's own address for a node.
 
         The clients get another port, because this process also checks the servers' health directly.
         """
-        if source != CLIENTS or not self._is_open:
-            return f"{LOOPBACK}:{port}"
-        if (target, port) not in self._aliases:
-            alias = socket.socket()
-            alias.bind((LOOPBACK, 0))
-            if self._aliases.setdefault((target, port), alias) is alias:
-                self._order(_Order.ALIAS, alias.getsockname()[1], target, port)
-            else:  # another thread has asked for the same port
-                alias.close()
-        return f"{LOOPBACK}:{self._aliases[target, port].getsockname()[1]}"
+        if not self._is_open:
+            return f"{self.host(target)}:{port}"
+        if address := self._way_through_hub(source, target, port):
+            return address
+        return f"{LOOPBACK}:{self._alias_of(target, port) if source == CLIENTS else port}"
+
+    def _note_alias(self, alias: int, target: int, port: int) -> None:
+        self._order(_Order.ALIAS, alias, target, port)
+
+    def create_hub(self, hub: Hub) -> None:
+        """Let the supervisor create the namespaces. It ends the run if it cannot."""
+        self.hub = hub
+        self._channel.setsockopt(_LEVEL, _Order.CREATE_HUB, hub.order.encode())
+        for address, end in hub.plan.owners.items():
+            self._order(_Order.OWN, int.from_bytes(socket.inet_aton(address)), end)
 
     def name_host(self, source: int, host: int, target: int) -> None:
         """Lead the connections of `source` to the address 127.0.1.`host` to a node."""
@@ -126,7 +126,7 @@ class RoutedProxies(Proxies):
 
     def decrypt(self, node: int, context: SSLContext) -> None:
         """End the TLS of calls to a node that also accepts plain text, with gong's certificate."""
-        self._decrypted[node] = context
+        super().decrypt(node, context)
         self._order(_Order.DECRYPT, node)
 
     def cut(self, source: int, target: int) -> None:
@@ -141,9 +141,7 @@ class RoutedProxies(Proxies):
 
     def break_connections(self, source: int, target: int) -> None:
         """Send RST to both ends."""
-        for connection, link in self._relayed.items():
-            if {*link} == {source, target}:
-                connection.break_off()
+        super().break_connections(source, target)
         if source != target:
             self._order(_Order.BREAK, source, target)
 
@@ -231,37 +229,32 @@ class RoutedProxies(Proxies):
         elif kind == _Notice.UNANSWERED:
             self.unanswered.append((source, target, int(body)))
         elif kind == _Notice.LISTENING:
-            self.listening.append((source, int(body)))
+            is_private = bool(target)
+            (self.listening_privately if is_private else self.listening).append((source, int(body)))
+        elif kind == _Notice.REFUSED:
+            self.refused.append((source, target, body.decode()))
         elif kind == _Notice.HANDED_OVER:
             assert self._capture is not None
             end = partial(self._capture.end, int(body))
-            self._nursery.start_soon(self._relay, (source, target), sockets, end)
+            self._nursery.start_soon(self._take_over, (source, target), sockets, end)
         elif sockets:
             follow = partial(self._follow, (source, target))
             context = self._decrypted[target]
-            self._nursery.start_soon(self._relay, (source, target), sockets, follow, context)
+            self._nursery.start_soon(self._take_over, (source, target), sockets, follow, context)
         else:
             self._note_connection((source, target))
         return True
 
-    async def _relay(
+    async def _take_over(
         self,
         link: tuple[int, int],
         sockets: list[int],
         follow: Follow,
         context: SSLContext | None = None,
     ) -> None:
-        async with AsyncExitStack() as closing:
+        with ExitStack() as closing:
             caller, callee = (closing.enter_context(socket.socket(fileno=each)) for each in sockets)
             for end in caller, callee:
                 end.setblocking(False)
                 end.set_inheritable(False)
-            if context:
-                caller = await closing.enter_async_context(decrypted(caller, context))
-            forward, backward = self._links[link], self._links[link[::-1]]
-            connection = RelayedConnection(self._mover, caller, callee, forward, backward)
-            self._relayed[connection] = link
-            try:
-                await connection.run(follow)
-            finally:
-                del self._relayed[connection]
+            await self._relay(link, caller, callee, follow, context)

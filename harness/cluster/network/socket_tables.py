@@ -11,7 +11,7 @@ from typing import Final, Literal, NamedTuple, TypeAlias
 Table: TypeAlias = Literal["tcp", "udp", "unix"]
 
 EVERY_ADDRESS: Final = ("0.0.0.0", "::")  # noqa: S104 - nothing is bound here
-_LISTEN, _UNIX_LISTEN, _UNIX_DATAGRAM = "0A", "00010000", "0002"
+_LISTEN, _SYN_SENT, _UNIX_LISTEN, _UNIX_DATAGRAM = "0A", "02", "00010000", "0002"
 
 
 class Receiver(NamedTuple):
@@ -62,6 +62,34 @@ def all_receivers(process: int, table: Table) -> dict[str, Receiver]:
                     host, port = fields[1].split(":")
                     found[fields[9]] = Receiver(_decode(host), int(port, 16), table == "tcp")
     return {f"socket:[{inode}]": receiver for inode, receiver in found.items()}
+
+
+def variable_of_caller(port: int, name: str) -> str | None:
+    """Return an environment variable of the process that is connecting from a local TCP port.
+
+    This looks at all processes, so it suits only a run that has its own PID namespace.
+    """
+    values: dict[Path, str] = {}
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):  # the process has exited
+            for entry in os.fsdecode((process / "environ").read_bytes()).split("\0"):
+                if entry.startswith(f"{name}="):
+                    values[process] = entry.partition("=")[2]
+    calling = [*_connecting_from(port)] if values else []
+    for process, value in values.items():
+        with suppress(OSError):
+            for descriptor in (process / "fd").iterdir():
+                with suppress(FileNotFoundError):
+                    if str(descriptor.readlink()) in calling:
+                        return value
+    return None
+
+
+def _connecting_from(port: int) -> Iterator[str]:
+    for table in filter(Path.exists, (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))):
+        for fields in map(str.split, table.read_text().splitlines()[1:]):
+            if fields[3] == _SYN_SENT and int(fields[1].partition(":")[2], 16) == port:
+                yield f"socket:[{fields[9]}]"
 
 
 def _decode(digits: str) -> str:

@@ -235,8 +235,17 @@ class Switch:
 
 def reset_of(packet: bytes) -> bytes:
     """Build an RST that the packet's sender accepts: it has the next expected sequence number."""
+    return _reply(packet, int.from_bytes(packet[28:32]), 0, _RST)
+
+
+def refusal_of(syn: bytes) -> bytes:
+    """Build the RST with which a closed port answers a SYN."""
+    return _reply(syn, 0, (int.from_bytes(syn[24:28]) + 1) % 2**32, _RST | _ACK)
+
+
+def _reply(packet: bytes, sequence: int, acknowledged: int, flags: int) -> bytes:
     flow = _reverse(packet[12:24])
-    segment = flow[8:12] + packet[28:32] + struct.pack(">IBBHHH", 0, 5 << 4, _RST, 0, 0, 0)
+    segment = flow[8:12] + struct.pack(">IIBBHHH", sequence, acknowledged, 5 << 4, flags, 0, 0, 0)
     checksum = _checksum(flow[:8] + struct.pack(">HH", _TCP, len(segment)) + segment)
     segment = segment[:16] + struct.pack(">H", checksum) + segment[18:]
     head = struct.pack(">BBHHHBBH", 0x45, 0, 20 + len(segment), 0, 0, 64, _TCP, 0) + flow[:8]

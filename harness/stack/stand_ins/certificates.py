@@ -1,4 +1,4 @@
-"""A certificate authority that exists for one run in virtual time, and that only that run trusts."""
+"""A certificate authority that exists for one run, and that only that run trusts."""
 
 import os
 from collections.abc import Iterator, Sequence
@@ -23,6 +23,9 @@ TRUSTING: Final = dict.fromkeys(
     str(_AUTHORITY),
 )
 _OF_THE_SYSTEM: Final = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt")
+_OF_FEDORA: Final = "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"
+_ENVIRONMENT_DEPTH_MAX: Final = 3
+"""The depth of the Python environments in an image, such as /opt/shop/.venv."""
 _OF_PACKAGES: Final = (
     "certifi/cacert.pem",
     "stripe/data/ca-certificates.crt",
@@ -43,6 +46,22 @@ def install(hosts: Sequence[str], bundles: Sequence[Path], files: PrivateFiles) 
     files.create(_AUTHORITY.name, authority.cert_pem.bytes())
     for bundle in dict.fromkeys((*filter(os.path.exists, _usual_bundles()), *bundles)):
         files.cover(bundle, _AUTHORITY)
+
+
+def files_for(root: Path | None) -> dict[Path, Path]:
+    """Return the files with which a container trusts the run, by their paths inside it."""
+    if root is None:  # `install` has covered the bundles of this machine
+        return {_AUTHORITY: _AUTHORITY}
+    root = root.resolve()
+    bundles = [root / name.lstrip("/") for name in (*_OF_THE_SYSTEM, _OF_FEDORA)]
+    for depth in range(_ENVIRONMENT_DEPTH_MAX + 1):
+        for packages in sorted(root.glob("*/" * depth + "lib/python3*/*-packages")):
+            bundles += (packages / name for name in _OF_PACKAGES)
+    # A link in an image may lead to a file of this machine, and its target is usually in the list.
+    found = [each for each in bundles if each.is_file() and each.resolve() == each]
+    return dict.fromkeys(
+        (_AUTHORITY, *("/" / each.relative_to(root) for each in found)), _AUTHORITY
+    )
 
 
 def _usual_bundles() -> Iterator[Path]:

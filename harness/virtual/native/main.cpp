@@ -14,6 +14,9 @@
 //     --stop-at=TIME    kills all processes at that time, except those that serve file systems, and waits for these
 //     --save=FD         runs the command only until it stops itself, and writes a snapshot of it to this descriptor
 //     --restore=FD      continues the same command from that snapshot
+//     --real-time       only gives the command the namespaces of a run, and traces nothing
+//
+//     gong-supervisor --create-hub=PLAN     creates the namespaces of containers within such a run; see network_hub.hpp
 //
 // The exit status is that of the command, or 125 if the supervisor had to end the run.
 #include <sys/wait.h>
@@ -22,6 +25,7 @@
 #include <cstdio>
 #include <ctime>
 
+#include "network_hub.hpp"
 #include "snapshot.hpp"
 #include "usage.hpp"
 #include "world.hpp"
@@ -113,7 +117,15 @@ std::string next_midnight() {
   return std::to_string((std::time(nullptr) / kDay + 1) * kDay);
 }
 
+int exit_status_of(int status) { return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status); }
+
 int supervise(char** words) {
+  constexpr std::string_view kCreateHub = "--create-hub=";
+  if (*words != nullptr && std::string_view(*words).starts_with(kCreateHub)) {
+    if (getenv("GONG_SANDBOX") == nullptr) throw Refusal{"--create-hub would change the network of this machine"};
+    create_hub(*words + kCreateHub.size());
+    return 0;
+  }
   World world;
   Descriptor report;
   std::string problem;
@@ -124,7 +136,7 @@ int supervise(char** words) {
          {"--report", "--trace", "--compare", "--log", "--directory", "--mount-point", "--branches", "--stop-at"}) {
       options[name] = "";
     }
-    options["--save"] = options["--restore"] = "";
+    options["--real-time"] = options["--save"] = options["--restore"] = "";
     char** command = parse(words, options);
     report = create(options["--report"]);
     world.seed = std::strtoull(options["--seed"].c_str(), nullptr, 10);
@@ -139,7 +151,9 @@ int supervise(char** words) {
     world.trace.write_to(create(options["--trace"]));
     world.trace.log_to(create(options["--log"]));
 
-    enter_sandbox(options["--directory"], options["--mount-point"]);
+    const bool is_real_time = !options["--real-time"].empty();
+    enter_sandbox(options["--directory"], options["--mount-point"], is_real_time);
+    if (is_real_time) return exit_status_of(run_in_real_time(command));
     show_one_processor();
     note_first_files(world, options["--mount-point"]);
     create_vdso(world);
@@ -151,7 +165,7 @@ int supervise(char** words) {
     if (!options["--restore"].empty()) restore_root(world, std::atoi(options["--restore"].c_str()));
     run_until_root_exits(world);
     world.trace.flush();
-    status = WIFEXITED(*world.root_status) ? WEXITSTATUS(*world.root_status) : 128 + WTERMSIG(*world.root_status);
+    status = exit_status_of(*world.root_status);
   } catch (const Refusal& refusal) {
     problem = refusal.message;
   }

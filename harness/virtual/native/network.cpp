@@ -44,7 +44,7 @@ Action on_listen(World& world, Thread& thread) {
   bind_if_unbound(world, thread, socket);
   set_socket_option(socket, TCP_NODELAY, 1, IPPROTO_TCP);  // accepted sockets inherit it
   if (listen(*socket, kBacklog) < 0) return respond(-errno);
-  world.network.listeners[Address::of(socket).port()] = inode_of(socket);
+  world.network.listeners[port_of(world, socket)] = inode_of(socket);
   note_receiver(world, thread, socket);
   return respond(0);
 }
@@ -96,10 +96,15 @@ long start_connecting(const Descriptor& socket, const Address& address) {
 }
 
 Action connect_stream(World& world, Thread& thread, const Descriptor& socket, const Address& wanted) {
-  if (!wanted.is_loopback()) throw outside_connection(thread, wanted.host() + " port " + std::to_string(wanted.port()));
-  const Address address = translate_address(world, thread, wanted);
+  const bool uses_hub = container_of(world, socket) != 0 || is_behind_hub(world, wanted);
+  if (!uses_hub && !wanted.is_loopback()) {
+    throw outside_connection(thread, wanted.host() + " port " + std::to_string(wanted.port()));
+  }
+  const Address address = uses_hub ? wanted : translate_address(world, thread, wanted);
   const int port = address.port();
-  if (!world.network.ports_called.contains(port)) world.network.ports_called[port] = thread.describe();
+  if (!uses_hub && address.is_loopback() && !world.network.ports_called.contains(port)) {
+    world.network.ports_called[port] = thread.describe();
+  }
   set_socket_option(socket, TCP_NODELAY, 1, IPPROTO_TCP);
   long result = route_connection(world, thread, socket, address);
   if (port != wanted.port()) settings_of(world, socket).peer_port = wanted.port();

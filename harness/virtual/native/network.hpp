@@ -27,19 +27,22 @@ struct SocketHolder {
   int number;
 };
 
+// A port, after the container that has it. All other processes share the container 0.
+using Port = std::pair<int, int>;
+
 struct Network {
   std::map<int, std::shared_ptr<Relay>> relays;  // one for each system with links
 
   uint16_t last_port = 0;
   uint32_t last_name = 0;
-  std::map<int, std::map<ino_t, SocketHolder>> sharing;  // the sockets with SO_REUSEPORT that receive on each port
+  std::map<Port, std::map<ino_t, SocketHolder>> sharing;  // the sockets with SO_REUSEPORT that receive on each port
   uint64_t sharing_seed = 0;
   bool has_udp_ports = false;
 
   std::map<ino_t, SocketSettings> settings;
-  size_t settings_max = 10'000;    // at this number, those of closed sockets are removed
-  std::map<int, ino_t> listeners;  // the socket from which the connections to each port inherit their options
-  std::map<int, ino_t> accepted;   // those connections that have settings, by the port of their peer
+  size_t settings_max = 10'000;     // at this number, those of closed sockets are removed
+  std::map<Port, ino_t> listeners;  // the socket from which the connections to each port inherit their options
+  std::map<int, ino_t> accepted;    // those connections that have settings, by the port of their peer
   bool has_low_water_marks = false;
 
   Descriptor stamped_socket;                  // is opened when a program first asks for timestamps

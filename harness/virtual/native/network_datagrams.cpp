@@ -8,7 +8,6 @@
 namespace gong {
 namespace {
 
-constexpr size_t kDatagramsMax = 50'000;  // further ones are lost, as in a router
 constexpr size_t kDatagramBytesMax = 65'507;
 constexpr int kUdpCork = 1, kUdpSegment = 103;
 
@@ -17,7 +16,7 @@ std::pair<Relay*, Link*> find_fault(World& world, const Thread& thread, const De
                                     const Address& target) {
   for (const auto& [id, relay] : world.network.relays) {
     const int source = relay->end_of(*thread.process);
-    if (source == kClients || !target.is_internet()) continue;
+    if (source == kClients || !target.is_internet() || container_of(world, socket) != kClients) continue;
     if (target.is_group()) {
       if (relay->owners.contains({IPPROTO_UDP, target.port()}))
         relay->note_bypass(source, kAnyNode, "UDP to the group " + target.host());
@@ -105,7 +104,10 @@ std::optional<long> send_datagrams(World& world, Thread& thread, const std::vect
     const Address& target =
         targets.emplace_back(message.has_name() ? message.destination(thread) : Address::of(socket, getpeername));
     if (target.any.sa_family == AF_UNIX && message.has_name()) note_unix_traffic(world, thread, target);
-    if (target.is_internet()) choose_receiver(world, IPPROTO_UDP, Address::of(socket).port(), target.port());
+    if (target.is_internet()) {
+      const auto [container, port] = port_of(world, socket);
+      choose_receiver(world, IPPROTO_UDP, port, {container, target.port()});
+    }
     meets_fault |= find_fault(world, thread, socket, target).second != nullptr;
   }
   if (!meets_fault) return std::nullopt;
@@ -123,7 +125,11 @@ void deliver_datagrams(World& world, Relay& relay) {
     relay.hits.cut += datagram.link->is_cut;
     if (datagram.link->is_cut) continue;
     note_moment(world);
-    choose_receiver(world, IPPROTO_UDP, datagram.source.port(), datagram.target.port());
+    if (!datagram.target.is_internet()) {
+      deliver_packet(world, *relay.hub, datagram.link->target, datagram.bytes);
+      continue;
+    }
+    choose_receiver(world, IPPROTO_UDP, datagram.source.port(), {kClients, datagram.target.port()});
     inject(datagram);
   }
 }

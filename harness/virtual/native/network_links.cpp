@@ -24,7 +24,9 @@ enum class Order {
   kDecrypt,
   kFlush,
   kPass,
-  kHandOver
+  kHandOver,
+  kCreateHub,
+  kOwn
 };
 
 constexpr size_t kNotedMax = 1000;
@@ -118,14 +120,22 @@ void Relay::note_bypass(int source, int target, const std::string& how) {
   if (source != target && source != kClients && target != kClients) note_once(Notice::kBypassed, source, target, how);
 }
 
-void note_owner(World& world, const Thread& thread, int protocol, const Address& address) {
+void note_owner(World& world, const Thread& thread, int protocol, const Address& address, int container) {
   for (const auto& [id, relay] : world.network.relays) {
     if (!address.is_internet()) {
-      relay->named_sockets[full_name(thread, address)] = relay->end_of(*thread.process);
+      // Containers have files of their own, so several of them may use the same name.
+      std::vector<int>& owners = relay->named_sockets[full_name(thread, address)];
+      const int end = relay->end_of(*thread.process);
+      std::erase_if(owners, [&](int other) { return other == end || !relay->hub; });
+      owners.push_back(end);
       continue;
     }
-    if (protocol == IPPROTO_TCP && !relay->named_nodes.empty())
-      relay->note_once(Notice::kListening, relay->end_of(*thread.process), 0, std::to_string(address.port()));
+    if (protocol == IPPROTO_TCP && !relay->named_nodes.empty()) {
+      const bool is_private = container != kClients && address.is_loopback() && !address.is_wildcard();
+      const int end = container == kClients ? relay->end_of(*thread.process) : container;
+      relay->note_once(Notice::kListening, end, is_private, std::to_string(address.port()));
+    }
+    if (container != kClients) continue;
     auto& hosts = relay->owners[{protocol, address.port()}];
     if (address.is_wildcard()) hosts.clear();
     hosts[address.is_wildcard() ? "" : address.host()] = relay->end_of(*thread.process);
@@ -136,7 +146,9 @@ void note_unix_traffic(World& world, const Thread& thread, const Address& addres
   for (const auto& [id, relay] : world.network.relays) {
     const auto owner = relay->named_sockets.find(full_name(thread, address));
     if (owner == relay->named_sockets.end()) continue;
-    relay->note_bypass(relay->end_of(*thread.process), owner->second, "the Unix socket " + owner->first);
+    const int source = relay->end_of(*thread.process);
+    if (std::ranges::count(owner->second, source) > 0) continue;
+    relay->note_bypass(source, owner->second.back(), "the Unix socket " + owner->first);
   }
 }
 
@@ -170,6 +182,8 @@ Action on_order(World& world, Thread& thread) {
     case Order::kFlush: relay.send_capture(); break;
     case Order::kPass: let_pass(relay, first, second); break;
     case Order::kHandOver: hand_over(relay, first); break;
+    case Order::kCreateHub: open_hub(relay, thread.read_bytes(thread.call[3], thread.call.integer(4))); break;
+    case Order::kOwn: relay.hub.value().owners[htonl(first)] = second; break;
     default:
       if (first == second && order != Order::kHeal) return respond(-EINVAL);
       change_links(relay, order, relay.link(first, second), third, fourth);
@@ -196,6 +210,8 @@ void move_traffic(World& world) {
   for (const auto& [id, relay] : world.network.relays) {
     move_streams(world, *relay);
     deliver_datagrams(world, *relay);
+    // A datagram to a closed port causes a further packet.
+    while (relay->hub && take_packets(world, *relay)) deliver_datagrams(world, *relay);
     send_notices(*relay);
   }
 }

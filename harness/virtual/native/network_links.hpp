@@ -7,12 +7,12 @@
 // straight to its receiver unless its link has a fault.
 #pragma once
 
-#include "sockets.hpp"
+#include "network_hub.hpp"
 
 namespace gong {
 
-constexpr int kClients = 0;  // the end to which all processes outside the nodes belong
 constexpr int kAnyNode = -1;
+constexpr size_t kDatagramsMax = 50'000;  // further ones are lost, as in a router
 
 // One direction between two ends.
 struct Link {
@@ -47,10 +47,19 @@ struct Direction {
   Time unacknowledged_since = kNever;
 };
 
+// An address, with the node that has it.
+struct Destination {
+  int node;
+  Address address;
+};
+
 struct Connection {
   Direction directions[2];  // from the caller, and from the callee
   Address caller, callee;
   ino_t caller_socket;
+  // These are set if the connection passes the hub: the caller's container, and the address that it has asked for.
+  std::optional<Destination> asked{};
+  int callee_container = kClients;
   bool is_open = false;  // the handshake has reached the callee
   bool is_broken = false;
   bool is_captured = false;
@@ -59,13 +68,13 @@ struct Connection {
 
 struct Datagram {
   Link* link;
-  Address source, target;
+  Address source, target;  // these are empty for a packet from the hub, which has its headers
   std::string bytes;
 };
 
 // A message for gong.
 struct Notice {
-  enum Kind { kConnected, kDelayed, kBypassed, kUnanswered, kListening, kCaptured, kHandedOver };
+  enum Kind { kConnected, kDelayed, kBypassed, kUnanswered, kListening, kCaptured, kHandedOver, kRefused };
   std::string bytes;
   Descriptor sockets[2];
 };
@@ -93,18 +102,21 @@ struct Relay {
   std::set<int> decrypted;    // gong relays the connections to these nodes itself while it follows calls
 
   std::map<std::pair<int, int>, Link> links;
+  Link direct{.source = kClients, .target = kClients, .was_connected = true};  // no fault affects it
   bool has_faults = false;
   struct {
     uint64_t cut = 0, slow = 0, broken = 0;
   } hits;
   std::map<std::pair<int, int>, std::map<std::string, int>> owners;  // by protocol and port, and by host or ""
-  std::map<std::string, int> named_sockets;                          // the owners of Unix sockets
-  std::map<int, std::pair<int, int>> aliases;  // for each port that the clients use, a node and its port
+  std::map<std::string, std::vector<int>> named_sockets;  // the owners of each Unix socket, the latest one last
+  std::map<int, std::pair<int, int>> aliases;             // for each port that the clients use, a node and its port
 
   std::map<std::pair<int, int>, int> named_nodes;      // for each caller and host, the node that it reaches
   std::map<std::pair<int, int>, int> moved_ports;      // for each node and fixed port, the real port
   std::map<int, std::pair<int, int>> published_ports;  // for a port of localhost, a host and its fixed port
   std::map<int, int> first_binders;                    // the node that keeps each undeclared port
+
+  std::optional<Hub> hub;  // if there are containers
 
   Descriptor entrance, dead_end;  // listeners, of which the second drops all packets
   Descriptor events;
@@ -113,6 +125,7 @@ struct Relay {
   std::multimap<Time, Datagram> datagrams;
 
   int end_of(const Process& process) const;
+  bool is_container(int node) const { return hub && node != kClients && hub->interfaces.contains(node); }
   // Returns the node that receives at an address, or `kClients`.
   int owner_of(int protocol, const Address& address) const;
   // Returns null if both ends are the same.
@@ -133,6 +146,20 @@ void let_pass(Relay& relay, uint64_t id, bool side);
 // Discards the chunks of a connection, and gives gong its sockets.
 void hand_over(Relay& relay, uint64_t id);
 void move_streams(World& world, Relay& relay);
+// Is like `start_connecting`, but returns nothing if the callee refuses.
+std::optional<long> connect_behind_hub(World& world, Relay& relay, Link& link, const Descriptor& socket,
+                                       const Destination& caller, const Address& asked, const Destination& callee);
+
+// network_containers.cpp
+void open_hub(Relay& relay, std::string_view plan);
+// Returns the first address of a container, with the family and the port of `model`.
+std::optional<Address> address_of_container(const Relay& relay, int node, const Address& model);
+// Is like `route_connection`, for a socket in a container or an address in their subnets.
+long route_through_hub(World& world, Relay& relay, const Thread& thread, const Descriptor& socket,
+                       const Address& address);
+// Puts the packets that have reached the hub on their links, and returns whether there were any.
+bool take_packets(World& world, Relay& relay);
+void deliver_packet(World& world, const Hub& hub, int end, const std::string& packet);
 
 // network_datagrams.cpp
 void deliver_datagrams(World& world, Relay& relay);

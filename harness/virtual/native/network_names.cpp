@@ -34,7 +34,7 @@ std::optional<long> bind_fixed_port(World& world, const Thread& thread, const Ad
     const int node = relay->end_of(*thread.process);
     if (relay->named_nodes.empty() || node == kClients) continue;
     const Descriptor socket = socket_of(thread);
-    if (!is_tcp(socket)) break;
+    if (!is_tcp(socket) || container_of(world, socket) != kClients) break;
     const Address address = without_name(wanted);
     const std::optional<Address> moved = moved_address(*relay, node, address);
     const int first = relay->first_binders.try_emplace(address.port(), node).first->second;
@@ -63,6 +63,7 @@ Address translate_address(World& world, const Thread& thread, const Address& wan
         host = published->second.first, address = address.with_port(published->second.second);
     }
     if (const auto node = relay->named_nodes.find({source, host}); node != relay->named_nodes.end()) {
+      if (const auto own = address_of_container(*relay, node->second, address)) return *own;
       if (const auto moved = moved_address(*relay, node->second, address)) return *moved;
       if (relay->owner_of(IPPROTO_TCP, address) == node->second) return address;
     }

@@ -30,14 +30,32 @@ void reset_socket(Descriptor& socket) {
 }
 
 // Returns a connected socket, or an invalid one if nothing listens. The port 0 in `own` stands for any.
-Descriptor connect_from(World& world, const Address& own, const Address& peer) {
-  Descriptor socket = open_socket(peer.any.sa_family, SOCK_STREAM);
+Descriptor connect_from(World& world, Descriptor socket, const Address& own, const Destination& destination) {
+  const Address& peer = destination.address;
   set_socket_option(socket, TCP_NODELAY, 1, IPPROTO_TCP);
   if (own.port() != 0) set_socket_option(socket, SO_REUSEPORT, 1);
   check(own.port() == 0 ? bind_next_port(world, socket, own) : bind(*socket, &own.any, own.size), "bind a socket");
-  choose_receiver(world, IPPROTO_TCP, Address::of(socket).port(), peer.port());
+  choose_receiver(world, IPPROTO_TCP, Address::of(socket).port(), {destination.node, peer.port()});
   const bool is_connected = start_connecting(socket, peer) == -EINPROGRESS && start_connecting(socket, peer) == 0;
   return is_connected ? std::move(socket) : Descriptor();
+}
+
+// The caller would repeat its SYN only in real time. A SYN in the other direction completes the handshake too.
+Descriptor answer_caller(World& world, const Relay& relay, const Connection& connection) {
+  if (const auto& asked = connection.asked) {
+    return connect_from(world, relay.hub->open_stream(asked->node), asked->address, {asked->node, connection.caller});
+  }
+  const Address dead_end = connection.callee.with_port(Address::of(relay.dead_end).port());
+  return connect_from(world, open_socket(dead_end.any.sa_family, SOCK_STREAM), dead_end, {kClients, connection.caller});
+}
+
+// A container sees the caller's own address and port.
+Descriptor reach_callee(World& world, const Relay& relay, const Connection& connection) {
+  const Destination callee{connection.callee_container, connection.callee};
+  if (callee.node != kClients)
+    return connect_from(world, relay.hub->open_stream(callee.node), connection.caller, callee);
+  const Address own = connection.asked ? connection.callee : connection.caller;
+  return connect_from(world, open_socket(own.any.sa_family, SOCK_STREAM), own.with_port(0), callee);
 }
 
 bool is_cut(const Connection& connection) {
@@ -47,22 +65,19 @@ bool is_cut(const Connection& connection) {
 // Completes the handshake at both ends. Returns whether the supervisor goes on to relay the connection.
 bool open_connection(World& world, Relay& relay, uint64_t id, Connection& connection) {
   auto& [forward, backward] = connection.directions;
-  if (!forward.source) {
-    // The caller would repeat its SYN only in real time. A SYN in the other direction completes the handshake too.
-    const Address dead_end = connection.callee.with_port(Address::of(relay.dead_end).port());
-    if (!(forward.source = connect_from(world, dead_end, connection.caller))) return false;
-  }
-  if (!backward.source) backward.source = connect_from(world, connection.caller.with_port(0), connection.callee);
+  if (!forward.source && !(forward.source = answer_caller(world, relay, connection))) return false;
+  if (!backward.source) backward.source = reach_callee(world, relay, connection);
   if (!backward.source) {
     reset_socket(forward.source);
     return false;
   }
-  connection.is_captured = relay.captured_bytes > 0;
+  const bool is_direct = forward.link == &relay.direct;
+  connection.is_captured = relay.captured_bytes > 0 && !is_direct;
   if (connection.is_captured && relay.decrypted.contains(forward.link->target)) {
     relay.announce(Notice::kConnected, *forward.link, "", std::move(forward.source), std::move(backward.source));
     return false;
   }
-  if (!std::exchange(forward.link->was_connected, true) || relay.announces_connections) {
+  if (!std::exchange(forward.link->was_connected, true) || (relay.announces_connections && !is_direct)) {
     relay.announce(Notice::kConnected, *forward.link);
   }
   for (const int side : {0, 1}) {
@@ -173,9 +188,9 @@ void enforce_timeouts(World& world, Relay& relay, uint64_t id, Connection& conne
       continue;
     }
     if (direction.may_read && !direction.has_ended) sent_at = std::min(sent_at, world.now());
-    const ino_t socket = side == 0
-                             ? connection.caller_socket
-                             : accepted_socket(world, connection.callee.port(), Address::of(direction.source).port());
+    const ino_t socket = side == 0 ? connection.caller_socket
+                                   : accepted_socket(world, {connection.callee_container, connection.callee.port()},
+                                                     Address::of(direction.source).port());
     const Time deadline = when_tcp_gives_up(world, socket, connection.cut_since, sent_at);
     if (deadline <= world.now()) {
       ++relay.hits.cut;
@@ -206,12 +221,18 @@ bool advance_connection(World& world, Relay& relay, uint64_t id, Connection& con
   return exists;
 }
 
+void add_connection(World& world, Relay& relay, Connection connection) {
+  relay.hits.cut += is_cut(connection);
+  const uint64_t id = ++world.last_id;
+  if (advance_connection(world, relay, id, connection)) relay.connections.emplace(id, std::move(connection));
+}
+
 long connect_over(World& world, Relay& relay, Link& link, const Descriptor& socket, const Address& callee) {
   Connection connection{
       {{&link}, {relay.link(link.target, link.source)}}, Address::of(socket), callee, inode_of(socket)};
   auto& [forward, backward] = connection.directions;
   if (!is_cut(connection)) {
-    backward.source = connect_from(world, connection.caller.with_port(0), callee);
+    backward.source = reach_callee(world, relay, connection);
     if (!backward.source) return start_connecting(socket, callee);  // the kernel refuses this too
   }
   // As in real time, a proxy stands before the clients and before followed calls, and it accepts during a cut.
@@ -225,9 +246,7 @@ long connect_over(World& world, Relay& relay, Link& link, const Descriptor& sock
     forward.source =
         Descriptor(check(accept4(*listener, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK), "accept a connection"));
   }
-  relay.hits.cut += is_cut(connection);
-  const uint64_t id = ++world.last_id;
-  if (advance_connection(world, relay, id, connection)) relay.connections.emplace(id, std::move(connection));
+  add_connection(world, relay, std::move(connection));
   return result;
 }
 
@@ -240,6 +259,21 @@ void open_listeners(World& world, Relay& relay) {
   set_socket_option(relay.dead_end, SO_REUSEPORT, 1);
   sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
   check(set_socket_option(relay.dead_end, SO_ATTACH_FILTER, sock_fprog{1, &drop}), "filter a socket");
+}
+
+std::optional<long> connect_behind_hub(World& world, Relay& relay, Link& link, const Descriptor& socket,
+                                       const Destination& caller, const Address& asked, const Destination& callee) {
+  Connection connection{{{&link}, {&link == &relay.direct ? &link : relay.link(link.target, link.source)}},
+                        caller.address,
+                        callee.address,
+                        inode_of(socket),
+                        Destination{caller.node, asked.unmapped()},
+                        relay.is_container(callee.node) ? callee.node : kClients};
+  Direction& backward = connection.directions[1];
+  if (!is_cut(connection) && !(backward.source = reach_callee(world, relay, connection))) return std::nullopt;
+  const long result = start_connecting(socket, asked);
+  if (result == -EINPROGRESS) add_connection(world, relay, std::move(connection));
+  return result;
 }
 
 void let_pass(Relay& relay, uint64_t id, bool side) {
@@ -271,6 +305,9 @@ long route_connection(World& world, const Thread& thread, const Descriptor& sock
   if (!is_unused || Address::of(socket).any.sa_family != address.any.sa_family)
     return start_connecting(socket, address);
   for (const auto& [id, relay] : world.network.relays) {
+    if (relay->hub && (!address.is_loopback() || container_of(world, socket) != kClients)) {
+      return route_through_hub(world, *relay, thread, socket, address);
+    }
     const int source = relay->end_of(*thread.process), port = address.port();
     int target = source == kClients ? kClients : relay->owner_of(IPPROTO_TCP, address);
     if (const auto alias = relay->aliases.find(port); alias != relay->aliases.end()) {
@@ -280,7 +317,7 @@ long route_connection(World& world, const Thread& thread, const Descriptor& sock
     settings_of(world, socket).peer_port = port;
     if (Link* link = relay->link(source, target)) return connect_over(world, *relay, *link, socket, address.reached());
   }
-  choose_receiver(world, IPPROTO_TCP, Address::of(socket).port(), address.port());
+  choose_receiver(world, IPPROTO_TCP, Address::of(socket).port(), {kClients, address.port()});
   return start_connecting(socket, address);
 }
 

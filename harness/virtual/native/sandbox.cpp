@@ -22,7 +22,7 @@ namespace {
 constexpr int kNamespaces = CLONE_NEWPID | CLONE_NEWNET | CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS;
 
 // Root needs no user namespace, and keeps the ability to start a server as another user.
-void create_namespaces() {
+void create_namespaces(bool is_real_time) {
   if (unshare(kNamespaces) == 0) return;
   const std::string user = std::to_string(geteuid()), group = std::to_string(getegid());
   if (unshare(CLONE_NEWUSER | kNamespaces) < 0) throw forbidden("create namespaces");
@@ -37,9 +37,14 @@ void create_namespaces() {
   __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
   __user_cap_data_struct sets[2];
   syscall(SYS_capget, &header, sets);
-  sets[0].inheritable = 1 << CAP_SYS_ADMIN;
-  if (syscall(SYS_capset, &header, sets) < 0 || prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, CAP_SYS_ADMIN, 0, 0) < 0) {
-    throw forbidden("use a user namespace");
+  std::vector<int> inherited{CAP_SYS_ADMIN};
+  if (is_real_time) inherited = {CAP_SYS_ADMIN, CAP_NET_ADMIN, CAP_NET_RAW};  // gong then runs the hub itself
+  sets[0].inheritable = 0;
+  for (const int right : inherited) {
+    sets[0].inheritable |= 1 << right;
+    if (syscall(SYS_capset, &header, sets) < 0 || prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, right, 0, 0) < 0) {
+      throw forbidden("use a user namespace");
+    }
   }
 }
 
@@ -120,10 +125,10 @@ Refusal forbidden(const std::string& what) {
           "kernel.apparmor_restrict_unprivileged_userns=0`; see docs/running/ci.md"};
 }
 
-void enter_sandbox(const std::string& directory, const std::string& mount_point) {
+void enter_sandbox(const std::string& directory, const std::string& mount_point, bool is_real_time) {
   const pid_t caller = getppid();
-  const Descriptor core = stay_on_one_core();
-  create_namespaces();
+  const Descriptor core = is_real_time ? Descriptor() : stay_on_one_core();
+  create_namespaces(is_real_time);
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (getppid() != caller) _exit(1);
   if (mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) < 0) throw forbidden("mount file systems");

@@ -122,7 +122,7 @@ SocketSettings& settings_of(World& world, const Descriptor& socket) {
   const auto [entry, is_new] = network.settings.try_emplace(inode_of(socket));
   if (is_new) {
     entry->second.cookie = ++world.last_id;
-    const auto listener = network.listeners.find(Address::of(socket).port());
+    const auto listener = network.listeners.find(port_of(world, socket));
     if (listener == network.listeners.end()) return entry->second;
     entry->second.options = network.settings[listener->second].options;
     network.accepted[Address::of(socket, getpeername).port()] = entry->first;
@@ -130,7 +130,7 @@ SocketSettings& settings_of(World& world, const Descriptor& socket) {
   return entry->second;
 }
 
-ino_t accepted_socket(const World& world, int port, int peer_port) {
+ino_t accepted_socket(const World& world, Port port, int peer_port) {
   const Network& network = world.network;
   if (network.accepted.contains(peer_port)) return network.accepted.at(peer_port);
   return network.listeners.contains(port) ? network.listeners.at(port) : 0;

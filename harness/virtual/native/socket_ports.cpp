@@ -76,8 +76,8 @@ void bind_if_unbound(World& world, const Thread& thread, const Descriptor& socke
 }
 
 void note_bound(World& world, const Thread& thread, const Descriptor& socket) {
-  const int port = Address::of(socket).port();
-  world.network.ports_bound.insert(port);
+  const Port port = port_of(world, socket);
+  world.network.ports_bound.insert(port.second);
   if (is_udp(socket)) return note_receiver(world, thread, socket);
   world.network.listeners.erase(port);
 }
@@ -85,15 +85,16 @@ void note_bound(World& world, const Thread& thread, const Descriptor& socket) {
 void note_receiver(World& world, const Thread& thread, const Descriptor& socket) {
   Network& network = world.network;
   const Address own = Address::of(socket);
+  const int container = container_of(world, socket);
   network.has_udp_ports |= is_udp(socket) && own.port() != kNameServerPort;
-  note_owner(world, thread, is_udp(socket) ? IPPROTO_UDP : IPPROTO_TCP, own);
+  note_owner(world, thread, is_udp(socket) ? IPPROTO_UDP : IPPROTO_TCP, own, container);
   if (!socket_option<int>(socket, SO_REUSEPORT)) return;
-  network.sharing[own.port()][inode_of(socket)] = {thread.process, thread.call.integer(0)};
+  network.sharing[{container, own.port()}][inode_of(socket)] = {thread.process, thread.call.integer(0)};
   if (network.sharing_seed == 0) network.sharing_seed = world.stream("receivers").next();
 }
 
 // The kernel hashes the sender's address with a secret, unless the group has a program that returns a valid index.
-void choose_receiver(World& world, int protocol, int sender_port, int port) {
+void choose_receiver(World& world, int protocol, int sender_port, Port port) {
   const auto sharing = world.network.sharing.find(port);
   if (sharing == world.network.sharing.end() || sharing->second.size() < 2) return;
   follow_sockets(world, sharing->second);
@@ -112,7 +113,7 @@ void choose_receiver(World& world, int protocol, int sender_port, int port) {
     const uint32_t index = std::ranges::any_of(sockets, is_connected) ? UINT32_MAX : hash % sockets.size();
     sock_filter instruction = BPF_STMT(BPF_RET | BPF_K, index);
     check(set_socket_option(sockets[0], SO_ATTACH_REUSEPORT_CBPF, sock_fprog{1, &instruction}),
-          "choose among the sockets that share port " + std::to_string(port));
+          "choose among the sockets that share port " + std::to_string(port.second));
   }
 }
 

@@ -160,7 +160,7 @@ Action connect_stream(World& world, Thread& thread, const Descriptor& socket, co
 // network_links.cpp
 constexpr int kLevelOfLinks = 0x676f6e67;  // "gong"; its socket options control the links
 // Notes that the thread's node receives at an address.
-void note_owner(World& world, const Thread& thread, int protocol, const Address& address);
+void note_owner(World& world, const Thread& thread, int protocol, const Address& address, int container = 0);
 void note_unix_traffic(World& world, const Thread& thread, const Address& address);
 Handler on_order, on_hits_request;
 
@@ -169,6 +169,15 @@ Handler on_order, on_hits_request;
 std::optional<long> bind_fixed_port(World& world, const Thread& thread, const Address& wanted);
 // Returns where the thread's TCP connection to a loopback address really goes.
 Address translate_address(World& world, const Thread& thread, const Address& wanted);
+
+// network_containers.cpp
+// Returns the node in whose network namespace the socket is, or 0 for that of the run.
+int container_of(const World& world, const Descriptor& socket);
+inline Port port_of(const World& world, const Descriptor& socket) {
+  return {container_of(world, socket), Address::of(socket).port()};
+}
+// Returns whether the address is in a subnet of the containers.
+bool is_behind_hub(const World& world, const Address& address);
 
 // network_streams.cpp
 // Is like `start_connecting`, but leads a connection to another node over their link.
@@ -188,13 +197,13 @@ void note_bound(World& world, const Thread& thread, const Descriptor& socket);
 // Notes that the socket of the thread's call now receives connections or datagrams.
 void note_receiver(World& world, const Thread& thread, const Descriptor& socket);
 // If several sockets share a port, this decides which of them gets the sender's next connection or datagram.
-void choose_receiver(World& world, int protocol, int sender_port, int port);
+void choose_receiver(World& world, int protocol, int sender_port, Port port);
 std::map<ino_t, SocketHolder> find_open_sockets(const World& world);
 
 // socket_options.cpp
 SocketSettings& settings_of(World& world, const Descriptor& socket);
 // Returns the socket whose options apply to the accepted end of a connection.
-ino_t accepted_socket(const World& world, int port, int peer_port);
+ino_t accepted_socket(const World& world, Port port, int peer_port);
 // Returns when a socket gives up a peer that has become silent. It has sent data since `sent_at`, which may be kNever.
 Time when_tcp_gives_up(const World& world, ino_t socket, Time silent_since, Time sent_at);
 Handler on_setsockopt, on_getsockopt;

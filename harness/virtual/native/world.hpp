@@ -160,7 +160,11 @@ void wake_abandoned_futexes(World& world);
 // Explains that the machine has denied the last system call, and how to allow it.
 Refusal forbidden(const std::string& what);
 // Returns only in the first process of new namespaces. The original process waits for it, and exits as it does.
-void enter_sandbox(const std::string& directory, const std::string& mount_point);
+void enter_sandbox(const std::string& directory, const std::string& mount_point, bool is_real_time);
 void configure_network();
+
+// real_time.cpp
+// Returns the wait status of the command.
+int run_in_real_time(char** command);
 
 }  // namespace gong
