@@ -9,6 +9,8 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Final
 
+import trio
+
 from gong.harness.errors import InputError
 
 FULL: Final = "the disk is full"
@@ -17,15 +19,20 @@ _ERRORS: Final = (errno.ENOSPC, errno.EDQUOT)
 _PROBE_BYTES: Final = 1 << 16
 _NEARLY_FULL_BYTES: Final = 64 << 20
 """A database that cannot allocate a segment of its log removes it, and so leaves some space free."""
+_WATCH_EVERY_S: Final = 2.0
 _TAIL_BYTES: Final = 1 << 16
 
 
 def full_disk_error(error: BaseException, place: Path | None = None) -> InputError | None:
     """Return the error for the user, if a write to a full disk has caused `error`."""
-    if isinstance(error, OSError) and error.errno in _ERRORS:
-        return _error(place or error.filename, os.strerror(error.errno))
-    causes = error.exceptions if isinstance(error, BaseExceptionGroup) else [error.__cause__]
-    return next(filter(None, (full_disk_error(each, place) for each in causes if each)), None)
+    errors = [error]
+    for each in errors:
+        if isinstance(each, OSError) and each.errno in _ERRORS:
+            return _error(place or each.filename, os.strerror(each.errno))
+        causes = each.exceptions if isinstance(each, BaseExceptionGroup) else [each.__cause__]
+        # An error that was taken out of a group may have that group as its cause.
+        errors += [cause for cause in causes if cause is not None and cause not in errors]
+    return None
 
 
 @contextmanager
@@ -49,6 +56,14 @@ def require_space(directory: Path) -> None:
     except OSError as error:
         if full := full_disk_error(error, directory):
             raise full from None
+
+
+async def watch_space(directory: Path) -> None:
+    """Raise InputError once the disk is full. Otherwise a run would wait for its servers to recover."""
+    while True:
+        await trio.sleep(_WATCH_EVERY_S)
+        if shutil.disk_usage(directory).free < _PROBE_BYTES:
+            require_space(directory)
 
 
 def require_space_for_servers(logs: Path) -> None:

@@ -9,8 +9,11 @@ import json
 import re
 from base64 import b64encode
 from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Any, Final, TypeAlias
 from urllib.parse import quote, quote_plus, unquote
+
+from gong.harness.errors import InputError
 
 Variable: TypeAlias = tuple[str, str]
 """A name and a value."""
@@ -100,6 +103,18 @@ def secrets_among(variables: Iterable[Variable]) -> list[str]:
         for each in found
         if len(each) >= _LENGTH_MIN and each.lower() not in _DEFAULTS and each not in names
     )
+
+
+@contextmanager
+def masking_errors(variables: Iterable[Variable]) -> Iterator[None]:
+    """Mask the secrets among these variables in the message of an InputError of the block."""
+    try:
+        yield
+    except InputError as error:
+        message = Secrets(secrets_among(variables)).masked_text(str(error))
+        if message == str(error):
+            raise
+        raise InputError(message) from None
 
 
 def is_secret(name: str, value: str) -> bool:

@@ -130,7 +130,7 @@ def main(arguments: list[str] | None = None) -> None:
         code = ExitCode.VALID
     except (click.UsageError, InputError) as error:
         message = error.format_message() if isinstance(error, click.UsageError) else str(error)
-        click.echo(f"gong: {message}", err=True)
+        click.echo(f"gong: {_masked(message)}", err=True)
         code = ExitCode.WRONG_INPUT
     except WorkLost as error:
         click.echo(f"gong: undecided: {error}", err=True)
@@ -146,6 +146,13 @@ def main(arguments: list[str] | None = None) -> None:
             sys.exit(ExitCode.UNDECIDED)  # Ctrl-C in the middle of a nursery
         code = _report_crash(error)
     sys.exit(code if code is not None else ExitCode.VALID)
+
+
+def _masked(message: str) -> str:
+    from gong.harness import secret_values  # noqa: PLC0415 - only needed after an error
+
+    secrets = secret_values.Secrets(secret_values.secrets_among(os.environ.items()))
+    return secrets.masked_text(message)
 
 
 def _report_crash(error: BaseException) -> ExitCode:

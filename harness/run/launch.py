@@ -23,6 +23,7 @@ from gong.harness.full_disk import (
     reporting_full_disk,
     require_space,
     require_space_for_servers,
+    watch_space,
 )
 from gong.harness.report import write_run_report
 from gong.harness.run.definition import Test
@@ -41,6 +42,7 @@ from gong.harness.run.verdicts import judge
 from gong.harness.run.virtual_run import pickled_test, preloaded_runner, run_virtually
 from gong.harness.secret_values import Secrets
 from gong.node.runtime.descriptors import raise_limit
+from gong.node.runtime.nursery import bare_errors
 
 Reporting: TypeAlias = Literal["always", "unless-passed", "never"]
 """When a run gets its HTML report."""
@@ -212,6 +214,7 @@ def perform(
             await keep(directory, observed, places)
 
         async with trio.open_nursery() as showing:
+            showing.start_soon(watch_space, directory.path)
             if shows_progress:
                 showing.start_soon(show)
             if runner is not None:
@@ -234,7 +237,7 @@ def perform(
             problem = InputError(f"--out: {error.filename}: {error.strerror}")
             raise full_disk_error(error, run.options.out) or problem from error
         try:
-            with reporting_full_disk(directory.path):
+            with reporting_full_disk(directory.path), bare_errors(InputError):
                 supply(directory.path)
                 observed = trio.run(run_and_show)
             _require_space(run, directory)

@@ -13,12 +13,14 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+import msgspec
+
+from gong.harness.run import secret_settings
 from gong.harness.secret_values import MARKED, Secrets, secrets_among
 from gong.harness.stack.stand_ins.recording import RECEIVED
 
-_OF_A_REPLAY: Final = frozenset(
-    ("run.json", "plan.json", "inputs.json", "changes.json", "shell.json", "fingerprint.json")
-)
+_WITH_OPTIONS: Final = ("run.json", "inputs.json")
+_OF_A_REPLAY: Final = ("plan.json", "changes.json", "shell.json", "fingerprint.json")
 """A replay reads these. The names of events in them were masked when the events occurred."""
 _JSON_STRING: Final = re.compile(rb'("[^"\\\n]*(?:\\.[^"\\\n]*)*")(\s*:)?')
 _PROBED_BYTES: Final = 4096
@@ -31,6 +33,10 @@ def mask_files(run: Path, secrets: Secrets) -> None:
     """
     for path in _own_files(run):
         is_data = path.is_relative_to(run / "data")
+        if path.name in _WITH_OPTIONS and not is_data:
+            with suppress(msgspec.DecodeError):  # a full disk may have cut it short
+                _overwrite(path, secret_settings.masked_in(path.read_bytes()))
+            continue
         if path.name in _OF_A_REPLAY and not is_data:
             continue
         with suppress(PermissionError):  # a service may have run as another user

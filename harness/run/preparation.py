@@ -18,6 +18,7 @@ from gong.harness.adapters.maelstrom.workloads import WORKLOADS as MAELSTROM_WOR
 from gong.harness.errors import InputError, UserCodeError, as_input_error
 from gong.harness.faults.fault import Fault, Kind
 from gong.harness.faults.plan import Plan
+from gong.harness.run import secret_settings
 from gong.harness.run.assembly import assembly_for
 from gong.harness.run.changes import CHANGES, Changes, read_changes
 from gong.harness.run.configuration import fault_names
@@ -95,6 +96,9 @@ def prepare(
     InputError.
     """
     test = test or named_test(given.get("test"))
+    if given.get("settings"):
+        known = test.options.get("settings", ())
+        given = {**given, "settings": secret_settings.restored(given["settings"], known)}
     try:
         resolved, given = _resolve(test, {**test.options, **given})
         system = factory(resolved) if factory else _system_of(given["system"], resolved)
@@ -146,6 +150,7 @@ def as_replay(prepared: PreparedRun, run: Path, given: Mapping[str, Any]) -> Pre
         return prepared
     directory = RunDirectory(run.resolve())  # `latest` is about to name the new run
     stored, options = directory.read_options(), prepared.options
+    stored = replace(stored, settings=secret_settings.restored(stored.settings, options.settings))
     compared = given.keys() - {"out", "test", "nemesis"}
     is_exact = (
         directory.virtual_inputs.exists()

@@ -1,5 +1,6 @@
 """Read the options and the plan with which a stored run is repeated."""
 
+import os
 import shlex
 from collections.abc import Mapping
 from dataclasses import asdict
@@ -10,6 +11,7 @@ from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST, OWN, SYST
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import Plan
 from gong.harness.report.text import visible
+from gong.harness.run import secret_settings
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import OPTIONS, OWN_OPTIONS
 from gong.harness.run.references import is_reference
@@ -104,8 +106,15 @@ def replay_notices(run: Path, given: Mapping[str, Any]) -> list[str]:
     if "transport" in stored:
         actions.append(f"run the command {stored['transport']}")
     if "settings" in stored:  # some settings of a database are commands
-        actions.append(f"start servers with the settings {', '.join(stored['settings'])}")
+        shown = ", ".join(map(secret_settings.masked, stored["settings"]))
+        actions.append(f"start servers with the settings {shown}")
     notices = [f"Replaying {run} will {action}" for action in dict.fromkeys(actions) if action]
+    notices += (
+        f"The run has not stored the secret in {each}. Unless the test has that setting, pass its "
+        f"value in the variable {variable}, or the servers get the asterisks"
+        for each in filter(secret_settings.is_masked, stored.get("settings", ()))
+        if (variable := secret_settings.variable_for(each)) not in os.environ
+    )
     if stored.get("nemesis") and RunDirectory(run).read_plan() is None:
         notices.append(
             f"{run} has no stored plan, so the faults have the same kinds and interval, but may "

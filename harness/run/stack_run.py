@@ -1,6 +1,7 @@
 """What the run of a stack adds to that of any adapter: the application must show that it recovers."""
 
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Final
 
 import trio
@@ -27,6 +28,8 @@ from gong.history import Response, load
 _LAST_CALLS, _COUNT_EVERY_S = 600, 2.3
 _PATIENCE_MAX_S: Final = 300.0
 """Failing requests cost CPU time, so gong sends them for less time than it waits for lost work."""
+_DAMAGED: Final = (OSError, ValueError)
+"""A disk fault may damage the file of a stand-in. The clients' reads report that."""
 
 
 class StackRun(ApplicationRun):
@@ -44,7 +47,8 @@ class StackRun(ApplicationRun):
     async def load(self) -> None:
         """Leave out what the stand-ins have received so far, such as a mail to a new user."""
         for role, _, node in self._stand_ins():
-            self._received_before[role] = len(records_in(node.data))
+            with suppress(*_DAMAGED):
+                self._received_before[role] = len(records_in(node.data))
         await super().load()
 
     def _stand_ins(self) -> Iterator[tuple[str, StandIn, Node]]:
@@ -56,7 +60,9 @@ class StackRun(ApplicationRun):
     def _review_stand_ins(self) -> None:
         observed = self._context.observed
         for role, stand_in, node in self._stand_ins():
-            if role in self._received_before:
+            if role not in self._received_before:
+                continue
+            with suppress(*_DAMAGED):
                 observed.warnings += (f"{role} {each}" for each in remarks_in(node.data))
                 records = records_in(node.data)[self._received_before[role] :]
                 if missed := stand_in.without_id(records):

@@ -23,7 +23,7 @@ from gong.harness.errors import InputError
 from gong.harness.faults.fault import Need
 from gong.harness.full_disk import require_space
 from gong.harness.interrupts import until_signal
-from gong.harness.run import virtual_child as child
+from gong.harness.run import secret_settings, virtual_child as child
 from gong.harness.run.changes import CHANGES, read_changes
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
@@ -177,7 +177,8 @@ def inputs_of(run: PreparedRun, day: date) -> bytes:
     """Return the `Inputs` of the child as JSON."""
     if run.is_repetition:
         assert run.replayed is not None
-        return _repeated_inputs(RunDirectory(run.replayed))
+        stored = _repeated_inputs(RunDirectory(run.replayed))
+        return secret_settings.restored_in(stored, run.options.settings)
     has_own_code = run.options.test is not None
     inputs = child.Inputs(
         options=replace(run.options, out=supervisor.MOUNT_POINT),
@@ -386,6 +387,7 @@ def _changed_inputs(run: PreparedRun) -> Iterator[str]:
         return
     stored = RunDirectory(run.replayed)
     before = asdict(replace(stored.read_options(), out=run.options.out))
+    before["settings"] = secret_settings.restored(before["settings"], run.options.settings)
     if names := changed(before, asdict(run.options)):
         yield f"the options differ in {', '.join(names)}"
     elif stored.virtual_inputs.exists():

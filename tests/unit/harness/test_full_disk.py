@@ -35,6 +35,12 @@ def test_other_errors_pass(tmp_path):
         raise OSError(errno.EIO, "other")
 
 
+def test_an_error_may_be_its_own_cause():
+    error = ValueError()
+    error.__cause__ = ExceptionGroup("tasks", [error])
+    assert full_disk.full_disk_error(error) is None
+
+
 def test_a_server_is_believed_only_if_the_disk_is_nearly_full(tmp_path, monkeypatch):
     (tmp_path / "db.log").write_text("PANIC: could not write: No space left on device")
     monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=1 << 40))

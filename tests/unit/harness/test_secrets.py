@@ -9,6 +9,7 @@ import pytest
 import gong
 from gong.harness.cluster.network.call_journal import CALLS_FILE, Journal
 from gong.harness.cluster.network.calls import Calls, Conversation
+from gong.harness.run import secret_settings
 from gong.harness.run.masking import mask_files
 from gong.harness.run.preparation import prepare
 from gong.harness.secret_values import Secrets, secrets_among
@@ -65,6 +66,16 @@ def test_a_setting_is_a_secret_of_its_run():
     run = prepare({"settings": ()})
     options = type(run.options)(settings=("db.requirepass=hunter22",))
     assert "hunter22" in run.system.secrets(options).values
+
+
+def test_a_secret_setting_is_not_stored_but_found_again(monkeypatch):
+    settings = ["db.requirepass=hunter22", "a=b"]
+    original = json.dumps({"options": {"settings": settings}}).encode()
+    stored = secret_settings.masked_in(original)
+    assert json.loads(stored)["options"]["settings"] == ["db.requirepass=********", "a=b"]
+    assert secret_settings.restored_in(stored, settings) == original
+    monkeypatch.setenv("GONG_SETTING_DB_REQUIREPASS", "hunter22")
+    assert secret_settings.restored(["db.requirepass=********", "a=b"], ()) == tuple(settings)
 
 
 @pytest.mark.parametrize("user", ["", "a", "an"])

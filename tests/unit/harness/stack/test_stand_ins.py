@@ -16,6 +16,8 @@ import pytest
 import gong
 from gong.harness.adapters import NotExecuted
 from gong.harness.adapters.postgres_client import _encoded as as_parameter
+from gong.harness.run.observations import MissedIds, Observed
+from gong.harness.run.stacked import _check_stand_ins
 from gong.harness.stack.handles import (
     HttpError,
     HttpHandle,
@@ -165,3 +167,16 @@ def test_a_failed_read_refuses_nothing_that_a_library_may_have_sent():
     assert not isinstance(raised.value, Refused)
     with pytest.raises(Refused):
         api.post("/")
+
+
+@pytest.mark.parametrize(
+    ("is_all", "effects", "level"),
+    [(True, "pay", "MEANINGLESS"), (False, "pay", "WARNING"), (True, "rows", "WARNING")],
+)
+def test_a_counted_stand_in_that_found_no_id_blames_the_test(is_all, effects, level):
+    workload = SimpleNamespace(invariants=[gong.exactly_once("order", effects)])
+    run = SimpleNamespace(
+        test=SimpleNamespace(own_workload=workload),
+        observed=Observed(missed_ids={"pay": MissedIds("no ID", is_all=is_all)}),
+    )
+    assert [each.level.name for each in _check_stand_ins(run)] == [level]
