@@ -16,8 +16,8 @@ from gong.harness.cli.numbers import POSITIVE
 from gong.harness.futures import processors
 from gong.harness.report.explained import Branching
 from gong.harness.report.story import Story
-from gong.harness.report.text import visible
 from gong.harness.shrink.branching import explain
+from gong.harness.text import visible
 
 _EPILOG = """\b
 Example:

@@ -171,7 +171,7 @@ def _with_extent(
 def _with_faults(verdict: Verdict, history: History, model: Model) -> Verdict:
     if not (history.annotations or isinstance(verdict, NotLinearizable)):
         return verdict
-    from gong.harness.report.fault_context import with_faults  # noqa: PLC0415 - only if needed
+    from gong.harness.timeline.fault_context import with_faults  # noqa: PLC0415 - only if needed
 
     return with_faults(verdict, history, model)
 

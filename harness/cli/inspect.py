@@ -12,9 +12,9 @@ from gong.harness.cli import ExitCode, InputError
 from gong.harness.errors import as_input_error
 from gong.harness.interrupts import Termination
 from gong.harness.plurals import count_of
-from gong.harness.report.text import visible
 from gong.harness.run.replay import replay_notices
 from gong.harness.shrink.stopping import Stop, prepare_stop, replay_until
+from gong.harness.text import visible
 
 _EPILOG = """\b
 Examples:

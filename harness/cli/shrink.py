@@ -13,10 +13,10 @@ from gong.harness.cli.common_options import jobs_option, out_option
 from gong.harness.cli.numbers import POSITIVE
 from gong.harness.faults.plan import Moment
 from gong.harness.plurals import count_of
-from gong.harness.report.text import visible
 from gong.harness.shrink.candidates import size_of
 from gong.harness.shrink.shrinking import shrink
 from gong.harness.suite.child import reusing_workers
+from gong.harness.text import visible
 
 _EPILOG = """\b
 Example:

@@ -11,7 +11,7 @@ from gong.harness.faults.traits import Traits
 from gong.harness.waiting import notify
 
 _RECORDED: Final = ("family", "is_confined", "tests_failover", "excuses_crashes", "stops_gradually")
-"""The traits that are needed to interpret a history. `gong.harness.report.declared` reads them."""
+"""The traits that are needed to interpret a history. `gong.harness.timeline.declared` reads them."""
 
 
 class FaultRecord:

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from gong.harness.report.assembly import ReportError as ReportError
     from gong.harness.report.run import write_run_report as write_run_report
     from gong.harness.report.stored import write_history_report as write_history_report
-else:  # `gong check` reads faults with `report.faults`, and should not wait for the templates
+else:  # the terminal's summary uses `coverage_table`, and should not wait for the templates
     __getattr__, __dir__, __all__ = names_of(
         __name__,
         {"assembly": "ReportError", "run": "write_run_report", "stored": "write_history_report"},

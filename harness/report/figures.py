@@ -6,10 +6,10 @@ from dataclasses import asdict, dataclass, replace
 from typing import Any, Final
 
 from gong.harness.plurals import duration
-from gong.harness.report.coverage import faults_of
-from gong.harness.report.faults import Faults
 from gong.harness.report.latency import Series
-from gong.harness.report.text import detail_text, visible, visible_lines
+from gong.harness.text import detail_text, visible, visible_lines
+from gong.harness.timeline.bands import Faults
+from gong.harness.timeline.faults import faults_of
 from gong.history.analysis import NS_PER_S, Counts, Timings, Unavailability, counts, latency
 from gong.history.history import History
 

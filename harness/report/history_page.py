@@ -5,7 +5,7 @@ from typing import Any
 
 from gong.checker import Model, check, find_model
 from gong.harness.report import write_history_report
-from gong.harness.report.fault_context import with_faults
+from gong.harness.timeline.fault_context import with_faults
 from gong.harness.verdict_json import as_json
 from gong.history import History
 

@@ -8,10 +8,10 @@ from itertools import compress, pairwise
 from operator import sub
 from typing import Final
 
-from gong.harness.report.text import name_text
+from gong.harness.text import name_text
+from gong.harness.timeline.successes import names_of
 from gong.history import Operation, Outcome
 from gong.history.analysis import Timings, nearest_rank
-from gong.history.columns import OperationsView
 
 SERIES_MAX: Final = 6
 """The style sheet has this many colours. If there are more names, the rarest share the last one."""
@@ -34,14 +34,6 @@ class Series:
         """Return the quantiles of the operations called before, between and after these times."""
         cuts = [0, *(bisect_left(self.calls, bound) for bound in bounds), len(self.calls)]
         return [self.quantiles(first, end) for first, end in pairwise(cuts)]
-
-
-def names_of(operations: Sequence[Operation]) -> list[str]:
-    """Return the name of each operation, without decoding the rest of it."""
-    if isinstance(operations, OperationsView):
-        native = operations.columns.native
-        return list(map(native.names.__getitem__, native.f))
-    return [operation.f for operation in operations]
 
 
 def latency_series(operations: Sequence[Operation], timings: Timings) -> list[Series]:

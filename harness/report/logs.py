@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from gong.harness.log_times import Arrival, read_arrivals
-from gong.harness.report.text import log_text
+from gong.harness.text import log_text
 
 LINES_MAX: Final = 100
 """The number of lines that are shown of each log."""

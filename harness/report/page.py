@@ -10,18 +10,20 @@ from markupsafe import Markup
 
 from gong.harness.report.anomalies import drawings
 from gong.harness.report.assembly import asset, content_hash, data_block, script_of, template
-from gong.harness.report.coverage import columns_for, coverage, faults_of, reads_among
-from gong.harness.report.declared import FAMILIES
+from gong.harness.report.coverage_table import columns_for
 from gong.harness.report.drawing import picture, table
-from gong.harness.report.faults import Faults, read_faults
 from gong.harness.report.figures import OWN_MODEL, UNNAMED, latency_text, read_figures, read_verdict
-from gong.harness.report.latency import Series, latency_series, names_of
+from gong.harness.report.latency import Series, latency_series
 from gong.harness.report.logs import LINES_MAX
-from gong.harness.report.outages import outages_of
 from gong.harness.report.remarks import remarks_of
 from gong.harness.report.selection import ANCHORS_MAX, Selection, evenly, select, totals
 from gong.harness.report.tables import LogRow, coverage_rows, event_rows, log_rows, outage_during
-from gong.harness.report.text import name_text, visible
+from gong.harness.text import name_text, visible
+from gong.harness.timeline.bands import Faults, read_faults
+from gong.harness.timeline.declared import FAMILIES
+from gong.harness.timeline.faults import faults_of
+from gong.harness.timeline.outages import outages_of
+from gong.harness.timeline.timeline import Timeline
 from gong.history.analysis import NS_PER_S, Timings, Unavailability
 from gong.history.history import History
 
@@ -176,7 +178,8 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
 
 def _fault_tables(shown: Shown) -> dict[str, Any]:
     """Return the template's variables about faults and outages."""
-    covered = coverage(shown.history, shown.timings) if shown.history.has_times else []
+    timeline = Timeline(shown.history, timings=shown.timings)
+    covered = timeline.coverage if shown.history.has_times else []
     events = event_rows(shown.faults, shown.origin)
     families = {band.family for band in shown.faults.bands}
     return {
@@ -210,6 +213,7 @@ def _data(shown: Shown, selection: Selection) -> dict[str, Any]:
     if selection.count < len(history.operations):
         summary = totals(shown.timings, shown.origin, shown.end, shown.series)
         summary["stretches"] = [[since(begin), since(end)] for begin, end in selection.stretches]
+    timeline = Timeline(history)
     return {
         "unit": "ns" if history.has_times else "step",
         "origin": str(round(shown.origin)),
@@ -219,7 +223,7 @@ def _data(shown: Shown, selection: Selection) -> dict[str, Any]:
         **selection.data,
         "summary": summary,
         "series": [each.name for each in shown.series],
-        "reads": sorted(reads_among({name.lower() for name in set(names_of(history.operations))})),
+        "reads": sorted({f.lower() for f in timeline.names if timeline.accesses.is_read(f)}),
         "counterexample": sorted(shown.suspects[:SUSPECTS_MAX]),
         "culprit": shown.culprit,
         "bands": [

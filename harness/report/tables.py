@@ -7,11 +7,13 @@ from math import inf
 from pathlib import Path
 from typing import Any
 
-from gong.harness.report.coverage import COVERAGE_COLUMNS, Coverage, Fault, coverage_row
+from gong.harness.report.coverage_table import COVERAGE_COLUMNS, coverage_row
 from gong.harness.report.drawing import label, process_name
-from gong.harness.report.faults import Band, Faults
 from gong.harness.report.logs import log_lines
-from gong.harness.report.text import name_text, visible
+from gong.harness.text import name_text, visible
+from gong.harness.timeline.bands import Band, Faults
+from gong.harness.timeline.coverage import Coverage
+from gong.harness.timeline.faults import Fault
 from gong.history import Operation
 from gong.history.analysis import NS_PER_S, Outage
 

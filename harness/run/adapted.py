@@ -158,9 +158,16 @@ class Adapted(SystemFactory):
         return best_network()
 
     def header(self, options: RunOptions) -> Mapping[str, Any]:
-        """Return the model and the numbers of nodes and clients."""
-        model = checked_as(self.test.own_workload or options.workload)
-        return {"model": model, "nodes": options.replicas, "concurrency": concurrency_of(options)}
+        """Return the model, the declared reads, and the numbers of nodes and clients."""
+        workload = self.test.own_workload
+        header: dict[str, Any] = {
+            "model": checked_as(workload or options.workload),
+            "nodes": options.replicas,
+            "concurrency": concurrency_of(options),
+        }
+        if workload is not None and workload.reads is not None:
+            header["reads"] = list(workload.reads)
+        return header
 
     @asynccontextmanager
     async def open(self, context: RunContext) -> AsyncIterator[AdapterRun]:

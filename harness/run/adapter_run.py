@@ -37,7 +37,7 @@ from gong.harness.workloads import (
 from gong.harness.workloads.custom import fitted
 from gong.harness.workloads.effects import record_initial
 from gong.harness.workloads.key_turnover import with_turnover
-from gong.harness.workloads.per_client import READS, STANDBYS_PER_NODE, seeded, with_standbys
+from gong.harness.workloads.per_client import STANDBYS_PER_NODE, seeded, with_standbys
 from gong.harness.workloads.write_once import VALUE_BYTES
 from gong.history import Event, Ok, Recorder, Response
 
@@ -217,7 +217,8 @@ class AdapterRun(Loading):
         """Return the number of spare clients, which can read from a node that a fault has cut off."""
         options, workload = self._context.options, self.workload
         # Without reads, standby clients would mostly add operations with unknown outcomes.
-        is_useful = options.nemesis and workload.any_client and READS & set(workload.operations)
+        has_reads = any(map(workload.accesses.is_read, workload.operations))
+        is_useful = options.nemesis and workload.any_client and has_reads
         return STANDBYS_PER_NODE * options.replicas if is_useful else 0
 
     async def load(self) -> None:
@@ -234,7 +235,12 @@ class AdapterRun(Loading):
         load = self._with_write_once_keys(workload, load)
         if count > options.clients:
             nodes = [client.node.number for client in clients]
-            load = with_standbys(load, nodes=nodes, timeout_s=self._system.operation_timeout_s)
+            load = with_standbys(
+                load,
+                nodes=nodes,
+                timeout_s=self._system.operation_timeout_s,
+                accesses=workload.accesses,
+            )
         async with closing_all(clients), maintaining(self.cluster, self._context, self._log):
             await self._play_load(workload, load, [self._worker(client) for client in clients])
 

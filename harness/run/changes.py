@@ -23,8 +23,8 @@ from gong.harness.faults.plan import Plan, Seconds
 from gong.harness.run.observations import Progress
 from gong.harness.stored_json import read_json
 from gong.harness.streams import reseed_streams, stream
+from gong.harness.timeline.access import Accesses
 from gong.harness.workloads import Played, Request, Worker
-from gong.harness.workloads.per_client import READS
 from gong.harness.workloads.steering import ServedBefore
 from gong.history import MISMATCH, Fail, Ok, Response
 from gong.history.analysis import NS_PER_S
@@ -111,7 +111,13 @@ async def follow_branches(changes: Changes, redraw_faults: Callable[[Random], No
 
 @contextmanager
 def filtering_requests(
-    run: Path, workers: Sequence[Worker], *, played: Played, progress: Progress, stop: trio.Event
+    run: Path,
+    workers: Sequence[Worker],
+    *,
+    played: Played,
+    progress: Progress,
+    stop: trio.Event,
+    accesses: Accesses,
 ) -> Iterator[Sequence[Worker]]:
     """Yield workers that send only the requests that the run keeps, and store which they sent.
 
@@ -139,7 +145,7 @@ def filtering_requests(
             end_s = round(trio.current_time() - began, 6)
             if name in kept and end_s + _ROUNDING_S < kept[name].end_s:
                 await wait_until(end_s := kept[name].end_s)
-            sent.append(Sent(*name, end_s, _outcome(request, response), response.time))
+            sent.append(Sent(*name, end_s, _outcome(request, response, accesses), response.time))
             return response
         original = removed.get(name)
         await wait_until(inf if original is None else original.end_s)
@@ -155,9 +161,11 @@ def filtering_requests(
         played.keys = {key: None for key in played.keys if key in keys}  # for the final reads
 
 
-def _outcome(request: Request, response: Response) -> Literal["read", "wrote", "failed", "unknown"]:
+def _outcome(
+    request: Request, response: Response, accesses: Accesses
+) -> Literal["read", "wrote", "failed", "unknown"]:
     if isinstance(response, Ok):
-        return "read" if request.f in READS else "wrote"
+        return "read" if accesses.is_read(request.f, request.value) else "wrote"
     if isinstance(response, Fail):
         return "read" if response.error == MISMATCH else "failed"
     return "unknown"

@@ -20,12 +20,13 @@ from rich.text import Text
 from gong.harness.client_errors import ErrorGroup
 from gong.harness.interrupts import discard_lost_output
 from gong.harness.plurals import count_of, times
-from gong.harness.report.coverage import COVERAGE_COLUMNS, Coverage, columns_for, coverage_row
-from gong.harness.report.fault_context import without_faults
+from gong.harness.report.coverage_table import COVERAGE_COLUMNS, columns_for, coverage_row
 from gong.harness.report.remarks import remarks_of
-from gong.harness.report.text import visible, visible_lines
 from gong.harness.run.observations import Progress
 from gong.harness.run.result import FindingKind, Latency, RunResult, Searched
+from gong.harness.text import visible, visible_lines
+from gong.harness.timeline.coverage import Coverage
+from gong.harness.timeline.fault_context import without_faults
 
 REFRESH_S: Final = 0.25
 LINE_EVERY_S: Final = 5.0

@@ -14,7 +14,6 @@ from gong.harness.run.system_under_test import RunContext
 from gong.harness.streams import stream
 from gong.harness.waiting import note_disturbance
 from gong.harness.workloads import Gate, Load, Played, Request, Worker, Workload, play, stagger
-from gong.harness.workloads.per_client import READS
 from gong.harness.workloads.steering import steered
 from gong.harness.workloads.write_once import VALUE_BYTES, positions, with_writes, writes_of
 from gong.history import MISMATCH, Fail, Info, Ok, Response
@@ -59,6 +58,7 @@ class Loading:
         Without `counts`, the workers count their operations themselves.
         """
         context, observed = self._context, self._context.observed
+        self._gate.steering.accesses = workload.accesses
         with self._filtered([*map(self._counted, workers)] if counts else workers) as filtered:
             await play(
                 self._paced(load),
@@ -91,7 +91,12 @@ class Loading:
         if not options.virtual_time or options.test == PYTEST:  # such a run cannot be shrunk
             return nullcontext(workers)
         return filtering_requests(
-            run, workers, played=self.played, progress=progress, stop=self._stop
+            run,
+            workers,
+            played=self.played,
+            progress=progress,
+            stop=self._stop,
+            accesses=self._gate.steering.accesses,
         )
 
     def _write_once_keys(self, workload: Workload) -> list[str]:
@@ -134,9 +139,8 @@ class Loading:
             response = await worker(request)
             is_mismatch = isinstance(response, Fail) and response.error == MISMATCH
             is_ok = isinstance(response, Ok) or is_mismatch
-            self._context.progress.count(
-                is_ok, isinstance(response, Info), is_read=request.f in READS or is_mismatch
-            )
+            is_read = is_mismatch or self._gate.steering.accesses.is_read(request.f, request.value)
+            self._context.progress.count(is_ok, isinstance(response, Info), is_read=is_read)
             if is_ok != was_ok or (is_ok and trio.current_time() - began > _STALL_S):
                 note_disturbance()
             was_ok = is_ok

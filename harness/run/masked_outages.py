@@ -14,7 +14,7 @@ from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.roles import Layout, Link
 from gong.harness.faults.interface import Cluster
 from gong.harness.faults.traits import Need, Traits
-from gong.harness.report.coverage import Fault
+from gong.harness.timeline.faults import Fault
 from gong.history.analysis import NS_PER_S
 
 _RESTARTING: Final = frozenset({Need.KILL, Need.TERMINATE, Need.DISK})

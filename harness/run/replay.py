@@ -10,12 +10,12 @@ from typing import Any, Final
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST, OWN, SYSTEMS
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import Plan
-from gong.harness.report.text import visible
 from gong.harness.run import secret_settings
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import OPTIONS, OWN_OPTIONS
 from gong.harness.run.references import is_reference
 from gong.harness.run.result import RunResult
+from gong.harness.text import visible
 
 _PLAN_OPTIONS: Final = ("seed", "replicas", "nemesis", "nemesis_interval_s", "overlap")
 """A replay that changes one of these options gets a new plan."""

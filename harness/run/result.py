@@ -11,7 +11,7 @@ from gong.harness.client_errors import ErrorGroup
 from gong.harness.exit_codes import ExitCode
 from gong.harness.faults.interface import Kill
 from gong.harness.faults.plan import FaultTimes
-from gong.harness.report.coverage import Coverage
+from gong.harness.timeline.coverage import Coverage
 
 Outcome: TypeAlias = Literal["failed", "undecided", "passed"]
 CODES: Final[Mapping[Outcome, ExitCode]] = {

@@ -12,7 +12,6 @@ from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.roles import CLIENTS_ROLE
 from gong.harness.errors import StartError
-from gong.harness.report.coverage import faults_of
 from gong.harness.run.application import ApplicationRun
 from gong.harness.run.masked_outages import masked_outages
 from gong.harness.run.observations import MissedIds
@@ -22,6 +21,7 @@ from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
 from gong.harness.stack.stack import Stack
 from gong.harness.stack.stand_ins.recording import StandIn, records_in, remarks_in
+from gong.harness.timeline.faults import faults_of
 from gong.harness.workloads import Load, Request, Worker, play
 from gong.history import Response, load
 

@@ -15,9 +15,6 @@ from gong.checker import Invalid, NotLinearizable, Verdict
 from gong.harness.client_errors import error_groups, write_tracebacks
 from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
-from gong.harness.report.coverage import coverage
-from gong.harness.report.faults import read_faults
-from gong.harness.report.outages import outages_of
 from gong.harness.report.sequence import request_story
 from gong.harness.run.checks import CHECKS
 from gong.harness.run.checks.assertions import satisfaction
@@ -32,9 +29,12 @@ from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.references import UNNAMED
 from gong.harness.run.replay import why_no_fix
 from gong.harness.run.result import FailFast, Latency, RunResult, Violation
+from gong.harness.timeline.bands import read_faults
+from gong.harness.timeline.outages import outages_of
+from gong.harness.timeline.timeline import Timeline
 from gong.harness.verdict_json import explanation_json, findings_json
 from gong.history import History, load
-from gong.history.analysis import Timings, counts, latency
+from gong.history.analysis import counts, latency
 
 
 def judge(
@@ -53,7 +53,8 @@ def judge(
     history = load(directory.history) if history is None else history
     with reporting_assertions(output_file(directory.path / "logs" / "invariants.log", 0)):
         verdict, guarantee = check_run(run.test, options, history, observed, by_model)
-    timings = Timings(history.operations)
+    workload = run.test.own_workload
+    timeline = Timeline(history, model=workload and workload.model)
     ended = EndedRun(
         test=run.test,
         options=options,
@@ -64,11 +65,13 @@ def judge(
         nodes=run.system.node_names(options)[: options.replicas],
         history=history,
         verdict=verdict,
-        timings=timings,
+        timeline=timeline,
         outages=outages_of(
-            history, timings, time_limit_s=options.time_limit_s, limit_s=options.max_unavailable_s
+            history,
+            timeline.timings,
+            time_limit_s=options.time_limit_s,
+            limit_s=options.max_unavailable_s,
         ),
-        coverage=coverage(history, timings),
         assertions=read_assertions(directory.path),
     )
     found = [finding for check in (*CHECKS, *run.system.checks) for finding in check(ended)]
@@ -138,7 +141,11 @@ def _violation(verdict: Verdict) -> Violation:
 
 def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
     observed, stats, outages = run.observed, run.observed.fault_stats, run.outages
-    tally, percentiles, load_s = counts(run.timings), latency(run.timings), observed.load_s
+    tally, percentiles, load_s = (
+        counts(run.timeline.timings),
+        latency(run.timeline.timings),
+        observed.load_s,
+    )
     elections = [kill.new_leader_s for kill in stats.kills if kill.new_leader_s is not None]
     satisfied, unsatisfied = satisfaction(run.assertions)
     return replace(
@@ -175,7 +182,7 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         else 0.0,
         unavailable_s=round(outages.total_s, 3),
         longest_unavailable_s=round(outages.longest_s, 3),
-        coverage=run.coverage,
+        coverage=run.timeline.coverage,
         faults_in_place=[
             f"{band.fault} on {band.target}" + (f" ({band.detail})" if band.detail else "")
             for band in read_faults(run.history.annotations).bands

@@ -18,7 +18,6 @@ from gong.harness.interrupts import until_signal
 from gong.harness.plurals import times
 from gong.harness.report import write_run_report
 from gong.harness.report.attribution import set_up_of
-from gong.harness.report.coverage import Fault, faults_of
 from gong.harness.report.failure import locate_failure
 from gong.harness.report.sequence import request_story
 from gong.harness.run.changes import CHANGES, Changes, read_changes, read_requests
@@ -30,6 +29,7 @@ from gong.harness.shrink.exact_search import ExactSearch
 from gong.harness.shrink.removals import Parts
 from gong.harness.shrink.replays import Replay, all_at_once, replay
 from gong.harness.shrink.search import Attempt
+from gong.harness.timeline.faults import Fault, faults_of
 from gong.harness.workloads import Request
 from gong.history import Operation, Outcome, load
 from gong.history.analysis import NS_PER_S

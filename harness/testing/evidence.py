@@ -22,11 +22,11 @@ from gong.checker import (
     check,
 )
 from gong.checker.assertion import ConsistencyError, assert_consistent, failure_text
-from gong.harness.report.fault_context import with_faults
 from gong.harness.report.remarks import remarks_of
 from gong.harness.testing.errors import NotJudged, RunFailed
 from gong.harness.testing.failures import Failures, report_of, shown
 from gong.harness.testing.recording import SharedRecording
+from gong.harness.timeline.fault_context import with_faults
 from gong.history import History, HistoryError, load
 
 if TYPE_CHECKING:  # the fixture `recording` must not import the runner

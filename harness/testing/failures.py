@@ -100,7 +100,7 @@ class Failures:
         """
         # Imported here because a test that only looks up seeds needs none of them.
         from gong.harness.report import write_history_report  # noqa: PLC0415
-        from gong.harness.report.fault_context import with_faults  # noqa: PLC0415
+        from gong.harness.timeline.fault_context import with_faults  # noqa: PLC0415
         from gong.harness.verdict_json import as_json  # noqa: PLC0415
 
         self._make(path.parent)

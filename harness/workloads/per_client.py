@@ -4,17 +4,16 @@
 the timing of the others. `with_standbys` keeps requests flowing to a node whose clients all hang.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from math import inf
 from random import Random
 from typing import Final
 
 from gong.harness.streams import stream
+from gong.harness.timeline.access import Accesses
 from gong.harness.workloads.load import Answered, Around, Context, Load, NotYet, Request, Step
 
-READS: Final = frozenset({"contains", "get", "range", "read"})
-"""The operations that change nothing."""
 _PATIENCE: Final = (0.05, 0.15, 0.2, 0.25)
 """How long each standby client of a chain waits after the previous one has started to hang, as a
 share of the client timeout. The standbys thus spread over the time until regular clients retry."""
@@ -32,7 +31,9 @@ def seeded(load: Load, *, seed: int, clients: int) -> Load:
     return _Seeded(load, randoms, sent=(0,) * clients)
 
 
-def with_standbys(load: Load, *, nodes: Sequence[int], timeout_s: float) -> Load:
+def with_standbys(
+    load: Load, *, nodes: Sequence[int], timeout_s: float, accesses: Accesses | None = None
+) -> Load:
     """Use the last clients of each node only while its other clients hang.
 
     During a partition, a client's first write to the minority hangs until it times out. Without
@@ -43,6 +44,7 @@ def with_standbys(load: Load, *, nodes: Sequence[int], timeout_s: float) -> Load
         load: the requests. It must not have timers.
         nodes: the node of each client. The last `STANDBYS_PER_NODE` of each node are standbys.
         timeout_s: the time after which a client gives up a request.
+        accesses: what tells the reads from the writes. By default, their usual names do.
     """
     standbys: dict[int, _Standby] = {}
     for node in dict.fromkeys(nodes):
@@ -52,7 +54,7 @@ def with_standbys(load: Load, *, nodes: Sequence[int], timeout_s: float) -> Load
             for place, (client, share) in enumerate(zip(chain, _PATIENCE, strict=True)):
                 ahead = (*regulars, *chain[:place])
                 standbys[client] = _Standby(ahead, share * timeout_s, only_reads)
-    return _WithStandbys(load, standbys, sent_at={})
+    return _WithStandbys(load, standbys, sent_at={}, accesses=accesses or Accesses())
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,6 +92,7 @@ class _WithStandbys(Around):
     standbys: dict[int, _Standby]
     sent_at: dict[int, float]
     """The start of each client's request in flight."""
+    accesses: Accesses
 
     def next(self, context: Context) -> Step:
         until = inf
@@ -99,19 +102,19 @@ class _WithStandbys(Around):
                 until = min(until, due)
                 continue
             own = replace(context, free=(client,))
-            match self._draw(own, READS if standby and standby.only_reads else None):
+            match self._draw(own, only_reads=standby is not None and standby.only_reads):
                 case None:
                     return None
                 case NotYet():
                     continue
                 case (request, after):
                     sent_at = {**self.sent_at, client: context.time}
-                    return request, _WithStandbys(after, self.standbys, sent_at)
+                    return request, replace(self, load=after, sent_at=sent_at)
         return NotYet(until)
 
     def update(self, answered: Answered, context: Context) -> Load:
         sent_at = {c: at for c, at in self.sent_at.items() if c != answered.request.client}
-        return _WithStandbys(self.load.update(answered, context), self.standbys, sent_at)
+        return replace(self, load=self.load.update(answered, context), sent_at=sent_at)
 
     def _due(self, standby: _Standby) -> float:
         """Return the time from which the standby is needed, unless a response arrives."""
@@ -119,10 +122,12 @@ class _WithStandbys(Around):
             return inf
         return max(self.sent_at.get(client, inf) for client in standby.ahead) + standby.patience_s
 
-    def _draw(self, context: Context, wanted: Collection[str] | None) -> Step:
+    def _draw(self, context: Context, *, only_reads: bool) -> Step:
         for _ in range(_DRAWS_MAX):
             match step := self.load.next(context):
-                case (Request(f), _) if wanted is not None and f not in wanted:
+                case (Request() as each, _) if only_reads and not self.accesses.is_read(
+                    each.f, each.value
+                ):
                     continue
                 case _:
                     return step

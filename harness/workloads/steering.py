@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import trio
 
+from gong.harness.timeline.access import Accesses
 from gong.harness.workloads.load import (
     Answered,
     Around,
@@ -23,7 +24,6 @@ from gong.harness.workloads.load import (
     load_of,
 )
 from gong.harness.workloads.pace import Paced
-from gong.harness.workloads.per_client import READS
 from gong.history import MISMATCH, Fail, Ok
 
 _DRAWS_MAX: Final = 12
@@ -52,11 +52,11 @@ class Burst:
     is_served: trio.Event = field(default_factory=trio.Event)
     """Set when the system has executed one of the requests."""
 
-    def suits(self, request: Request) -> bool:
+    def suits(self, request: Request, accesses: Accesses) -> bool:
         """Return whether the request is of the right kind. Reads also spread over the keys."""
-        if self.is_read:
-            return request.f in READS and request.key not in self.keys
-        return request.f not in READS
+        if accesses.is_read(request.f, request.value):
+            return self.is_read and request.key not in self.keys
+        return not self.is_read
 
 
 class Steering:
@@ -67,6 +67,8 @@ class Steering:
         self.in_flight: dict[int | None, Burst] = {}
         """The burst to which each client's request belongs."""
         self.is_quiet = False
+        self.accesses = Accesses()
+        """Those of the workload that is being played."""
         self.wake: Callable[[], None] = lambda: None
         """Makes the player ask its load for a request. The player sets it."""
 
@@ -120,7 +122,7 @@ class _Steered(Around):
                 and isinstance(step := self._draw(burst, replace(context, free=free)), tuple)
             ):
                 request, after = step
-                if burst.is_read and burst.keys and not burst.suits(request):
+                if burst.is_read and burst.keys and not burst.suits(request, steering.accesses):
                     burst.unsent = 0  # every key has been read
                     continue
                 burst.unsent -= 1
@@ -148,6 +150,6 @@ class _Steered(Around):
         step = None
         for _ in range(self.draws):
             step = self.load.load.next(context)
-            if not isinstance(step, tuple) or burst.suits(step[0]):
+            if not isinstance(step, tuple) or burst.suits(step[0], self.steering.accesses):
                 break
         return step

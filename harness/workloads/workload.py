@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any, Final, TypeAlias
 
 from gong.checker import Model
+from gong.harness.timeline.access import Accesses
 from gong.harness.user_code import compared_strings
 from gong.harness.workloads.effects import Effects, with_siblings
 from gong.harness.workloads.load import (
@@ -54,6 +55,8 @@ class Workload:
         settles: whether the system needs `System.settle_s` to converge before the final reads.
         any_client: whether the load has no timers, and any client may send any request. A run then
             gives each client its own random generator, and adds standby clients during faults.
+        reads: the names of the operations that change nothing, so that all others count as writes.
+            By default, gong asks the model's `is_observer`, and knows usual names such as `get`.
     """
 
     load: Load
@@ -64,6 +67,7 @@ class Workload:
     operations: tuple[str, ...]
     settles: bool
     any_client: bool
+    reads: tuple[str, ...] | None
 
     def __init__(
         self,
@@ -76,6 +80,7 @@ class Workload:
         operations: Sequence[str] = (),
         settles: bool = False,
         any_client: bool = False,
+        reads: Sequence[str] | None = None,
     ) -> None:
         invariants = (invariants,) if callable(invariants) else tuple(invariants)
         for invariant in invariants:
@@ -99,13 +104,25 @@ class Workload:
             operations=tuple(operations),
             settles=settles,
             any_client=any_client,
+            reads=None if reads is None else _names(reads),
             _file=sys._getframe(1).f_code.co_filename,  # noqa: SLF001 - the caller
         )
+
+    @property
+    def accesses(self) -> Accesses:
+        """What tells the workload's reads from its writes."""
+        return Accesses.of_history({"reads": self.reads}, self.operations, self.model)
 
     @property
     def file(self) -> str:
         """The file that defines the workload, for error messages."""
         return str(vars(self)["_file"])
+
+
+def _names(reads: object) -> tuple[str, ...]:
+    if not isinstance(reads, list | tuple) or not all(isinstance(each, str) for each in reads):
+        raise TypeError(f'reads= must be a list of names, such as ["balance"], not {reads!r}')
+    return tuple(reads)
 
 
 def _model(model: object) -> Model | str | None:

@@ -7,10 +7,10 @@ import pytest
 
 import gong
 from gong.harness.faults.plan import CallFault, PlannedFault
-from gong.harness.report.coverage import faults_of
 from gong.harness.run.launch import launch
 from gong.harness.run.preparation import prepare, prepare_replay
 from gong.harness.search.scenario import Attempt, scenario_of
+from gong.harness.timeline.faults import faults_of
 from gong.harness.virtual.supervisor import why_not
 from gong.history import load
 from tests.support import ledger

@@ -6,9 +6,9 @@ from typing import Any, Final
 
 from gong.harness.cluster.lifetimes import Suspect
 from gong.harness.plurals import count_of, times
-from gong.harness.report.coverage import Fault, faults_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
+from gong.harness.timeline.faults import Fault
 from gong.harness.workloads.effects import Effects
 from gong.harness.workloads.validity import has_succeeded
 from gong.history.analysis import NS_PER_S
@@ -44,7 +44,7 @@ def check_recovery(run: EndedRun) -> Iterator[Finding]:
 
 def check_refusals(run: EndedRun) -> Iterator[Finding]:
     """Faults test nothing if the application turns away the requests."""
-    faults, workload = faults_of(run.history), run.test.own_workload
+    faults, workload = run.timeline.faults, run.test.own_workload
     start, since = (faults[0].start, " after the first fault had begun") if faults else (0, "")
     invariants = workload.invariants if workload else ()
     counted = {each.request for each in invariants if isinstance(each, Effects)}
@@ -71,7 +71,7 @@ def check_refusals(run: EndedRun) -> Iterator[Finding]:
 def check_roles(run: EndedRun) -> Iterator[Finding]:
     """A service that never works, or a role whose address none uses, is not a part of the test."""
     for suspect in run.observed.suspects if run.history.operations else ():
-        if found := why_suspect(suspect, faults_of(run.history)):
+        if found := why_suspect(suspect, run.timeline.faults):
             level, text = found
             kind = FindingKind.NEVER_WORKED if level is Level.INCONCLUSIVE else FindingKind.REMARK
             yield Finding(level, text, UNLESS_FAILED, kind=kind, subject=suspect.role)

@@ -8,9 +8,9 @@ from gong.harness.cluster.assertions import DELAY_MAX_S, Assertion
 from gong.harness.cluster.client_assertions import is_sdk_unknown
 from gong.harness.cluster.log_excerpt import WIDTH_MAX
 from gong.harness.plurals import count_of
-from gong.harness.report.coverage import Fault, faults_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
+from gong.harness.timeline.faults import Fault
 from gong.history.analysis import NS_PER_S
 
 _LISTED_MAX: Final = 5
@@ -34,18 +34,18 @@ def check_assertions(run: EndedRun) -> Iterator[Finding]:
             Level.WARNING,
             "gong cannot read the assertions of clients with this version of the Antithesis SDK",
         )
-    faults = faults_of(run.history) if broken else []
+    faults = run.timeline.faults if broken else []
     for message, reports in broken.items():
         excuses = {each: _excuse(each, run.options.known_failure, faults) for each in reports}
         if failed := [each for each in reports if excuses[each] is None]:
             yield Finding(
                 Level.FAILURE,
-                f"broken assertion: {_describe(failed, run.timings.calls)}",
+                f"broken assertion: {_describe(failed, run.timeline.timings.calls)}",
                 kind=FindingKind.BROKEN_ASSERTION,
                 subject=message,
             )
         else:
-            text = _describe(reports, run.timings.calls)
+            text = _describe(reports, run.timeline.timings.calls)
             yield Finding(
                 Level.WARNING,
                 f"{excuses[reports[0]]}: {text}",

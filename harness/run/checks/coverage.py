@@ -12,12 +12,12 @@ from gong.harness.faults.control import CROWD_MIN
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.traits import Need, Traits, separates_nodes
 from gong.harness.plurals import count_of, times
-from gong.harness.report.coverage import Coverage, coverage, faults_of, reads_among
-from gong.harness.report.faults import read_faults
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.options import RunOptions
 from gong.harness.run.result import FindingKind
 from gong.harness.run.topology import REPLICAS, Topology
+from gong.harness.timeline.coverage import Coverage
+from gong.harness.timeline.timeline import Timeline
 from gong.harness.workloads.transactions import too_little_contention
 from gong.harness.workloads.validity import too_few_successes, too_slow_before
 from gong.history import History, Outcome
@@ -34,7 +34,7 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     for f in run.observed.asked:
         if why := too_few_successes(operations, [f]):
             yield Finding(Level.INCONCLUSIVE, why, kind=FindingKind.NO_SUCCESS, subject=f)
-    first = min((band.start for band in read_faults(run.history.annotations).bands), default=None)
+    first = min((fault.start for fault in run.timeline.faults), default=None)
     # A varied run may draw a rate at which only a few requests precede the first fault.
     rate_min = 0.0 if options.vary else min(1.0, (options.rate or inf) / 2)
     too_light = (
@@ -43,12 +43,7 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
         or why_faults_proved_nothing(options, stats)
     )
     has_served_by = "served_by" in dir(run.observed.client)
-    gaps = run_warnings(
-        run.coverage,
-        run.history,
-        has_served_by=has_served_by,
-        topology=run.topology,
-    )
+    gaps = run_warnings(run.timeline, has_served_by=has_served_by, topology=run.topology)
     for fault, gap in gaps.items():
         yield Finding(Level.WARNING, gap, UNLESS_FAILED, kind=FindingKind.FAULT_GAP, subject=fault)
     yield from findings(Level.WARNING, effect_warnings(options, stats), UNLESS_FAILED)
@@ -57,7 +52,7 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     level = Level.INCONCLUSIVE if run.requires_stress else Level.WARNING
     if run.observed.problem is None:  # a run that was cut short had no chance
         yield from findings(level, [too_light], UNLESS_FAILED, kind=FindingKind.TOO_QUIET)
-    if run.requires_stress and not (options.nemesis or run.coverage or options.vary):
+    if run.requires_stress and not (options.nemesis or run.timeline.coverage or options.vary):
         yield Finding(
             Level.WARNING,
             "no fault was injected, so this run does not show that the system tolerates faults; "
@@ -180,7 +175,7 @@ def _cause(options: RunOptions) -> str:
 
 def fault_warnings(history: History) -> Iterator[str]:
     """Yield a warning for each kind of fault during which no operation started and succeeded."""
-    for kind, faults in _by_kind(coverage(history)).items():
+    for kind, faults in _by_kind(Timeline(history).coverage).items():
         if not any(each.reads or each.writes for each in faults):
             fault = "the fault" if kind == "fault" else f'the fault "{kind}"'
             yield (
@@ -191,23 +186,22 @@ def fault_warnings(history: History) -> Iterator[str]:
 
 
 def run_warnings(
-    covered: Sequence[Coverage],
-    history: History,
+    timeline: Timeline,
     *,
     has_served_by: bool = False,
     topology: Topology = REPLICAS,
 ) -> dict[str, str]:
     """Return a warning for each kind of fault that left something untested in a run."""
-    names = {operation.f.lower() for operation in history.operations}
+    history = timeline.history
     size = history.header.get("nodes", history.header.get("replicas"))
-    unread, unstopped = _unread_clocks(history), _unstopped(history)
-    of_failovers = {fault.name for fault in faults_of(history) if fault.declared.tests_failover}
+    unread, unstopped = timeline.unread_clocks, _unstopped(timeline)
+    of_failovers = {fault.name for fault in timeline.faults if fault.declared.tests_failover}
     warnings = {}
-    for kind, faults in _by_kind(covered).items():
+    for kind, faults in _by_kind(timeline.coverage).items():
         gaps = []
         # Nothing can succeed while all nodes are down. Such a fault tests the recovery.
         if any(topology.may_serve_without(len(each.nodes), size) for each in faults):
-            gaps += _missing_operations(faults, names)
+            gaps += _missing_operations(faults, timeline)
         if kind in of_failovers:
             gaps += _missing_failover(faults, size)
         if kind in unread:
@@ -228,24 +222,14 @@ def run_warnings(
     return warnings
 
 
-def _unread_clocks(history: History) -> set[str]:
-    """Return the kinds of clock fault during which no server asked for the time."""
-    ends = [
-        (str(event.f).removeprefix("heal-"), event.value["clock_was_read"])
-        for event in history.annotations
-        if isinstance(event.value, dict) and "clock_was_read" in event.value
-    ]
-    return {kind for kind, _ in ends} - {kind for kind, was_read in ends if was_read}
-
-
-def _unstopped(history: History) -> set[str]:
+def _unstopped(timeline: Timeline) -> set[str]:
     """Return the kinds of kill and pause whose targets served requests in every quarter of them.
 
     A hook may do nothing, and a signal to a wrapper such as `docker run` misses the server.
     """
-    faults = [f for f in faults_of(history) if f.is_crash or f.is_pause]
+    faults = [f for f in timeline.faults if f.is_crash or f.is_pause]
     served: dict[object, list[tuple[float, float]]] = {}
-    for each in history.operations if faults else ():
+    for each in timeline.history.operations if faults else ():
         if each.outcome is Outcome.OK:
             served.setdefault(each.node, []).append((each.call_time, each.return_time or inf))
 
@@ -275,14 +259,15 @@ def _missing_failover(faults: Sequence[Coverage], size: object) -> list[str]:
     return []
 
 
-def _missing_operations(faults: Sequence[Coverage], names: set[str]) -> list[str]:
+def _missing_operations(faults: Sequence[Coverage], timeline: Timeline) -> list[str]:
     """Say which of the workload's operations never succeeded during these faults."""
     reads, writes = sum(each.reads for each in faults), sum(each.writes for each in faults)
     if not reads and not writes:
         return ["no operation succeeded while it lasted, so only the recovery was tested"]
-    if not reads and names & reads_among(names) - {"final-read", "final-poll"}:
+    are_reads = [timeline.accesses.is_read(f) for f in timeline.names if not f.startswith("final-")]
+    if not reads and any(are_reads):
         return ["no read succeeded while it lasted, so a stale read could not show"]
-    if not writes and names - reads_among(names):
+    if not writes and not all(are_reads):
         return ["no write succeeded while it lasted, so only earlier writes were at risk"]
     return []
 

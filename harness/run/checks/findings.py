@@ -8,15 +8,15 @@ from typing import Final, TypeAlias
 from gong.checker import Invalid, NotLinearizable, Verdict
 from gong.harness.cluster.assertions import Assertion
 from gong.harness.cluster.log_excerpt import LastWords
-from gong.harness.report.coverage import Coverage
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed
 from gong.harness.run.options import RunOptions
 from gong.harness.run.result import CODES, FindingKind, Found, Outcome
 from gong.harness.run.topology import Topology
+from gong.harness.timeline.timeline import Timeline
 from gong.history import History
-from gong.history.analysis import Timings, Unavailability
+from gong.history.analysis import Unavailability
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,9 +34,8 @@ class EndedRun:
     history: History
     verdict: Verdict
     """The verdict of the model and the invariants on the history."""
-    timings: Timings
+    timeline: Timeline
     outages: Unavailability
-    coverage: list[Coverage]
     assertions: Sequence[Assertion] = ()
 
     @property

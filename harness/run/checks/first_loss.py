@@ -9,8 +9,8 @@ from math import inf
 from typing import Final, NamedTuple
 
 from gong.harness.cluster.interface import System
-from gong.harness.report.coverage import faults_of
-from gong.harness.workloads.per_client import READS
+from gong.harness.timeline.access import Accesses
+from gong.harness.timeline.timeline import Timeline
 from gong.history import History, Operation, Outcome
 
 _SHORT_BYTES_MAX: Final = 100
@@ -30,12 +30,13 @@ class _Readback(NamedTuple):
         return bool(self.read.output != self.write.value)
 
 
-def first_loss(history: History) -> list[str]:
+def first_loss(timeline: Timeline) -> list[str]:
     """Return a note about the first wrong read of a write-once key, if a crash came before it."""
-    read = min((each.read for each in _readbacks(history) if each.is_wrong), key=_end, default=None)
+    wrong = (each.read for each in _readbacks(timeline.history) if each.is_wrong)
+    read = min(wrong, key=_end, default=None)
     if read is None:
         return []
-    crashes = [f for f in faults_of(history) if f.crash_points and f.start < _end(read)]
+    crashes = [f for f in timeline.faults if f.crash_points and f.start < _end(read)]
     return [
         f"The first write-once key to lose its value was {read.key}. The loss appeared after "
         f"{crash}."
@@ -99,9 +100,9 @@ def _lost_long_values(readbacks: Sequence[_Readback]) -> str | None:
 
 def _readbacks(history: History) -> Iterator[_Readback]:
     writes: dict[object, list[Operation]] = defaultdict(list)
-    reads = []
+    reads, accesses = [], Accesses()
     for operation in history.operations:
-        if operation.f not in READS:
+        if not accesses.is_read(operation.f):
             writes[operation.key].append(operation)
         elif operation.outcome is Outcome.OK:
             reads.append(operation)

@@ -10,9 +10,9 @@ from math import inf
 from typing import Final
 
 from gong.harness.plurals import count_of
-from gong.harness.report.coverage import Fault, faults_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
+from gong.harness.timeline.faults import Fault
 from gong.history import Operation, Outcome
 from gong.history.analysis import NS_PER_S
 
@@ -27,9 +27,9 @@ _IN_REAL_TIME_MIN: Final = 3
 
 def check_hangs(run: EndedRun) -> Iterator[Finding]:
     """Each request must get a response while no fault is active."""
-    if not run.timings.has(Outcome.UNKNOWN).count(1):
+    if not run.timeline.timings.has(Outcome.UNKNOWN).count(1):
         return
-    faults, is_virtual = faults_of(run.history), run.options.virtual_time
+    faults, is_virtual = run.timeline.faults, run.options.virtual_time
     first_fault = min((fault.start for fault in faults), default=inf)
     for f, hung in hung_requests(run.history.operations, faults).items():
         if len(hung) < _IN_REAL_TIME_MIN and not is_virtual:

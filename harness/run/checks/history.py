@@ -11,7 +11,6 @@ from gong.checker.values import show
 from gong.checker.verdict import NotLinearizable
 from gong.harness.errors import UserCodeError
 from gong.harness.guarantees import OUTCOMES, guarantees, holds, worst
-from gong.harness.report.fault_context import with_faults
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import first_loss
 from gong.harness.run.checks.invariants import (
@@ -25,6 +24,7 @@ from gong.harness.run.definition import Test
 from gong.harness.run.observations import Observed
 from gong.harness.run.options import RunOptions
 from gong.harness.run.result import FindingKind
+from gong.harness.timeline.fault_context import with_faults
 from gong.harness.user_code import compared_strings, with_place
 from gong.harness.workloads import Workload
 from gong.harness.workloads.custom import model_of
@@ -42,7 +42,7 @@ def check_history(run: EndedRun) -> Iterator[Finding]:
         kind = FindingKind.BROKEN_INVARIANT if is_own else FindingKind.VIOLATION
         yield Finding(Level.VIOLATION, "", kind=kind)  # the counterexample explains it
         yield from findings(
-            Level.NOTE, first_loss(run.history) if run.options.write_once_keys else ()
+            Level.NOTE, first_loss(run.timeline) if run.options.write_once_keys else ()
         )
         return
     why = run.verdict.reason if isinstance(run.verdict, Undecided) else None

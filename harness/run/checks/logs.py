@@ -10,11 +10,10 @@ from gong.harness.cluster.crash_signs import TRACEBACK
 from gong.harness.cluster.log_findings import LogFinding, scan_logs
 from gong.harness.log_times import read_arrivals
 from gong.harness.plurals import times
-from gong.harness.report.coverage import Fault, faults_of
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
 from gong.harness.run.result import FindingKind
 from gong.harness.stack.wiring import MIGRATE
-from gong.history import History
+from gong.harness.timeline.faults import Fault
 
 
 def check_logs(run: EndedRun) -> Iterator[Finding]:
@@ -25,7 +24,7 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
     observed = run.observed
     logged = log_findings(
         run.directory.path / "logs",
-        run.history,
+        run.timeline.faults,
         observed.log_patterns,
         known=run.options.known_failure,
         final_sizes=observed.final_log_sizes,
@@ -79,19 +78,18 @@ def _gist(found: LogFinding) -> str:
 
 def log_findings(
     logs: Path,
-    history: History,
+    faults: Sequence[Fault],
     patterns: Sequence[str],
     *,
     known: str | None = None,
     final_sizes: Mapping[str, int] | None = None,
     errors_spread: bool = False,
 ) -> list[LogFinding]:
-    """Return what the logs in this directory show, given the faults of the run's history.
+    """Return what the logs in this directory show, given the faults of the run.
 
     A dead thread does not count if its report matches `known`, or if gong was stopping its server.
     If `errors_spread`, a fault may cause errors in any node and much later, but none before it.
     """
-    faults = faults_of(history)
     excusing = [fault for fault in faults if fault.declared.excuses_crashes]
     stopping = [fault for fault in faults if fault.declared.stops_gradually]
     first = faults[0] if faults and errors_spread else None

@@ -2,7 +2,8 @@
 
 A period without a successful write proves nothing by itself, because the clients may have been idle
 or waiting for a broken node. It is a stall only if every node of the majority left a write unserved
-that was sent after the bound had passed.
+that was sent after the bound had passed. An operation of unknown kind rules out a stall, because it may
+be a write, but it proves no progress either.
 """
 
 from bisect import bisect_left
@@ -14,18 +15,13 @@ from typing import Final
 
 from gong.harness.faults.execution.progress import BOUND_DEFAULT_S, PATIENCE_S
 from gong.harness.plurals import count_of
-from gong.harness.report.coverage import (
-    Fault,
-    faults_of,
-    is_read,
-    node_number,
-    reads_among,
-    successes,
-)
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
-from gong.history import History, Outcome
-from gong.history.analysis import NS_PER_S, Timings
+from gong.harness.timeline.access import Access
+from gong.harness.timeline.faults import CLIENTS, Fault, node_number
+from gong.harness.timeline.timeline import Timeline
+from gong.history import Outcome
+from gong.history.analysis import NS_PER_S
 
 _KIND: Final = FindingKind.NO_PROGRESS
 
@@ -45,21 +41,17 @@ class _Period:
 
 def check_progress(run: EndedRun) -> list[Finding]:
     """Look for a stall. It is a failure if the system promises a bound, and otherwise a warning."""
-    history, timings, promised_s = run.history, run.timings, run.options.progress_within_s
-    bound_s = promised_s or BOUND_DEFAULT_S
+    timeline, promised_s = run.timeline, run.options.progress_within_s
+    timings, bound_s = timeline.timings, promised_s or BOUND_DEFAULT_S
     everyone = frozenset(map(node_number, run.nodes))
     spare = run.topology.spare_nodes(len(everyone))
-    periods = (
-        list(_periods(faults_of(history), everyone, spare, timings.end)) if timings.calls else []
-    )
-    writes = successes(history, timings)[1] if periods else None
-    returns = sorted(writes.returns) if writes else []
-    served: set[float] = set()
+    periods = list(_periods(timeline.faults, everyone, spare, timings.end)) if timings.calls else []
+    returns = sorted(timeline.possible_writes.returns) if periods else []
     for period in periods:
         times = returns[bisect_left(returns, period.start) : bisect_left(returns, period.end)]
         for start, end in pairwise([period.start, *times, period.end]):
             late = start + bound_s * NS_PER_S
-            if late < end and _all_refused(history, timings, period.majority, late, end):
+            if late < end and _all_refused(timeline, period.majority, late, end):
                 stall = (
                     f"no progress: no write succeeded for {(end - start) / NS_PER_S:.1f} s, "
                     f"starting at {(start - timings.calls[0]) / NS_PER_S:.1f} s, although {period} "
@@ -71,25 +63,37 @@ def check_progress(run: EndedRun) -> list[Finding]:
                 return [
                     Finding(Level.FAILURE, f"{stall}; the promise is {bound_s:g} s", kind=_KIND)
                 ]
-        if writes and writes.between(period.start, period.end):
-            served.update(fault.start for fault in period.faults)
-    if promised_s is None:
-        return []
-    if served:
+    return [] if promised_s is None else [_evidence(timeline, periods, bound_s)]
+
+
+def _evidence(timeline: Timeline, periods: Sequence[_Period], bound_s: float) -> Finding:
+    """Say how far a run without a stall has tested the promise."""
+    unknown, writes = timeline.successes({Access.UNKNOWN}), timeline.successes({Access.WRITE})
+    served = {f.start for p in periods if writes.between(p.start, p.end) for f in p.faults}
+    if any(unknown.between(period.start, period.end) for period in periods):
+        names = [f for f in timeline.names if timeline.accesses.of(f) is Access.UNKNOWN]
+        why = (
+            f"gong cannot tell which of {', '.join(names)} are writes, so a read may have hidden a "
+            "stall; pass the names of the reads to the workload as reads=[…]"
+        )
+    elif served:
         total = count_of(len({f.start for period in periods for f in period.faults}), "fault")
         note = (
             f"Progress: the majority served writes during {len(served)} of the {total} that broke "
             f"a minority. No stall of more than {bound_s:g} s was confirmed."
         )
-        return [Finding(Level.NOTE, note)]
-    why = (
-        "no write succeeded while a minority was broken, but too few were sent after the bound to "
-        "confirm a stall; raise --time-limit, --rate or --clients"
-        if periods
-        else "no kill, pause, partition or other fault with `is_confined` broke only a minority of "
-        "the nodes"
-    )
-    return [Finding(Level.WARNING, f"the promise of progress was not tested: {why}", UNLESS_FAILED)]
+        return Finding(Level.NOTE, note)
+    elif periods:
+        why = (
+            "no write succeeded while a minority was broken, but too few were sent after the bound "
+            "to confirm a stall; raise --time-limit, --rate or --clients"
+        )
+    else:
+        why = (
+            "no kill, pause, partition or other fault with `is_confined` broke only a minority of "
+            "the nodes"
+        )
+    return Finding(Level.WARNING, f"the promise of progress was not tested: {why}", UNLESS_FAILED)
 
 
 def _periods(
@@ -98,7 +102,7 @@ def _periods(
     moments = sorted({min(time, last) for fault in faults for time in (fault.start, fault.end)})
     for start, end in pairwise(moments):
         active = [fault for fault in faults if fault.start <= start < fault.end]
-        broken = {node_number(node) for fault in active for node in fault.nodes}
+        broken = {node for fault in active for node in fault.node_numbers}
         if 0 < len(broken) <= spare and broken <= everyone and all(map(_is_confined, active)):
             yield _Period(start, end, active, everyone - broken)
 
@@ -107,27 +111,22 @@ def _is_confined(fault: Fault) -> bool:
     """Return whether the fault takes out its nodes, and is known to leave the others alone."""
     if not (fault.declared.is_confined and fault.nodes):
         return False
-    if not isinstance(cuts := fault.value.get("cut"), list):
-        return True
-    broken = set(map(node_number, fault.nodes))
-    links = [{*map(node_number, str(cut).split("→"))} for cut in cuts]
-    return all(ends & broken and "clients" not in ends for ends in links)
+    broken = fault.node_numbers
+    return all(not broken.isdisjoint(link) and CLIENTS not in link for link in fault.cut or ())
 
 
-def _all_refused(
-    history: History, timings: Timings, majority: frozenset[str], start: float, end: float
-) -> bool:
+def _all_refused(timeline: Timeline, majority: frozenset[str], start: float, end: float) -> bool:
     """Return whether each of the nodes left a write unserved that was sent between these times."""
+    history, timings = timeline.history, timeline.timings
     first, last = bisect_left(timings.calls, start), bisect_left(timings.calls, end)
     sent = [history.operations[position] for position in timings.positions[first:last]]
-    reads = reads_among({operation.f.lower() for operation in sent})
     refusing: set[str] = set()
     for operation in sent:
         if (operation.return_time or inf) < end:
             is_unserved = operation.outcome is not Outcome.OK
         else:
             is_unserved = operation.call_time + PATIENCE_S * NS_PER_S < end
-        if is_unserved and not is_read(operation, reads):
+        if is_unserved and timeline.accesses.of_operation(operation) is not Access.READ:
             # A client that records no node looks for a working one by itself.
             refusing |= majority if operation.node is None else {node_number(str(operation.node))}
     return majority <= refusing

@@ -18,11 +18,11 @@ from gong.harness.adapters.maelstrom.services import SERVICES
 from gong.harness.adapters.maelstrom.settings import Settings
 from gong.harness.report.assembly import write_page
 from gong.harness.report.diagram import Dot, event_columns, render_diagram
-from gong.harness.report.faults import Band, read_faults
-from gong.harness.report.text import value_text, visible
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import headline
 from gong.harness.run.result import RunResult
+from gong.harness.text import value_text, visible
+from gong.harness.timeline.bands import Band, read_faults
 from gong.history import History
 from gong.history.analysis import Timings
 

@@ -28,7 +28,6 @@ from gong.harness.faults.selection import SWARM
 from gong.harness.faults.when import standing_plan
 from gong.harness.file_watch import watching_files
 from gong.harness.plurals import count_of
-from gong.harness.report.text import visible
 from gong.harness.run.adapted import Adapted
 from gong.harness.run.adapter_run import AdapterRun
 from gong.harness.run.checks.coverage import why_faults_proved_nothing
@@ -49,6 +48,7 @@ from gong.harness.run.options import RunOptions, validate
 from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.streams import stream
+from gong.harness.text import visible
 from gong.history.analysis import counts
 
 _OWN_RANGES: Final = ("replicas", "rate", "keys")
@@ -215,7 +215,7 @@ class Exercise(Adapted):
 
     def _requirements(self, run: EndedRun) -> Iterator[Finding]:
         """Enough operations must succeed, and a fault that waits for something must happen."""
-        tally, required, observed = counts(run.timings), self._availability, run.observed
+        tally, required, observed = counts(run.timeline.timings), self._availability, run.observed
         is_cut_short = observed.problem or observed.unexpected_ends
         if required is not None and tally.ok < required * tally.total and not is_cut_short:
             yield Finding(

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from gong.checker.transactions import found as budgets
-from gong.harness.report.coverage import coverage
+from gong.harness.timeline.timeline import Timeline
 from gong.history import load
 from tests.support.command_line import caller
 
@@ -185,6 +185,6 @@ def test_the_transactions_during_a_fault_count_as_reads_or_writes(tmp_path):
     path = tmp_path / "history.edn"
     path.write_text(2 * (nemesis % "start") + during + 2 * (nemesis % "stop"))
     history = load(path)
-    (fault,) = coverage(history)
+    (fault,) = Timeline(history).coverage
     assert (fault.reads, fault.writes) == (1, 2)
-    assert coverage(replace(history, operations=list(history.operations))) == [fault]
+    assert Timeline(replace(history, operations=list(history.operations))).coverage == [fault]

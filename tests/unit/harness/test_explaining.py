@@ -24,6 +24,7 @@ from gong.harness.shrink.exact_search import ExactSearch
 from gong.harness.shrink.removals import Parts
 from gong.harness.shrink.replays import Replay
 from gong.harness.shrink.search import Attempt
+from gong.harness.timeline.access import Accesses
 from gong.harness.virtual.supervisor import python_command, read_report
 from gong.harness.workloads import Played, Request, play, time_limit
 from gong.harness.workloads.steering import Steering, steered
@@ -131,7 +132,7 @@ async def test_the_kept_requests_keep_their_times(autojump_clock, tmp_path):
             return Ok()
 
         with filtering_requests(
-            tmp_path, [worker], played=played, progress=progress, stop=stop
+            tmp_path, [worker], played=played, progress=progress, stop=stop, accesses=Accesses()
         ) as workers:
             writes = time_limit(lambda _: Request("write", next(keys), 1), 4.5)
             await play(writes, workers, random=Random(0), stop=stop, played=played)
@@ -152,7 +153,7 @@ async def test_a_removed_request_serves_a_burst_as_it_did_before(autojump_clock,
     burst = steering.send([0], 1, is_read=False, retries=3)
     writes = steered(Request("write", "x", 1), steering, rate=None, is_pure=False)
     with filtering_requests(
-        tmp_path, [None], played=Played(), progress=Progress(), stop=stop
+        tmp_path, [None], played=Played(), progress=Progress(), stop=stop, accesses=Accesses()
     ) as workers:
         await play(writes, workers, random=Random(0))
     assert burst.is_served.is_set()

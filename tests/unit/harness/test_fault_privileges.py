@@ -19,9 +19,9 @@ from gong.harness.faults.record import _RECORDED
 from gong.harness.faults.selection import requested
 from gong.harness.faults.strategies.planning import Settings, make_plan
 from gong.harness.faults.traits import Family, Traits
-from gong.harness.report.coverage import faults_of
-from gong.harness.report.declared import FAMILIES, declared_by, is_crash, is_pause
-from gong.harness.report.faults import read_faults
+from gong.harness.timeline.bands import read_faults
+from gong.harness.timeline.declared import FAMILIES, declared_by, is_crash, is_pause
+from gong.harness.timeline.faults import faults_of
 from gong.history import Recorder, load
 from tests.support.fault_schedule import Cluster, Run, fault
 from tests.support.pages import read

@@ -12,13 +12,13 @@ from gong.harness.cluster.network.calls import Call
 from gong.harness.errors import InputError
 from gong.harness.faults import KINDS, FaultStats, Need, Role
 from gong.harness.faults.selection import never_injected, registry_with, requested, unavailable
-from gong.harness.report.coverage import coverage
 from gong.harness.run.checks.coverage import (
     effect_warnings,
     run_warnings,
     why_faults_proved_nothing,
 )
 from gong.harness.run.options import RunOptions
+from gong.harness.timeline.timeline import Timeline
 from gong.history import Recorder, load
 
 
@@ -127,8 +127,8 @@ def test_a_killed_node_that_never_stops_answering_gets_a_warning(tmp_path, down_
             recorder.ok(recorder.invoke(0, "get", key="k", node=node), None)
         recorder.annotate("nemesis", "restart", {"node": "n1", "ends": 1})
     history = load(tmp_path / "history.jsonl")
-    assert ("kept answering" in str(run_warnings(coverage(history), history))) == (not down_for)
-    assert "should set" not in str(run_warnings(coverage(history), history, has_served_by=True))
+    assert ("kept answering" in str(run_warnings(Timeline(history)))) == (not down_for)
+    assert "should set" not in str(run_warnings(Timeline(history), has_served_by=True))
 
 
 async def test_a_partition_drops_every_address_that_only_the_source_host_has(monkeypatch):

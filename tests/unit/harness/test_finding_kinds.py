@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from gong.harness.report.coverage import faults_of
 from gong.harness.run.checks.logs import log_findings
 from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.timeline.faults import faults_of
 from gong.history import Recorder, load
 from tests.unit.harness.test_remarks import DEAD, judged
 from tests.unit.harness.test_verdicts import OPTIONS
@@ -55,7 +55,7 @@ def with_fault(folder, name, declares, *, died_at=15, **more):
     arrival = {"log": "n1.log", "time": died_at, "size": 99}
     (folder / "log-times.jsonl").write_text(json.dumps(arrival) + "\n")
     history = load(folder / "h.jsonl")
-    return history, log_findings(folder / "logs", history, (), **more)[0].is_dead_thread
+    return history, log_findings(folder / "logs", faults_of(history), (), **more)[0].is_dead_thread
 
 
 @pytest.mark.parametrize("name", ["terminate", "redeploy"])

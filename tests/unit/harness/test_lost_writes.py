@@ -8,7 +8,7 @@ from click.testing import CliRunner
 from gong.checker import check, find_model
 from gong.harness.cli.check import command as check_command
 from gong.harness.cli.verify import command as verify
-from gong.harness.report.fault_context import with_faults
+from gong.harness.timeline.fault_context import with_faults
 from gong.history import Recorder, load
 
 CRASH = "kill n1; restart n1"

@@ -12,8 +12,8 @@ from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.progress import check_progress
 from gong.harness.run.options import RunOptions
 from gong.harness.run.topology import Topology
+from gong.harness.timeline.timeline import Timeline
 from gong.history import Recorder
-from gong.history.analysis import Timings
 from tests.support.fault_schedule import Cluster, Run, fault
 
 NODES = ("n1", "n2", "n3")
@@ -25,26 +25,26 @@ CONFINED = {"declares": {"is_confined": True}}
 def findings(tmp_path):
     """Check a write per second to each node, with the faults in place from 2 s to 20 s."""
 
-    def check(*faults, stall=range(2, 20), nodes=("n2", "n3"), f="put", promised_s=5):
+    def check(*faults, stall=range(2, 20), nodes=("n2", "n3"), f="put", promised_s=5, **header):
         path, second = tmp_path / "history.jsonl", 0
-        with Recorder(path, lambda: second * 10**9, header={"nodes": 3}) as recorder:
+        with Recorder(path, lambda: second * 10**9, header={"nodes": 3} | header) as recorder:
             for second in range(25):
                 for number, (name, value) in enumerate(faults, start=1):
                     if second == 2:
                         recorder.annotate("nemesis", name, value | {"starts": number})
                     if second == 20:
                         recorder.annotate("nemesis", "heal", {"ends": number})
+                if "other" in header:
+                    recorder.ok(recorder.invoke(0, header["other"], node="n2"), 7)
                 for node in nodes:
                     request = recorder.invoke(0, f, value=second, node=node)
                     if second in stall:
                         recorder.fail(request, "no leader")
                     else:
                         recorder.ok(request, second)
-        history = load(path)
         options = RunOptions(progress_within_s=promised_s)
-        timings = Timings(history.operations)
         run = SimpleNamespace(
-            history=history, timings=timings, options=options, nodes=NODES, topology=Topology()
+            timeline=Timeline(load(path)), options=options, nodes=NODES, topology=Topology()
         )
         found = check_progress(run)
         levels = {"failures": Level.FAILURE, "warnings": Level.WARNING, "notes": Level.NOTE}
@@ -70,6 +70,14 @@ def test_a_stall_breaks_the_promise(findings, broken):
         f"no progress: no write succeeded for 18.0 s, starting at 2.0 s, although {broken[0]} on "
         "n1 left 2 of 3 nodes up and connected; the promise is 5 s"
     )
+
+
+def test_an_operation_of_unknown_kind_proves_no_progress(findings):
+    for f in "put", "deposit":
+        found = findings(KILL, f=f, other="balance")
+        assert (found.failures, found.notes) == ([], [])
+        assert "reads=" in found.warnings[0]
+        assert findings(KILL, f=f, other="balance", reads=["balance"]).failures
 
 
 def test_a_stall_after_the_first_writes_counts_too(findings):

@@ -13,7 +13,6 @@ from gong.harness.errors import InputError
 from gong.harness.faults import KINDS
 from gong.harness.faults.interface import FaultStats
 from gong.harness.report import write_run_report
-from gong.harness.report.coverage import coverage
 from gong.harness.report.failure import locate_failure
 from gong.harness.run.checks.logs import log_findings
 from gong.harness.run.directory import RunDirectory
@@ -25,6 +24,7 @@ from gong.harness.suite.definition import SuiteFile, define
 from gong.harness.suite.execution import execute
 from gong.harness.suite.formats import as_text
 from gong.harness.suite.store import open_suite
+from gong.harness.timeline.timeline import Timeline
 from gong.history import Recorder, load
 from tests.support.prepared import result_of_run, summary_of
 from tests.unit.harness.test_verdicts import CAS, GET, OPTIONS, PUT, STALE, observed, write
@@ -173,7 +173,7 @@ def test_a_thread_may_die_while_a_fault_stops_its_server_but_not_in_recovery(tmp
     (tmp_path / "logs").mkdir()
     (tmp_path / "logs/n1.log").write_text(DEAD)
     (tmp_path / "log-times.jsonl").write_text('{"log": "n1.log", "time": 15, "size": 99}\n')
-    (found,) = log_findings(tmp_path / "logs", load(tmp_path / "h.jsonl"), ())
+    (found,) = log_findings(tmp_path / "logs", Timeline(load(tmp_path / "h.jsonl")).faults, ())
     assert found.is_dead_thread == (fault == "kill")
 
 
@@ -188,7 +188,7 @@ def test_a_failing_disk_excuses_only_its_own_node_and_only_while_it_fails(tmp_pa
             (tmp_path / "logs" / log).write_text("panic: 1\npanic: 2\n")
             for time, size in ((15, 9), (25, 18)):
                 print(json.dumps({"log": log, "time": time, "size": size}), file=times)
-    found = log_findings(tmp_path / "logs", load(tmp_path / "h.jsonl"), ())
+    found = log_findings(tmp_path / "logs", Timeline(load(tmp_path / "h.jsonl")).faults, ())
     assert [(each.log, each.line, each.during) for each in found] == [
         ("n1.log", 1, "disk-full"),
         ("n1.log", 2, None),
@@ -225,7 +225,7 @@ def test_a_poll_reads_a_log_but_changes_a_priority_queue(tmp_path, names, expect
         recorder.annotate("nemesis", "slow", {"starts": 1})
         for name in names.split():
             recorder.ok(recorder.invoke(0, name, 1), 1)
-    (fault,) = coverage(load(tmp_path / "h.jsonl"))
+    (fault,) = Timeline(load(tmp_path / "h.jsonl")).coverage
     assert (fault.reads, fault.writes) == expected
 
 

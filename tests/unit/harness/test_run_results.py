@@ -12,10 +12,10 @@ from gong.harness.exit_codes import ExitCode
 from gong.harness.faults import KINDS
 from gong.harness.faults.interface import FaultStats, Kill
 from gong.harness.report import write_run_report
-from gong.harness.report.coverage import coverage
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed
 from gong.harness.run.options import RunOptions
+from gong.harness.timeline.timeline import Timeline
 from gong.history import load
 from tests.support.prepared import result_of_run, summary_of
 from tests.support.scripted_run import ScriptedRun
@@ -31,7 +31,7 @@ def run(tmp_path):
 
 
 def covered(run):
-    return [(c[0], c[1], *c[4:8]) for c in map(astuple, coverage(load(run.history)))]
+    return [(c[0], c[1], *c[4:8]) for c in map(astuple, Timeline(load(run.history)).coverage)]
 
 
 def result_of(run, observed=None, requires_stress=True, **options):

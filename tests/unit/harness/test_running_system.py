@@ -12,10 +12,10 @@ import trio
 import gong
 from gong.harness.adapters import Node, System
 from gong.harness.cluster.nodes import SystemCluster, open_system
-from gong.harness.report.faults import read_faults
 from gong.harness.testing.errors import Misuse, NotJudged
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.running import numbered_from
+from gong.harness.timeline.bands import read_faults
 from gong.harness.workloads import WORKLOADS, Workload, find_workload, simulate
 from gong.history import Ok, Outcome
 from tests.support.manual_runs import running_system

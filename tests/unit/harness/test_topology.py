@@ -5,11 +5,11 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import gong
-from gong.harness.report.fault_context import faults_in_words
 from gong.harness.run.assembly import assembly_for
 from gong.harness.run.preparation import prepare
 from gong.harness.run.stacked import Stacked
 from gong.harness.run.topology import REPLICAS, Topology
+from gong.harness.timeline.fault_context import faults_in_words
 from gong.history import Recorder, load
 
 HARNESS = Path(__file__).parents[3] / "harness"

@@ -5,7 +5,6 @@ from typing import Any, Final
 
 from gong.harness.report.assembly import write_page
 from gong.harness.report.diagram import Dot, event_columns, render_diagram
-from gong.harness.report.text import visible
 from gong.harness.store.simulation.showing.columns import lines
 from gong.harness.store.simulation.showing.story import Story
 from gong.harness.store.simulation.showing.words import (
@@ -15,6 +14,7 @@ from gong.harness.store.simulation.showing.words import (
     world_text,
 )
 from gong.harness.store.simulation.worlds.world import FIRST_CLIENT, Fault, Kind
+from gong.harness.text import visible
 
 _LASTS_NOT: Final = frozenset(
     {Kind.FAIL_FSYNC, Kind.FAIL_READ, Kind.FLIP_BIT, Kind.CLOCK_STEP, Kind.CRASH_AT_FAILPOINT}

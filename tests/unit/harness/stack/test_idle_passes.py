@@ -5,10 +5,10 @@ from math import inf
 import pytest
 
 from gong.harness.cluster.lifetimes import Lifetimes, OwnExit, Suspect
-from gong.harness.report.coverage import Fault
 from gong.harness.run.checks.application import why_suspect
 from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.hangs import hung_requests
+from gong.harness.timeline.faults import Fault
 from gong.history import Operation, Outcome
 
 SECOND = 10**9

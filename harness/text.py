@@ -1,4 +1,4 @@
-r"""Format untrusted values for the page, as JSON text without invisible characters.
+r"""Format untrusted values for a page or a terminal, as JSON text without invisible characters.
 
 Values, keys, nodes and errors come from the system under test, which may be hostile or broken.
 Jinja and `textContent` prevent them from becoming markup. This module prevents them from misleading

@@ -20,8 +20,15 @@ from typing import Any, Final
 
 from msgspec import UNSET
 
-from gong.harness.report.declared import CRASHES, PAUSES, declared_by, family_of, label_of, words_of
-from gong.harness.report.text import detail_text, name_text
+from gong.harness.text import detail_text, name_text
+from gong.harness.timeline.declared import (
+    CRASHES,
+    PAUSES,
+    declared_by,
+    family_of,
+    label_of,
+    words_of,
+)
 from gong.history import Event, Invocation
 
 OPENING: Final = (

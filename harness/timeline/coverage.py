@@ -1,0 +1,121 @@
+"""Work out what each fault of a history covered: whom it hit, and what succeeded while it lasted.
+
+Everything comes from the annotations, so no kind of fault is treated specially.
+"""
+
+from bisect import bisect_left
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from itertools import compress
+from math import inf
+from operator import not_
+from typing import Final
+
+from gong.harness.timeline.bands import Leader
+from gong.harness.timeline.faults import Fault, node_number
+from gong.harness.timeline.successes import Successes
+from gong.history.analysis import NS_PER_S
+
+FAILOVER_S: Final = 10.0
+"""A new leader is attributed to a fault until this long after its end, or until the next fault that
+does not start during the election."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Coverage:
+    """What one fault covered. Times are seconds since the first call."""
+
+    fault: str
+    nodes: tuple[str, ...]
+    start_s: float
+    seconds: float | None
+    """None if nothing ended the fault."""
+    hit_leader: bool | None
+    leader_changed: bool | None
+    """Both are None if the history does not say which node was the leader."""
+    reads: int
+    writes: int
+    """The numbers of operations that started and succeeded while the fault lasted."""
+    moment: str = ""
+    action: str = ""
+    """Both are those of `Fault`."""
+
+
+def coverage_of(
+    faults: Sequence[Fault],
+    leaders: Sequence[Leader],
+    *,
+    reads: Successes,
+    writes: Successes,
+    origin: float,
+) -> list[Coverage]:
+    """Return the coverage of each fault, with times that count from `origin`."""
+    vacant = _vacancies(faults, leaders, writes)
+    starts = [fault.start for fault in compress(faults, map(not_, vacant))]
+    found = []
+    for fault, is_vacant in zip(faults, vacant, strict=True):
+        following = bisect_left(starts, fault.end)
+        until = min([fault.end + FAILOVER_S * NS_PER_S, *starts[following : following + 1]])
+        before = _last_seen(leaders, fault.start)
+        after = [leader for leader in leaders if fault.start < leader.time <= until]
+        found.append(
+            Coverage(
+                fault=fault.name,
+                nodes=fault.nodes,
+                start_s=round((fault.start - origin) / NS_PER_S, 3),
+                seconds=None
+                if fault.end == inf
+                else round((fault.end - fault.start) / NS_PER_S, 3),
+                hit_leader=_hit_leader(fault, before, is_vacant=is_vacant),
+                leader_changed=_has_changed(before, after),
+                reads=reads.between(fault.in_place, fault.end),
+                writes=writes.between(fault.in_place, fault.end),
+                moment=fault.moment,
+                action=fault.action,
+            )
+        )
+    return found
+
+
+def _last_seen(leaders: Sequence[Leader], time: float) -> dict[str, str]:
+    """Return the node that was last seen as the leader of each shard."""
+    return {leader.shard: leader.name for leader in leaders if leader.time <= time}
+
+
+def _vacancies(faults: Sequence[Fault], leaders: Sequence[Leader], writes: Successes) -> list[bool]:
+    """Return for each fault whether it started after the leader's crash, with no successor yet.
+
+    A leader that is elected again is not annotated again, but a successful write reveals it.
+    """
+    vacant = []
+    crash: Fault | None = None
+    for fault in faults:
+        seen = _last_seen(leaders, fault.start)
+        if crash is not None and (
+            fault.value.get("leader") is True
+            or seen != _last_seen(leaders, crash.start)
+            or writes.between(crash.start, fault.start)
+        ):
+            crash = None
+        vacant.append(crash is not None)
+        if fault.is_crash and _hit_leader(fault, seen, is_vacant=vacant[-1]):
+            crash = fault
+    return vacant
+
+
+def _hit_leader(fault: Fault, leaders: Mapping[str, str], *, is_vacant: bool) -> bool | None:
+    if isinstance(recorded := fault.value.get("leader"), bool):
+        return recorded
+    if not leaders:
+        return None
+    if not fault.nodes:
+        return fault.cut is None  # such a partition left every node with a majority
+    if is_vacant:
+        return False
+    return not fault.node_numbers.isdisjoint(map(node_number, leaders.values()))
+
+
+def _has_changed(before: Mapping[str, str], after: Sequence[Leader]) -> bool | None:
+    if not before:
+        return None
+    return any(leader.name != before.get(leader.shard, leader.name) for leader in after)

@@ -1,0 +1,158 @@
+"""The faults of a history, each with its times, its nodes and the links that it has cut."""
+
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from itertools import count, filterfalse, pairwise
+from math import inf
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from gong.harness.text import name_text, visible
+from gong.harness.timeline.bands import CLUSTER, Band, read_faults
+from gong.harness.timeline.declared import Declared, declared_by, is_crash, is_pause
+from gong.history import Event, History, Invocation
+
+CLIENTS: Final = "clients"
+"""The end of a link at which the clients are."""
+_LINK: Final = re.compile(r"(.+)→(.+)")
+_NUMBERED: Final = re.compile(r"(?:n|node |replica[ -])(\d+)")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Fault:
+    """One injection of a fault, which may have several bands, with the history's own times."""
+
+    name: str
+    nodes: tuple[str, ...]
+    """The nodes that it was aimed at. There are none if it concerns the whole cluster."""
+    start: float
+    in_place: float
+    """When the fault had certainly begun. Jepsen records that separately."""
+    end: float
+    """Infinity if nothing ended the fault."""
+    value: Mapping[str, Any]
+    is_crash: bool = False
+    is_pause: bool = False
+    """Whether the fault began with a kill, or with a pause."""
+    crash_points: tuple[str, ...] = ()
+    event: str = ""
+    """A description of the event that the fault waited for."""
+    action: str = ""
+    """What the fault did to a call between services, if its name does not say."""
+    cut: tuple[tuple[str, str], ...] | None = None
+    """The links that a partition has cut. Each end is `CLIENTS` or a `node_number`."""
+
+    @property
+    def node_numbers(self) -> frozenset[str]:
+        """The `node_number` of each of its nodes."""
+        return frozenset(map(node_number, self.nodes))
+
+    @property
+    def declared(self) -> Declared:
+        """What the fault says about itself."""
+        return declared_by(self.name, self.value)
+
+    @property
+    def moment(self) -> str:
+        """The crash points, the event or the call at which the fault struck, if it chose any."""
+        return "; then ".join(self.crash_points) or self.event
+
+    def __str__(self) -> str:
+        name = self.action or self.name
+        is_named = not self.nodes or self.nodes == (name.partition(":")[2],)
+        text = name if is_named else f"{name} on {', '.join(self.nodes)}"
+        return f"{text} ({self.moment})" if self.moment else text
+
+
+def faults_of(history: History) -> list[Fault]:
+    """Return the faults of a history, in the order in which they started."""
+    annotations = timed_annotations(history)
+    in_place = {
+        first.time: second.time
+        for first, second in pairwise(annotations)
+        if (first.process, first.f) == (second.process, second.f)
+        and (history.format.startswith("jepsen") or isinstance(first, Invocation))
+        and second.time is not None
+    }
+    injections: dict[object, list[Band]] = {}
+    for number, band in enumerate(read_faults(annotations).bands):
+        identity = repr(band.value["starts"]) if "starts" in band.value else number
+        injections.setdefault(identity, []).append(band)
+    size = history.header.get("nodes", history.header.get("replicas"))
+    found = [
+        Fault(
+            name=name_text(bands[0].fault),
+            nodes=_nodes(bands, size if isinstance(size, int) else 0),
+            start=bands[0].start,
+            in_place=in_place.get(bands[0].start, bands[0].start),
+            end=max(inf if band.end is None else band.end for band in bands),
+            value=bands[0].value,
+            is_crash=is_crash(bands[0].kind, bands[0].value),
+            is_pause=is_pause(bands[0].kind, bands[0].value),
+            event=visible(max(str(band.value.get("event", "")) for band in bands)),
+            action=_action(bands[0]),
+            cut=_cut(bands[0]),
+            crash_points=tuple(
+                visible(str(point)) for band in bands if (point := band.value.get("crash_point"))
+            ),
+        )
+        for bands in injections.values()
+    ]
+    return sorted(found, key=lambda fault: fault.start)
+
+
+def _action(band: Band) -> str:
+    """Return the action that a fault chose at a call. Such a fault records the request's `ids`."""
+    is_chosen = "ids" in band.value and band.kind != band.fault.partition(":")[0]
+    return name_text(band.kind) if is_chosen else ""
+
+
+def _cut(band: Band) -> tuple[tuple[str, str], ...] | None:
+    if not isinstance(listed := band.value.get("cut"), list):
+        return None
+    ends = (str(link).partition("→") for link in listed)
+    return tuple((node_number(source), node_number(target)) for source, _, target in ends)
+
+
+def _nodes(bands: Sequence[Band], size: int) -> tuple[str, ...]:
+    """Return the targets of the bands. A partition that singles out none has those it isolates.
+
+    A node is isolated if it is cut off from the clients, or from a majority of the `size` nodes.
+    """
+    named = [node for band in bands if band.target != CLUSTER for node in band.target.split(", ")]
+    cut = bands[0].value.get("cut")
+    if not isinstance(cut, list) or (named and len(named) != size):
+        return tuple(dict.fromkeys(named))
+    links = {frozenset(link.groups()) for each in cut if (link := _LINK.fullmatch(str(each)))}
+    lost = Counter(node for link in links for node in link if node != CLIENTS)
+    size = max(size, len(lost))
+    return tuple(
+        name_text(node)
+        for node in sorted(lost)
+        if 2 * lost[node] >= size or frozenset((node, CLIENTS)) in links
+    )
+
+
+def node_number(node: str) -> str:
+    """Return a name that is the same for `n2`, `node 2` and `replica 2`."""
+    numbered = _NUMBERED.fullmatch(node)
+    return numbered[1] if numbered else node
+
+
+def timed_annotations(history: History) -> Sequence[Event]:
+    """Return the annotations with times.
+
+    In a history without times, operations use their positions in the file, and the annotations take
+    the remaining positions.
+    """
+    if history.has_times or not history.annotations:
+        return history.annotations
+    if history.columns is None:
+        taken = {time for o in history.operations for time in (o.call_time, o.return_time)}
+    else:
+        taken = {*history.columns.native.call_time, *history.columns.native.return_time}
+    gaps = filterfalse(taken.__contains__, count())
+    return [replace(event, time=next(gaps)) for event in history.annotations]

@@ -1,0 +1,86 @@
+"""Everything that the checks and the report need to know about the course of one history."""
+
+from collections.abc import Collection
+from functools import cached_property
+
+from gong.harness.timeline.access import Access, Accesses
+from gong.harness.timeline.bands import Leader, read_faults
+from gong.harness.timeline.coverage import Coverage, coverage_of
+from gong.harness.timeline.faults import Fault, faults_of, timed_annotations
+from gong.harness.timeline.successes import Successes, classified, names_of
+from gong.history import History
+from gong.history.analysis import Timings
+
+
+class Timeline:
+    """The faults, leaders and successful operations of a history. Each is worked out only once."""
+
+    def __init__(
+        self, history: History, *, timings: Timings | None = None, model: object = None
+    ) -> None:
+        """`timings` saves computing them again. A user's `model` may say which operations read."""
+        self.history, self._timings, self._model = history, timings, model
+
+    @cached_property
+    def timings(self) -> Timings:
+        """The times of the operations."""
+        return self._timings or Timings(self.history.operations)
+
+    @cached_property
+    def faults(self) -> list[Fault]:
+        """The faults, in the order in which they started."""
+        return faults_of(self.history)
+
+    @cached_property
+    def leaders(self) -> list[Leader]:
+        """Each change of leader that the history records."""
+        return read_faults(timed_annotations(self.history)).leaders
+
+    @cached_property
+    def names(self) -> list[str]:
+        """The distinct names of the operations."""
+        return [*dict.fromkeys(names_of(self.history.operations))]
+
+    @cached_property
+    def accesses(self) -> Accesses:
+        """What tells the history's reads from its writes."""
+        return Accesses.of_history(self.history.header, self.names, self._model)
+
+    @cached_property
+    def _classified(self) -> list[Access]:
+        return classified(self.history.operations, self.accesses)
+
+    def successes(self, kinds: Collection[Access]) -> Successes:
+        """Return the successful operations of these kinds."""
+        found = self._classified
+        return Successes(self.timings, bytes(found[n] in kinds for n in self.timings.positions))
+
+    @cached_property
+    def reads(self) -> Successes:
+        """The successful reads."""
+        return self.successes({Access.READ})
+
+    @cached_property
+    def possible_writes(self) -> Successes:
+        """The successful operations that are writes, or of unknown kind."""
+        return self.successes({Access.WRITE, Access.UNKNOWN})
+
+    @cached_property
+    def coverage(self) -> list[Coverage]:
+        """What each fault has covered."""
+        if not self.faults:
+            return []
+        origin = self.timings.calls[0] if self.timings.calls else self.faults[0].start
+        return coverage_of(
+            self.faults, self.leaders, reads=self.reads, writes=self.possible_writes, origin=origin
+        )
+
+    @cached_property
+    def unread_clocks(self) -> set[str]:
+        """The kinds of clock fault during which no server asked for the time."""
+        ends = [
+            (str(event.f).removeprefix("heal-"), event.value["clock_was_read"])
+            for event in self.history.annotations
+            if isinstance(event.value, dict) and "clock_was_read" in event.value
+        ]
+        return {kind for kind, _ in ends} - {kind for kind, was_read in ends if was_read}
