@@ -31,6 +31,10 @@ def check_hangs(run: EndedRun) -> Iterator[Finding]:
         return
     faults, is_virtual = run.timeline.faults, run.options.virtual_time
     first_fault = min((fault.start for fault in faults), default=inf)
+    # Replicas may hold an election at any time, and a model's operations may wait for a lock.
+    workload = run.test.own_workload
+    has_model = workload is None or workload.model is not None
+    must_respond = not (has_model or run.topology.spare_nodes(len(run.nodes)))
     for f, hung in hung_requests(run.history.operations, faults).items():
         if len(hung) < _IN_REAL_TIME_MIN and not is_virtual:
             continue
@@ -41,8 +45,7 @@ def check_hangs(run: EndedRun) -> Iterator[Finding]:
             f"; the first (line {first.line}) ended after {waited_s:.1f} s with {first.error}. If "
             "the system is only slow, lower --rate or raise the client's timeout"
         )
-        # Replicas may hold an election at any time, and only virtual time rules out a busy machine.
-        is_proven = is_virtual and run.topology.errors_spread and first.call_time < first_fault
+        is_proven = is_virtual and must_respond and first.call_time < first_fault
         level = Level.INCONCLUSIVE if is_proven else Level.WARNING
         yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.HUNG, subject=f)
 

@@ -27,6 +27,7 @@ def findings(tmp_path):
 
     def check(*faults, stall=range(2, 20), nodes=("n2", "n3"), f="put", promised_s=5, **header):
         path, second = tmp_path / "history.jsonl", 0
+        path.unlink(missing_ok=True)
         with Recorder(path, lambda: second * 10**9, header={"nodes": 3} | header) as recorder:
             for second in range(25):
                 for number, (name, value) in enumerate(faults, start=1):
