@@ -39,7 +39,12 @@ from gong.harness.run.result import CODES, RunResult
 from gong.harness.run.runner import run_cluster
 from gong.harness.run.system_under_test import NodePlace
 from gong.harness.run.verdicts import judge
-from gong.harness.run.virtual_run import pickled_test, preloaded_runner, run_virtually
+from gong.harness.run.virtual_run import (
+    pickled_test,
+    preloaded_runner,
+    run_in_sandbox,
+    run_virtually,
+)
 from gong.harness.secret_values import Secrets
 from gong.node.runtime.descriptors import raise_limit
 from gong.node.runtime.nursery import bare_errors
@@ -194,11 +199,11 @@ def perform(
     `keep` is awaited after the last phase, while the cluster is still up.
     """
     is_virtual = run.options.virtual_time
-    if is_virtual and keep is not None:
-        raise InputError(
-            "--keep: the servers of a run in virtual time cannot be reached from outside"
-        )
-    test = pickled_test(run.test) if is_virtual and run.options.test == UNNAMED else None
+    has_child = is_virtual or run.system.needs_sandbox
+    if has_child and keep is not None:
+        what = "servers of a run in virtual time" if is_virtual else "containers of a run"
+        raise InputError(f"--keep: the {what} cannot be reached from outside")
+    test = pickled_test(run.test) if has_child and run.options.test == UNNAMED else None
     run.system.fill_caches()
 
     async def run_and_show() -> Observed:
@@ -219,6 +224,8 @@ def perform(
                 showing.start_soon(show)
             if runner is not None:
                 observed = await run_virtually(run, directory, progress, test, runner)
+            elif has_child:
+                observed = await run_in_sandbox(run, directory, progress, test)
             else:
                 observed = await run_cluster(
                     run, directory, progress, keep and end_display_and_keep
@@ -231,11 +238,7 @@ def perform(
         preloaded_runner(run) if is_virtual else nullcontext() as runner,
         migrated_data(run, runner, test) as supply,
     ):
-        try:
-            directory = RunDirectory.create(run.options, model=run.model)
-        except OSError as error:
-            problem = InputError(f"--out: {error.filename}: {error.strerror}")
-            raise full_disk_error(error, run.options.out) or problem from error
+        directory = _create_directory(run)
         try:
             with reporting_full_disk(directory.path), bare_errors(InputError):
                 supply(directory.path)
@@ -245,6 +248,14 @@ def perform(
             mask_files(directory.path, run.secrets)  # `save` will not be called
             raise
         return directory, observed
+
+
+def _create_directory(run: PreparedRun) -> RunDirectory:
+    try:
+        return RunDirectory.create(run.options, model=run.model)
+    except OSError as error:
+        problem = InputError(f"--out: {error.filename}: {error.strerror}")
+        raise full_disk_error(error, run.options.out) or problem from error
 
 
 def _require_space(run: PreparedRun, directory: RunDirectory) -> None:

@@ -31,6 +31,7 @@ from gong.harness.run.variation import between, leaves_room, pool_of, rare_focus
 from gong.harness.secret_values import Variable
 from gong.harness.stack.given_values import variables_of
 from gong.harness.stack.stack import Stack
+from gong.harness.virtual import supervisor
 from gong.harness.workloads.effects import Effects
 
 _RATES: Final = (2.5, 3.5, 5.0)
@@ -46,6 +47,10 @@ _NOT_IN_STACKS: Final[Lacks] = {
     Need.MEMBERSHIP: "the nodes of a stack are fixed",
     Need.VERSIONS: "a stack has only one version",
 }
+_NOT_WITH_CONTAINERS_IN_REAL_TIME: Final[Lacks] = {
+    Need.CLOCK: "gong can set the clocks of containers only in virtual time",
+    **{each: f"the links between containers cannot {each.value}" for each in OF_PACKETS},
+}
 
 
 class Stacked(Adapted):
@@ -54,6 +59,7 @@ class Stacked(Adapted):
     def __init__(self, test: Test, adapter: Stack) -> None:
         super().__init__(test, adapter)
         self.stack = adapter
+        self.needs_sandbox = adapter.has_containers
         self.run_class = StackRun
         self.checks = (
             check_recovery,
@@ -98,23 +104,34 @@ class Stacked(Adapted):
                 raise InputError(problem)
         if given.get("replicas", self.adapter.nodes) != self.adapter.nodes:
             raise InputError("--nodes: the `count` of each service decides the size of a stack")
+        if self.needs_sandbox:
+            if problem := supervisor.why_no_sandbox():
+                raise InputError(f"containers need namespaces of their own, but {problem}")
+            return super().configure({"virtual_time": not supervisor.why_not(), **given})
         problem = self.stack.why_not_in_real_time()
         if problem and not given.get("virtual_time", True):
             raise InputError(problem)
         return super().configure({**given, "virtual_time": True} if problem else given)
 
     def _remark_on_images(self, _run: EndedRun) -> Iterator[Finding]:
-        if self.stack.deployment.roles:
-            yield Finding(Level.NOTE, self.stack.deployment.substitutions())
+        deployment = self.stack.deployment
+        if deployment.roles and (differences := deployment.substitutions()):
+            yield Finding(Level.NOTE, differences)
 
     def lacks(self, options: RunOptions, wanted: Kind | None, needs: Collection[object]) -> Lacks:
         """Return what a stack does not have, and what its network cannot do."""
+        if self.needs_sandbox and not options.virtual_time:
+            if wanted == "namespaces":
+                raise InputError("--network namespaces: containers have a network of their own")
+            lacks = super().lacks(options, wanted or "proxies", needs)
+            return {**lacks, **_NOT_IN_STACKS, **_NOT_WITH_CONTAINERS_IN_REAL_TIME}
         network = wanted or (None if options.virtual_time else self.network(needs))
         return {**super().lacks(options, network, needs), **_NOT_IN_STACKS}
 
     def network(self, needs: Collection[object]) -> Kind:
         """Prefer proxies, because each service gets its addresses from gong."""
-        return "namespaces" if any(each in needs for each in OF_PACKETS) else "proxies"
+        has_packet_faults = any(each in needs for each in OF_PACKETS)
+        return "namespaces" if has_packet_faults and not self.needs_sandbox else "proxies"
 
     def variables(self) -> Iterable[Variable]:
         """Return the variables, the commands and the accounts of all roles."""

@@ -112,6 +112,8 @@ class SystemFactory(ABC):
     operation_timeout_s: float = 5.0
     """The longest time for which a client waits for a response."""
     topology: Topology = REPLICAS
+    needs_sandbox: bool = False
+    """Whether a run needs namespaces of its own in real time too, as containers do."""
     shares_servers: bool = False
     """Whether the servers or their hosts exist apart from the run, so that no other run may use
     them meanwhile."""

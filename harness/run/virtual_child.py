@@ -34,7 +34,7 @@ from gong.harness.run.preparation import PreparedRun, prepare
 from gong.harness.run.references import UNNAMED
 from gong.harness.run.replay import restated
 from gong.harness.run.runner import run_cluster
-from gong.harness.virtual.supervisor import MOUNT_POINT
+from gong.harness.virtual.supervisor import MOUNT_POINT, is_supervised
 from gong.harness.virtual.usage import create_mark
 from gong.node.runtime.descriptors import raise_limit
 
@@ -199,7 +199,8 @@ def _perform() -> None:
     try:
         run = _prepare(folder)
     except InputError as why:
-        ending = Ending(Observed(problem=f"the run cannot start in virtual time: {why}"))
+        where = "virtual time" if is_supervised() else "its own namespaces"
+        ending = Ending(Observed(problem=f"the run cannot start in {where}: {why}"))
     else:
         # Servers would see the cache of a module that a client imports appear, but not in a replay.
         sys.dont_write_bytecode = True

@@ -1,16 +1,19 @@
 """Perform a run in virtual time: start `virtual_child` under the supervisor, and describe the result.
 
-The caller then checks the history as for any other run, outside the supervisor.
+The caller then checks the history as for any other run, outside the supervisor. A system that has
+containers needs the same child and the same namespaces in real time.
 """
 
 import pickle  # noqa: TID251 - it passes objects between a parent and its child, and is never kept
+import shutil
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from dataclasses import asdict, replace
 from datetime import date
+from functools import partial
 from pathlib import Path
 from typing import BinaryIO, Final
 
@@ -143,10 +146,7 @@ async def run_virtually(
 
     report, ending = supervisor.read_report(folder / _REPORT), child.read_ending(directory.path)
     observed = _unfinished(report, folder) if ending is None else ending.observed
-    if ending is None or not directory.history.exists():
-        _repair(directory, run)
-    else:
-        run.system.restore_state(ending.system_state)
+    _take_over(run, directory, ending, observed, signals)
     if (environment := _environment(run)).changes:
         (folder / "variables.txt").write_text(f"{environment.remark()}\n", errors="replace")
         observed.notes.append(f"Variables {environment.remark(3)} (see --own-environment).")
@@ -155,9 +155,6 @@ async def run_virtually(
             "each run starts slowly, because gong cannot take a snapshot of its Python process: "
             + runner.why_no_snapshot
         )
-    if signals:
-        observed.problem = f"interrupted by {signal.Signals(signals[0]).name}"
-        observed.signal = signals[0]
     if report is not None:
         _note_outside_connections(observed, report)
         if report.why_unrepeatable:
@@ -171,6 +168,47 @@ async def run_virtually(
             had_evictions=had_evictions,
         )
     return observed
+
+
+async def run_in_sandbox(
+    run: PreparedRun, directory: RunDirectory, progress: Progress, test: bytes | None
+) -> Observed:
+    """Like `run_virtually`, but in real time."""
+    folder = directory.virtual_inputs.parent
+    folder.mkdir()
+    directory.virtual_inputs.write_bytes(inputs_of(run, supervisor.next_date()))
+    if test is not None:
+        (folder / child.TEST).write_bytes(test)
+    program = f"import {child.__name__} as child; child.main()"
+    start = partial(
+        supervisor.start_in_real_time, supervisor.python_command(program, name="runner")
+    )
+    signals = await _run_child(start, folder, progress, run.secrets)
+    require_space(folder)
+    if ending := child.read_ending(directory.path):
+        observed = ending.observed
+    else:
+        observed = Observed(problem=f"gong's runner ended unexpectedly{_last_words(folder)}")
+    _take_over(run, directory, ending, observed, signals)
+    shutil.rmtree(folder)  # it would mark a run that can be repeated exactly
+    return observed
+
+
+def _take_over(
+    run: PreparedRun,
+    directory: RunDirectory,
+    ending: child.Ending | None,
+    observed: Observed,
+    signals: list[int],
+) -> None:
+    """Prepare for the checks, however the child has ended."""
+    if ending is None or not directory.history.exists():
+        _repair(directory, run)
+    else:
+        run.system.restore_state(ending.system_state)
+    if signals:
+        observed.problem = f"interrupted by {signal.Signals(signals[0]).name}"
+        observed.signal = signals[0]
 
 
 def inputs_of(run: PreparedRun, day: date) -> bytes:
@@ -226,24 +264,32 @@ async def _supervise(
 ) -> list[int]:
     """Run the child to its end, and return the signals that have interrupted it."""
     earlier = None if run.replayed is None else run.replayed / child.FOLDER / _TRACE
+    start = partial(
+        supervisor.start,
+        runner.command,
+        restore=runner.snapshot,
+        seed=run.options.seed,
+        day=runner.day,
+        variables=runner.variables,
+        branches=[(each.at, each.seed) for each in read_changes(folder.parent).branches],
+        stop_at=run.stop_at,
+        report=folder / _REPORT,
+        trace=folder / _TRACE,
+        compare=earlier if earlier is not None and earlier.exists() else None,
+    )
+    return await _run_child(start, folder, progress, run.secrets)
+
+
+async def _run_child(
+    start: Callable[..., subprocess.Popen[bytes]],
+    folder: Path,
+    progress: Progress,
+    secrets: Secrets,
+) -> list[int]:
     signals: list[int] = []
-    secrets = run.secrets
     with (folder / _OUTPUT).open("ab") as output, (folder / _OUTPUT).open("rb") as printed:
         # This does not use Trio, whose thread would end, and take the supervisor with it.
-        process = supervisor.start(
-            runner.command,
-            restore=runner.snapshot,
-            seed=run.options.seed,
-            day=runner.day,
-            variables=runner.variables,
-            output=output.fileno(),
-            branches=[(each.at, each.seed) for each in read_changes(folder.parent).branches],
-            stop_at=run.stop_at,
-            directory=folder.parent,
-            report=folder / _REPORT,
-            trace=folder / _TRACE,
-            compare=earlier if earlier is not None and earlier.exists() else None,
-        )
+        process = start(output=output.fileno(), directory=folder.parent)
 
         def interrupt(number: int) -> None:
             signals.append(number)
@@ -300,10 +346,14 @@ def _unfinished(report: supervisor.Report | None, folder: Path) -> Observed:
         problem = f"the run cannot go on in virtual time: {report.problem}"
         return Observed(problem=problem, problem_kind=FindingKind.NEEDS_REAL_TIME)
     who = "the supervisor" if report is None else f"gong's runner (status {report.status})"
+    return Observed(problem=f"{who} ended unexpectedly in virtual time{_last_words(folder)}")
+
+
+def _last_words(folder: Path) -> str:
     # The traceback of an exception group ends with the frame that Python draws around it.
     printed = (folder / _OUTPUT).read_text(errors="replace").rstrip("+- \n")
     last = printed.rpartition("\n")[2].lstrip("| ")
-    return Observed(problem=f"{who} ended unexpectedly in virtual time" + f": {last}" * bool(last))
+    return f": {last}" if last else ""
 
 
 def _repair(directory: RunDirectory, run: PreparedRun) -> None:

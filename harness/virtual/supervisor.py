@@ -18,6 +18,7 @@ from gong.harness.shared_cache import shared
 from gong.harness.virtual.supervised import (
     REAL_TIME_VARIABLE,
     VARIABLE,
+    is_sandboxed,
     is_supervised as is_supervised,  # noqa: PLC0414
 )
 from gong.native_parts import SUPERVISOR_MACHINES, path_of, why_missing
@@ -120,7 +121,7 @@ def program() -> Path | None:
 @shared
 def why_not() -> str:
     """Return why this machine cannot run programs in virtual time, or ""."""
-    if is_supervised():
+    if is_sandboxed():
         return ""
     if sys.platform != "linux" or platform.machine() not in SUPERVISOR_MACHINES:
         machine = f"{platform.system()} on {platform.machine()}"
@@ -128,6 +129,17 @@ def why_not() -> str:
     if program() is None:
         return f"virtual time needs gong's supervisor, but {why_missing('supervisor')}"
     return _try_shell()
+
+
+@cache
+@shared
+def why_no_sandbox() -> str:
+    """Return why this machine cannot give a run in real time its own namespaces, or ""."""
+    if not why_not():
+        return ""
+    if program() is None:
+        return f"they come from gong's supervisor, and {why_missing('supervisor')}"
+    return _try_shell(options=["--real-time"])
 
 
 def why_no_other_user() -> str:
@@ -142,10 +154,10 @@ def why_no_other_user() -> str:
     )
 
 
-def _try_shell(*wrapper: str) -> str:
+def _try_shell(*wrapper: str, options: Sequence[str] = ()) -> str:
     path = program()
     # The shell reads from a pipe and waits for children, which tries what the supervisor relies on.
-    trial = [str(path), "--", *wrapper, "/bin/sh", "-c", "echo | read line"]
+    trial = [str(path), *options, "--", *wrapper, "/bin/sh", "-c", "echo | read line"]
     try:
         tried = subprocess.run(trial, capture_output=True, text=True, check=False)  # noqa: S603
     except OSError as error:
