@@ -242,7 +242,7 @@ def start(
 def start_in_real_time(
     command: Sequence[str], *, output: int, directory: Path
 ) -> subprocess.Popen[bytes]:
-    """Like `start`, but only give the command the same namespaces. Nothing is traced."""
+    """Like `start`, but in real time. The command gets the same namespaces."""
     options = ("--real-time", f"--directory={directory}", f"--mount-point={MOUNT_POINT}")
     variables = {name: text for name, text in environment().items() if name != VARIABLE}
     return subprocess.Popen(  # noqa: S603

@@ -159,7 +159,9 @@ std::string describe_current_call(const Thread& thread) {
   return has_descriptor ? name + thread.on_file(first) : name;
 }
 
-void install_filter() {
+void install_filter() { install_filter(kCallTypes, kMissingCalls, SECCOMP_RET_ERRNO | ENOSYS); }
+
+void install_filter(const std::vector<CallType>& types, std::span<const long> missing, uint32_t foreign) {
   std::vector<sock_filter> program;
   const auto load = [&](uint32_t offset) { program.push_back(BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offset)); };
   const auto finish = [&](uint32_t verdict) { program.push_back(BPF_STMT(BPF_RET | BPF_K, verdict)); };
@@ -169,9 +171,9 @@ void install_filter() {
 
   load(offsetof(seccomp_data, arch));
   program.push_back(BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, kArchitecture, 1, 0));
-  finish(SECCOMP_RET_ERRNO | ENOSYS);
+  finish(foreign);
   load(offsetof(seccomp_data, nr));
-  for (const CallType& type : kCallTypes) {
+  for (const CallType& type : types) {
     if (type.commands.empty()) {
       skip_unless(type.number, 1);
       finish(SECCOMP_RET_TRACE);
@@ -185,7 +187,7 @@ void install_filter() {
     }
     finish(SECCOMP_RET_ALLOW);
   }
-  for (long number : kMissingCalls) {
+  for (long number : missing) {
     skip_unless(number, 1);
     finish(SECCOMP_RET_ERRNO | ENOSYS);
   }

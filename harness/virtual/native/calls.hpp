@@ -5,6 +5,7 @@
 #include <sys/uio.h>
 
 #include <ctime>
+#include <span>
 
 #include "world.hpp"
 
@@ -83,6 +84,8 @@ struct CallType {
 const CallType* find_call_type(long number);
 // Makes this process and its descendants stop at the calls of the table.
 void install_filter();
+// Does so for other calls. The missing ones fail with ENOSYS, and `foreign` decides those of other architectures.
+void install_filter(const std::vector<CallType>& types, std::span<const long> missing, uint32_t foreign);
 
 // scheduler.cpp
 Time cost_of(Thread& thread, Cost cost);

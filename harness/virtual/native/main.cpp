@@ -14,7 +14,7 @@
 //     --stop-at=TIME    kills all processes at that time, except those that serve file systems, and waits for these
 //     --save=FD         runs the command only until it stops itself, and writes a snapshot of it to this descriptor
 //     --restore=FD      continues the same command from that snapshot
-//     --real-time       only gives the command the namespaces of a run, and traces nothing
+//     --real-time       runs the command in the same namespaces, but in real time; see real_time.hpp
 //
 //     gong-supervisor --create-hub=PLAN     creates the namespaces of containers within such a run; see network_hub.hpp
 //
@@ -26,6 +26,7 @@
 #include <ctime>
 
 #include "network_hub.hpp"
+#include "real_time.hpp"
 #include "snapshot.hpp"
 #include "usage.hpp"
 #include "world.hpp"

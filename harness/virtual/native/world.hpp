@@ -163,8 +163,4 @@ Refusal forbidden(const std::string& what);
 void enter_sandbox(const std::string& directory, const std::string& mount_point, bool is_real_time);
 void configure_network();
 
-// real_time.cpp
-// Returns the wait status of the command.
-int run_in_real_time(char** command);
-
 }  // namespace gong
