@@ -9,6 +9,7 @@ from typing import Any, Final
 from gong.checker.errors import ModelError
 from gong.checker.model import Model, is_ours
 from gong.checker.models.built_in import BUILT_IN, load
+from gong.checker.spelling import closest
 from gong.checker.user_code import described, module_from_file, place_in_user_code
 
 BUILT_IN_NAMES: Final = tuple(BUILT_IN)
@@ -42,7 +43,10 @@ def find_model(name: str) -> Model:
         (name.removesuffix(":"), "", "") if is_file_alone else name.rpartition(":")
     )
     if not place or not (attribute or is_file_alone):
-        known = ", ".join(dict.fromkeys((*models, *BUILT_IN_NAMES)))
+        names = dict.fromkeys((*models, *BUILT_IN_NAMES))
+        if meant := closest(name, names):
+            raise ModelError(f"there is no model {name!r}; did you mean {meant}?")
+        known = ", ".join(names)
         raise ModelError(
             f"there is no model {name!r}; expected one of {known}, FILE.py:NAME, or "
             "package.module:NAME"

@@ -8,13 +8,13 @@ maelstrom:./node.py          a program that speaks Maelstrom's protocol on stdin
 
 import re
 import sys
-from difflib import get_close_matches
 from importlib import import_module
 from inspect import isabstract, isclass
 from pathlib import Path
 from types import ModuleType
 from typing import Final
 
+from gong.checker.spelling import suggestion
 from gong.checker.user_code import module_from_file
 from gong.harness.adapters import System
 
@@ -67,8 +67,9 @@ def find_system(name: str) -> System:
         module = import_module(f"{_PACKAGE}.{SYSTEMS[place]}")
         return _instantiate(module, rest or _DEFAULTS.get(place, ""), name)
     if not rest:
-        close = get_close_matches(name, [*SYSTEMS, OWN], n=1)
-        meant = f"; did you mean {close[0]}?" if close else ""
+        meant = suggestion(name, [*SYSTEMS, OWN])
+        if name.endswith(".py"):
+            meant = f"; if {name} defines a gong.Test, run it without --system"
         raise UnknownSystem(
             f"unknown system {name!r}: expected gong, {', '.join(SYSTEMS)} or FILE.py:CLASS{meant}"
         )
@@ -87,7 +88,7 @@ def built_in_adapters() -> dict[str, type[System]]:
     found = {}
     for system, place in SYSTEMS.items():
         module = import_module(f"{_PACKAGE}.{place}")
-        for name, adapter in _adapters_in(module).items():
+        for name, adapter in adapters_in(module).items():
             if adapter.__module__ == module.__name__ and not name.startswith("_"):
                 variant = re.sub(r"(?<=[a-z\d])(?=[A-Z])", "-", name).lower()
                 is_default = name in ("System", _DEFAULTS.get(system))
@@ -95,7 +96,8 @@ def built_in_adapters() -> dict[str, type[System]]:
     return found
 
 
-def _adapters_in(module: ModuleType) -> dict[str, type[System]]:
+def adapters_in(module: ModuleType) -> dict[str, type[System]]:
+    """Return the adapter classes among a module's global variables."""
     return {
         name: value
         for name, value in vars(module).items()
@@ -118,10 +120,10 @@ def _from_module(place: str) -> ModuleType:
 
 def _instantiate(module: ModuleType, wanted: str, name: str) -> System:
     """Instantiate the class `wanted` (by default `System`), ignoring case, `-` and `_`."""
-    found = _adapters_in(module)
+    found = adapters_in(module)
     adapter = {_plain(each): value for each, value in found.items()}.get(_plain(wanted or "System"))
     if adapter is None:
-        there = ", ".join(found) or "none"
+        there = ", ".join(found) or "none; if the file defines a gong.Test, run it without --system"
         raise UnknownSystem(
             f"{name}: there is no adapter class {wanted or 'System'}; available classes: {there}"
         )

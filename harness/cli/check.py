@@ -29,7 +29,7 @@ from gong.harness.cli.files import (
     load_history,
 )
 from gong.harness.cli.models import Specification, named_model, specification
-from gong.harness.cli.numbers import POSITIVE
+from gong.harness.cli.numbers import POSITIVE, SECONDS
 from gong.harness.cli.scheduler import connect, portable_name, scheduler_options
 from gong.harness.cli.stored_run import with_run_result
 from gong.history.memory import physical_mb
@@ -118,7 +118,7 @@ def _assumption(name: str, claim: str) -> Callable[[_Command], _Command]:
     "--time-limit",
     "time_limit_s",
     metavar="S",
-    type=POSITIVE,
+    type=SECONDS,
     help="The time limit for checking each file, in seconds, not counting loading.  [default: no "
     "limit]",
 )

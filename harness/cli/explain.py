@@ -12,7 +12,7 @@ import msgspec
 
 from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import jobs_option
-from gong.harness.cli.numbers import POSITIVE
+from gong.harness.cli.numbers import SECONDS
 from gong.harness.futures import processors
 from gong.harness.report.explained import Branching
 from gong.harness.report.story import Story
@@ -41,14 +41,14 @@ _BAR: Final = 20
 @click.option(
     "--resolution",
     "resolution_s",
-    type=POSITIVE,
+    type=SECONDS,
     metavar="S",
     help="How precisely to find the moment, in virtual seconds.  [default: 1% of the run]",
 )
 @click.option(
     "--budget",
     "budget_s",
-    type=POSITIVE,
+    type=SECONDS,
     default=600.0,
     show_default=True,
     metavar="S",

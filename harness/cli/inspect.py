@@ -9,6 +9,7 @@ from pathlib import Path
 import click
 
 from gong.harness.cli import ExitCode, InputError
+from gong.harness.cli.numbers import Seconds
 from gong.harness.errors import as_input_error
 from gong.harness.interrupts import Termination
 from gong.harness.plurals import count_of
@@ -31,7 +32,7 @@ Exit status: 0 the replay reached the moment, 2 it diverged before,
 @click.option(
     "--at",
     "at_s",
-    type=float,
+    type=Seconds(),
     required=True,
     metavar="S",
     help="The moment in seconds, counted from the first request as in the report.",

@@ -45,7 +45,10 @@ def _workloads() -> Iterator[tuple[str, str]]:
 
 
 def _faults() -> Iterator[tuple[str, str]]:
-    return ((name, _summary(kind)) for name, kind in KINDS.items())
+    """Keep each family together. The faults that belong to none come last."""
+    families = [*dict.fromkeys(kind.family for kind in KINDS.values() if kind.family), ""]
+    for family in families:
+        yield from ((name, _summary(kind)) for name, kind in KINDS.items() if kind.family == family)
 
 
 def _models() -> Iterator[tuple[str, str]]:

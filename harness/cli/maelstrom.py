@@ -15,7 +15,7 @@ from gong.harness.adapters.maelstrom.workloads import WORKLOADS
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import list_option, verbose_option
 from gong.harness.cli.maelstrom_options import read_settings
-from gong.harness.cli.numbers import NOT_NEGATIVE, POSITIVE
+from gong.harness.cli.numbers import NOT_NEGATIVE, SECONDS
 from gong.harness.cli.run import announce, perform_and_announce
 from gong.harness.cli.run_options import given_in, keep_option, run_options
 from gong.harness.cli.search import is_search, perform_search, search_options
@@ -111,7 +111,7 @@ def _option(*names: str, **more: Any) -> Callable[[_Function], _Function]:  # no
 @_option(
     "--time-limit",
     "time_limit_s",
-    type=POSITIVE,
+    type=SECONDS,
     default=60,
     metavar="S",
     help="The duration of the workload in seconds, counted from the first successful response.",
@@ -142,7 +142,7 @@ def _option(*names: str, **more: Any) -> Callable[[_Function], _Function]:  # no
 @_option(
     *flags_of("nemesis_interval_s"),
     "nemesis_interval_s",
-    type=POSITIVE,
+    type=SECONDS,
     default=10,
     metavar="S",
     help="The mean length of a fault and of the pause after it, in seconds.",

@@ -1,4 +1,4 @@
-"""Click parameter types for numbers and ranges of seeds."""
+"""Click parameter types for numbers, times and ranges of seeds."""
 
 import math
 import re
@@ -26,6 +26,32 @@ POSITIVE: Final = _Finite(min=0, min_open=True)
 """A finite number greater than zero."""
 NOT_NEGATIVE: Final = _Finite(min=0)
 
+_UNITS_S: Final = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
+_AMOUNT: Final = r"(\d+(?:\.\d*)?|\.\d+)(ms|s|m|h)"
+
+
+class Seconds(_Finite):
+    """A time in seconds, which may also be written with units, as in `2m` or `1h30m`."""
+
+    name = "seconds"
+
+    def convert(
+        self,
+        value: Any,  # noqa: ANN401 - the signature is click's
+        param: click.Parameter | None,
+        ctx: click.Context | None,
+    ) -> float:
+        """Return the number of seconds."""
+        if re.fullmatch(f"(?:{_AMOUNT})+", str(value)):
+            value = sum(float(n) * _UNITS_S[unit] for n, unit in re.findall(_AMOUNT, value))
+        try:
+            seconds = float(value)
+        except ValueError:
+            self.fail(f"{value!r} is not a time such as 90, 90s, 2m or 1h30m.", param, ctx)
+        return super().convert(seconds, param, ctx)
+
+
+SECONDS: Final = Seconds(min=0, min_open=True)
 
 SEEDS_MAX: Final = 1 << 63
 """Seeds are 64-bit numbers wherever they are stored."""

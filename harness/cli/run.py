@@ -35,15 +35,13 @@ from gong.harness.search.scenario import Attempt
 
 _EXAMPLES = """\b
 Examples:
-  gong run --nodes 5 --faults kill-leader --time-limit 20
-  gong run --system etcd --faults all --time-limit 60
+  gong run shop_test.py --time-limit 2m
+  gong run --nodes 5 --faults kill-leader --seed 7
+  gong run --system etcd --faults all
   gong run --system postgres --isolation serializable
   gong run --system my_adapter.py:System --conformance
-  gong run --system my_adapter.py:System --faults all --time-limit 60
-  gong run bank_test.py --time-limit 60
-  gong run --system my_adapter.py:System --search 300
+  gong run --system my_adapter.py:System --search 5m
   gong run --replay runs/latest
-  gong run --replay runs/latest --search 120
 """
 _EPILOG = """\b
 Exit status: 0 passed, 1 the guarantee was violated or the cluster did not
@@ -80,7 +78,20 @@ recover, 2 undecided (for example, too little happened to prove anything),
 )
 @verbose_option
 @click.option("--json", "as_json", is_flag=True, help="Print the result as one JSON object.")
-def command(
+def command(**parameters: Any) -> ExitCode:  # noqa: ANN401
+    """Run a workload against a cluster while injecting faults.
+
+    gong then heals the cluster, performs final reads and checks the history. The history, the
+    verdict, the logs and an HTML report are saved in a run directory; `runs/latest` links to the
+    newest one.
+
+    FILE.py defines a `gong.Test` in the variable NAME, by default `test`. Options override its
+    fields.
+    """
+    return perform(**parameters)
+
+
+def perform(
     *,
     file: str | None,
     tried: tuple[str, ...],
@@ -91,15 +102,7 @@ def command(
     as_json: bool,
     **options: Any,  # noqa: ANN401
 ) -> ExitCode:
-    """Run a workload against a cluster while injecting faults.
-
-    gong then heals the cluster, performs final reads and checks the history. The history, the
-    verdict, the logs and an HTML report are saved in a run directory; `runs/latest` links to the
-    newest one.
-
-    FILE.py defines a `gong.Test` in the variable NAME, by default `test`. Options override its
-    fields.
-    """
+    """Do what the parameters of `gong run` ask for."""
     context = click.get_current_context()
     searches = is_search(context)
     if conformance:

@@ -10,7 +10,7 @@ import click
 from click.core import ParameterSource
 
 from gong.harness.cli.common_options import list_option
-from gong.harness.cli.numbers import POSITIVE
+from gong.harness.cli.numbers import POSITIVE, SECONDS
 from gong.harness.errors import InputError
 from gong.harness.run.options import COMMON, OPTIONS, RUNS, SECTIONS, TYPES, flags_of
 
@@ -104,7 +104,7 @@ def _option(name: str) -> Callable[[_Function], _Function]:
     else:
         more["type"] = {
             int: click.IntRange(declared.minimum, declared.maximum),
-            float: POSITIVE,
+            float: SECONDS if name.endswith("_s") else POSITIVE,
             Path: click.Path(file_okay=False, path_type=Path),
         }.get(kind, click.STRING)
     return click.option(*flags, name, multiple=get_origin(kind) is tuple, **more)

@@ -10,7 +10,7 @@ import msgspec
 
 from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import jobs_option, out_option
-from gong.harness.cli.numbers import POSITIVE
+from gong.harness.cli.numbers import SECONDS
 from gong.harness.faults.plan import Moment
 from gong.harness.plurals import count_of
 from gong.harness.shrink.candidates import size_of
@@ -37,7 +37,7 @@ _ENDINGS = {
 @click.option(
     "--budget",
     "budget_s",
-    type=POSITIVE,
+    type=SECONDS,
     default=600.0,
     show_default=True,
     metavar="S",

@@ -12,7 +12,7 @@ import trio
 
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import out_option
-from gong.harness.cli.numbers import POSITIVE
+from gong.harness.cli.numbers import SECONDS
 from gong.harness.cli.run_options import given_by, parser
 from gong.harness.cli.scheduler import connect, scheduler_options
 from gong.harness.errors import WorkLost
@@ -90,7 +90,7 @@ class _SuiteCommand(click.Command):
 )
 @click.option(
     "--budget",
-    type=POSITIVE,
+    type=SECONDS,
     metavar="S",
     help="Run the cells in turn, and start no run after this many seconds.",
 )

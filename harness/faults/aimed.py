@@ -10,6 +10,7 @@ from gong.harness.cluster.roles import CLIENTS_ROLE, Layout, Link
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Kind, Need, Placement, is_built_in, variant
 from gong.harness.faults.kinds import AT_EVERY_LINK, AT_EVERY_ROLE
+from gong.harness.faults.selection import no_such_fault
 from gong.harness.faults.when import When
 
 
@@ -82,8 +83,8 @@ def aimed(name: str, layout: Layout, kinds: Mapping[str, Kind], *, in_all: bool 
     """Return the fault that a name such as `kill:worker` stands for. Raises InputError."""
     base, _, target = name.partition(":")
     if (kind := kinds.get(base)) is None:
-        known = ", ".join(each for each in kinds if ":" not in each)
-        raise InputError(f"--faults: {name}: {base!r} is not one of {known}")
+        known = [each for each in kinds if ":" not in each]
+        raise InputError(f"--faults: {name}: {no_such_fault(base, known)}")
     nodes = layout.nodes_of(target)
     links, possible = (
         [link for link in among if {*link} & {*nodes}] or _between(target, layout, among)

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, get_args
 
+from gong.checker.spelling import closest
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Fault, Kind, Need, Role, Strategy, instance_of, variant
@@ -87,8 +88,7 @@ def requested(names: Sequence[str], registry: Mapping[str, Kind]) -> list[str]:
     excluded = _excluded(names)
     for name in *named, *excluded:
         if name not in registry:
-            known = ", ".join([*registry, SWARM, ALL])
-            raise InputError(f"--faults: {name!r} is not one of {known}")
+            raise InputError(f"--faults: {no_such_fault(name, [*registry, SWARM, ALL])}")
         if name in excluded and name in named:
             raise InputError(f"--faults: {name} is both named and left out")
     if ALL in names and SWARM in names:
@@ -223,3 +223,10 @@ def check_plan(plan: Plan, registry: Mapping[str, Kind], lacks: Lacks) -> None:
             registry[fault.kind], lacks
         ):
             raise InputError(f"fault {number} of the plan, {fault.kind}: {problem}")
+
+
+def no_such_fault(name: str, known: Sequence[str]) -> str:
+    """Return the message for an unknown name, with the name that was meant or else with all."""
+    if meant := closest(name, known):
+        return f"there is no fault {name!r}; did you mean {meant}? `gong list faults` shows all"
+    return f"{name!r} is not one of {', '.join(known)}"

@@ -8,6 +8,7 @@ from typing import Final, TypeVar
 from gong.checker import Model, find_model
 from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.checker.user_code import module_from_file
+from gong.harness.adapters.catalogue import adapters_in
 from gong.harness.errors import InputError
 from gong.harness.user_code import with_place
 
@@ -36,14 +37,19 @@ def load_reference(reference: str, kind: type[_T]) -> _T:
     if not Path(file).is_file():
         raise InputError(f"{file}: there is no such file")
     try:
-        members = vars(module_from_file(Path(file)))
+        module = module_from_file(Path(file))
     except (Exception, SystemExit) as error:
         raise InputError(f"cannot load {file}: {with_place(error)}") from error
     defined = {
         each: value
-        for each, value in members.items()
+        for each, value in vars(module).items()
         if issubclass(value if isinstance(value, type) else type(value), kind) and value is not kind
     }
+    if not defined and kind.__name__ == "Test" and (adapters := adapters_in(module)):
+        raise InputError(
+            f"{file} defines an adapter, but no gong.Test; run it with --system "
+            f"{file}:{[*adapters][-1]}"
+        )
     if name not in defined:
         raise InputError(
             f"{file} has no gong.{kind.__name__} called {name}; it defines "

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Final, Literal
 
+from gong.checker.spelling import closest
 from gong.harness.workloads.keys import Keys, uniform
 from gong.harness.workloads.load import (
     NOTHING,
@@ -105,6 +106,8 @@ def find_workload(
         WorkloadError: there is no such workload, or the clients lack a method that it needs.
     """
     if name not in WORKLOADS:
+        if meant := closest(name, WORKLOADS):
+            raise WorkloadError(f"there is no workload {name!r}; did you mean {meant}?")
         raise WorkloadError(
             f"there is no workload {name!r}; expected one of {', '.join(WORKLOADS)}"
         )

@@ -11,7 +11,7 @@ import trio
 from gong.clients.ordered import WINDOW_MAX
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.common_options import file_option, single_option
-from gong.harness.cli.numbers import POSITIVE
+from gong.harness.cli.numbers import SECONDS
 from gong.harness.cli.protocols import ProtocolName
 from gong.harness.errors import StartError, as_input_error
 from gong.harness.store.bench.delays import DelaysError, read_delays
@@ -133,7 +133,7 @@ _DEFAULT_DIRECTORIES: Final = (Path("runs"), Path("/var/tmp"))  # noqa: S108 - s
 @click.option(
     "--time-limit",
     "time_limit_s",
-    type=POSITIVE,
+    type=SECONDS,
     default=5.0,
     show_default=True,
     metavar="S",

@@ -10,7 +10,7 @@ import click
 
 from gong.clients.trust import speaking_tls
 from gong.harness.cli import InputError
-from gong.harness.cli.numbers import POSITIVE
+from gong.harness.cli.numbers import SECONDS
 from gong.harness.errors import as_input_error
 from gong.harness.store.admin.discovery import Contact
 from gong.node.errors import ConfigError
@@ -132,7 +132,7 @@ def cluster_options(*, timeout_s: float) -> Callable[[CommandT], CommandT]:
         ),
         click.option(
             "--timeout",
-            type=POSITIVE,
+            type=SECONDS,
             metavar="SECONDS",
             is_eager=True,  # It creates the `Options` that the other callbacks fill.
             expose_value=False,

@@ -14,7 +14,7 @@ import msgspec
 from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import file_option, jobs_option, single_option
 from gong.harness.cli.files import keep_apart
-from gong.harness.cli.numbers import POSITIVE, Seeds
+from gong.harness.cli.numbers import SECONDS, Seeds
 from gong.harness.cli.protocols import ProtocolName
 from gong.harness.cli.scheduler import scheduler_options
 from gong.harness.errors import as_input_error
@@ -157,7 +157,7 @@ class _Findings:
 @click.option(
     "--shrink-limit",
     "shrink_s",
-    type=POSITIVE,
+    type=SECONDS,
     default=60.0,
     show_default=True,
     metavar="S",

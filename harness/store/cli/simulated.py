@@ -4,6 +4,7 @@ from pathlib import Path
 
 import msgspec
 
+from gong.checker.spelling import suggestion
 from gong.harness.cli import InputError
 from gong.harness.store.layout import refuse_foreign_option
 from gong.harness.store.simulation.protocols import UnknownMutant, planted_in, possible_mutants
@@ -22,6 +23,7 @@ def refuse_what_is_not_there(
     if mutant is not None and mutant not in bugs:
         raise InputError(
             f"--mutant: {protocol} has no mutant {mutant!r}; expected one of {', '.join(bugs)}"
+            + suggestion(mutant, bugs)
         )
     if mutant is not None and floor == "runtime" and bugs[mutant].client_name:
         raise InputError(

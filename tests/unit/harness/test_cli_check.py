@@ -193,7 +193,7 @@ def test_initial_is_json(gong_check: GongCheck, tmp_path: Path) -> None:
         (("--model", "register", "/nowhere.jsonl"), "does not exist"),
         ((COUNTED,), "the history does not name a model; pass --model"),
         (("--model", "register"), "Missing argument"),
-        (("--model", "regster", GOOD), "expected one of register, cas-register, kv"),
+        (("--model", "xyz", GOOD), "expected one of register, cas-register, kv"),
         (("--model", "no.such:MODEL", GOOD), "cannot import no.such"),
         (("--model", "register", "--engine", "magic", GOOD), "'magic' is not one of"),
         (("--model", "register", "--consistency", "eventual", GOOD), "no consistency 'eventual'"),

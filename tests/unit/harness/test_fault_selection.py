@@ -36,7 +36,7 @@ def test_a_kind_is_left_out_with_its_variants():
 @pytest.mark.parametrize(
     ("names", "said"),
     [
-        ("all,-kil", "'kil' is not one of"),
+        ("all,-kil", "no fault 'kil'; did you mean kill"),
         ("-kill", "write all,-kill"),
         ("all,kill,-kill", "both named and left out"),
         ("all,power-cut", "power-cut: install fuse3"),

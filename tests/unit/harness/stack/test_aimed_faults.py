@@ -93,7 +93,7 @@ def test_an_event_counts_only_in_the_role():
         ("kill:wroker@log:x", "there is no role 'wroker'"),
         ("kill:api-db", "kill needs a role, not a link"),
         ("partition:api-worker", "the links are api-db, worker-db, clients-api"),
-        ("kil:api", "'kil' is not one of "),
+        ("kil:api", "no fault 'kil'; did you mean kill"),
         ("kill-leader", "a stack has no leader"),
         ("partition-half:api", "splits the replicas of one server"),
     ],

@@ -92,7 +92,7 @@ def test_an_option_without_effect_gets_a_note(parse, line, note):
         ("--availability 2", "expected total or a number from 0 to 1"),
         ("--availability nan", "expected total or a number from 0 to 1"),
         ("--rate inf", "not a finite number"),
-        ("--nemesis clock", "'clock' is not one of"),
+        ("--nemesis clock", "there is no fault 'clock'"),
         ("-w txn-list-append --consistency-models serializable,best", "best"),
     ],
 )

@@ -1,0 +1,16 @@
+"""Suggest the name that a user has probably meant."""
+
+from collections.abc import Iterable
+
+
+def closest(name: str, known: Iterable[str]) -> str | None:
+    """Return the known name that is most like a misspelt one, or None if none is like it."""
+    from difflib import get_close_matches  # noqa: PLC0415 - only errors need it
+
+    return next(iter(get_close_matches(name, [*known], n=1)), None)
+
+
+def suggestion(name: str, known: Iterable[str]) -> str:
+    """Return "; did you mean NAME?" for the end of a message, or "" if no name is like this one."""
+    meant = closest(name, known)
+    return f"; did you mean {meant}?" if meant else ""

@@ -1,0 +1,80 @@
+"""What users guess works, or they are told the right spelling."""
+
+import pytest
+
+from gong.harness.cli import _COMMANDS, ExitCode, main, run
+from gong.harness.cli.numbers import SECONDS
+from gong.harness.cli.run_options import given_in
+
+
+def gong(*arguments):
+    with pytest.raises(SystemExit) as ended:
+        main([*map(str, arguments)])
+    return ended.value.code
+
+
+@pytest.mark.parametrize(
+    ("text", "seconds"),
+    [("90", 90), ("1e2", 100), ("1.5s", 1.5), ("250ms", 0.25), ("2m", 120), ("1h30m", 5400)],
+)
+def test_a_time_may_have_units(text, seconds):
+    assert SECONDS.convert(text, None, None) == seconds
+
+
+@pytest.mark.parametrize(
+    ("arguments", "says"),
+    [
+        ("rnu", "there is no command 'rnu'; did you mean run?"),
+        ("run --faults kil-leader", "did you mean kill-leader?"),
+        ("run --faults all,-power-cutt", "did you mean power-cut?"),
+        ("run --workload regster", "did you mean register?"),
+        ("check README.md --model regster", "did you mean register?"),
+        ("simulate --mutant local-read", "did you mean local-reads?"),
+        ("search --time 2d", "'2d' is not a time such as"),
+        ("run --time-limit 0m", "not in the range"),
+        ("run --rate 2m", "--rate"),
+    ],
+)
+def test_a_wrong_guess_gets_one_line_with_the_right_one(arguments, says, capsys):
+    assert gong(*arguments.split()) == ExitCode.WRONG_INPUT
+    [line] = capsys.readouterr().err.splitlines()
+    assert says in line
+
+
+def test_a_file_in_the_wrong_place_names_the_right_one(tmp_path, capsys):
+    (adapter := tmp_path / "adapter.py").write_text("from gong.harness.adapters.etcd import System")
+    (test := tmp_path / "a_test.py").write_text("import gong\ntest = gong.Test('etcd')")
+    assert gong("run", adapter) == ExitCode.WRONG_INPUT
+    assert f"run it with --system {adapter}:System" in capsys.readouterr().err
+    for name in test, f"{test}:test":
+        assert gong("run", "--system", name) == ExitCode.WRONG_INPUT
+        assert "run it without --system" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("short", "long"),
+    [
+        ("search a.py --time 2m --seed 4 --jobs 1", "run a.py --search 120 --seed 4 --jobs 1"),
+        ("search --system etcd --json", "run --system etcd --search 120 --json"),
+        ("replay . --clients 2", "run --replay . --clients 2"),
+        ("replay . --search 1m", "run --replay . --search 60"),
+    ],
+)
+def test_a_short_command_means_the_same_as_its_long_form(short, long, monkeypatch):
+    calls = []
+
+    def perform(**parameters):
+        context = run.click.get_current_context()
+        calls.append((parameters, given_in(context), run.is_search(context)))
+
+    monkeypatch.setattr(run, "perform", perform)
+    assert gong(*short.split()) == gong(*long.split()) == 0
+    assert calls[0] == calls[1]
+
+
+@pytest.mark.parametrize("command", [*_COMMANDS, "maelstrom test", "admin restore", ""])
+def test_the_short_help_fits_on_a_screen(command, capsys):
+    assert gong(*command.split(), "-h") == 0
+    text = capsys.readouterr().out
+    assert len(text.splitlines()) <= 40
+    assert "Example" in text or not command
