@@ -12,6 +12,7 @@ from typing import Final
 
 import click
 
+from gong.harness.cli.short_help import add_short_help
 from gong.harness.errors import InputError as InputError, WorkLost, as_input_error
 from gong.harness.exit_codes import ExitCode as ExitCode
 
@@ -30,6 +31,8 @@ _OF_THE_STORE: Final = {
 _SECTIONS: Final = {
     "Test a system": {
         "run": "Test a cluster under load and faults, and check its history.",
+        "search": "Try one seed after another, until a run fails.",
+        "replay": "Repeat a stored run, or check a fix of its failure.",
         "suite": "Run a matrix of systems, workloads, faults and seeds.",
         "shrink": "Replay a failing run with fewer faults, clients and seconds.",
         "explain": "Find the moment at which the failure of a run became inevitable.",
@@ -50,8 +53,12 @@ _SECTIONS: Final = {
     "Use gong's own store": _OF_THE_STORE,
 }
 _COMMANDS: Final = {name: line for each in _SECTIONS.values() for name, line in each.items()}
-_MODULES: Final = {"list": "listing"}
-"""A submodule called `list` would hide the built-in name in this package."""
+_PLACES: Final = {
+    "list": ("listing", "command"),  # a submodule called `list` would hide the built-in name
+    "search": ("short_commands", "search"),
+    "replay": ("short_commands", "replay"),
+}
+"""The module and the variable of each command that is not `command` in the module of its name."""
 
 _IN_HUGE_PAGES: Final = ("node", "simplesvr", "bench")
 """Commands that wake up thousands of times a second.
@@ -89,15 +96,26 @@ class _LazyGroup(click.Group):
         if cmd_name in _IN_HUGE_PAGES:
             _tune_memory()
         package = "gong.harness.store.cli" if cmd_name in _OF_THE_STORE else __name__
+        place, variable = _PLACES.get(cmd_name, (cmd_name, "command"))
         try:
-            module = importlib.import_module(f"{package}.{_MODULES.get(cmd_name, cmd_name)}")
+            module = importlib.import_module(f"{package}.{place}")
         except ModuleNotFoundError as error:
             if error.name not in _UNIX_MODULES:
                 raise
             raise _needs_linux(cmd_name) from error
-        command = module.command
+        command = getattr(module, variable)
         assert isinstance(command, click.Command)
+        add_short_help(command)
         return command
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        if args[0] not in _COMMANDS and not args[0].startswith("-") and not ctx.resilient_parsing:
+            from gong.checker.spelling import suggestion  # noqa: PLC0415 - slow to import
+
+            ctx.fail(f"there is no command {args[0]!r}{suggestion(args[0], _COMMANDS)}")
+        return super().resolve_command(ctx, args)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         width = max(map(len, _COMMANDS))
@@ -109,7 +127,7 @@ class _LazyGroup(click.Group):
 @click.group(cls=_LazyGroup, name="gong", context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(package_name="gong", prog_name="gong")
 def group() -> None:
-    """A linearizability checker and fault-injection harness for distributed systems.
+    """A linearizability checker and Jepsen-style test harness.
 
     Run `gong COMMAND --help` for the options of a command and an example.
     """

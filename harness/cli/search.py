@@ -11,7 +11,7 @@ import msgspec
 import trio
 
 from gong.harness.cli.common_options import is_verbose, jobs_option
-from gong.harness.cli.numbers import POSITIVE
+from gong.harness.cli.numbers import SECONDS
 from gong.harness.cli.run_options import given_by
 from gong.harness.cli.scheduler import connect, scheduler_options
 from gong.harness.exit_codes import ExitCode
@@ -54,7 +54,7 @@ def search_options(command: _Command) -> _Command:
     )(command)
     return click.option(
         "--search",
-        type=POSITIVE,
+        type=SECONDS,
         metavar="SECONDS",
         help="Try one seed after another on all cores, until a run fails or this much real time "
         "has passed. It implies --vary, and uses virtual time if possible. Only the failing run is "

@@ -127,7 +127,7 @@ _DEFAULT_DIRECTORIES: Final = (Path("runs"), Path("/var/tmp"))  # noqa: S108 - s
 @file_option(
     "--delays",
     "delays_file",
-    help="Read a separate delay for each link from FILE. See docs/internals/performance.md.",
+    help="Read a separate delay for each link from FILE. See docs/measurements.md.",
 )
 @click.option("--tls", is_flag=True, help="Use TLS 1.3 for the replicas and the clients.")
 @click.option(

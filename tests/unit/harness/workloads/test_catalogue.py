@@ -108,7 +108,9 @@ def test_a_workload_omits_operations_that_the_client_lacks() -> None:
 
 
 def test_missing_workload_requirements_are_reported() -> None:
-    with pytest.raises(WorkloadError, match="there is no workload 'queue'; did you mean fifo-queue"):
+    with pytest.raises(
+        WorkloadError, match="there is no workload 'queue'; did you mean fifo-queue"
+    ):
         find_workload("queue")
     with pytest.raises(
         WorkloadError, match="kv needs a client with put or write; this one has get"

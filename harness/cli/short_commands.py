@@ -1,0 +1,75 @@
+"""`gong search` and `gong replay`, which are forms of `gong run`."""
+
+from collections.abc import Collection
+from copy import copy
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from gong.harness.cli import ExitCode, run
+from gong.harness.cli.numbers import SECONDS
+
+_SEARCH_EPILOG: Final = """\b
+Examples:
+  gong search shop_test.py --time 5m
+  gong search shop_test.py --failures tests/failures
+  gong search --system my_adapter.py:System --time 1h --keep-going
+"""
+_REPLAY_EPILOG: Final = """\b
+Examples:
+  gong replay runs/latest
+  gong replay runs/latest --search 2m
+"""
+
+
+def _options_of_run(*, without: str, shown: Collection[str]) -> list[click.Parameter]:
+    """Return the options of `gong run`. The help lists only those that are `shown`."""
+    options: list[click.Parameter] = []
+    for option in map(copy, run.command.params):
+        if isinstance(option, click.Option) and option.name != without:
+            option.hidden = option.name not in shown
+            options.append(option)
+    return options
+
+
+@click.command(
+    "search",
+    epilog=_SEARCH_EPILOG,
+    params=_options_of_run(
+        without="search", shown=("system", "failures", "keep_going", "jobs", "scheduler", "send")
+    ),
+)
+@click.argument("file", required=False, metavar="[FILE.py[:NAME]]")
+@click.option(
+    "--time",
+    "--search",
+    "search",
+    type=SECONDS,
+    default=120,
+    show_default=True,
+    metavar="S",
+    help="How long to search, in real time.",
+)
+def search(**parameters: Any) -> ExitCode:  # noqa: ANN401 - those of `gong run`
+    """Try one seed after another on all cores, until a run fails or the time is over.
+
+    This is `gong run --search`, and it takes the options of `gong run`.
+    """
+    return run.perform(**parameters)
+
+
+@click.command(
+    "replay",
+    epilog=_REPLAY_EPILOG,
+    params=_options_of_run(without="replay", shown=("search", "own_environment")),
+)
+@click.argument(
+    "replay", metavar="RUN", type=click.Path(exists=True, file_okay=False, path_type=Path)
+)
+def replay(**parameters: Any) -> ExitCode:  # noqa: ANN401 - those of `gong run`
+    """Repeat a stored run, or check a fix of its failure.
+
+    This is `gong run --replay`, and the options of `gong run` replace the stored ones.
+    """
+    return run.perform(file=None, **parameters)
