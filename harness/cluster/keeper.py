@@ -16,6 +16,7 @@ then stays until all descendants have ended.
 
 The keeper is a standalone program that imports nothing from gong, so that it starts quickly, even
 in a network namespace. If gong was built with a compiler, `native/keeper.cpp` replaces it.
+Only that keeper can be the init of a container.
 """
 
 import ctypes

@@ -164,21 +164,36 @@ class SystemCluster(Supervisor):
         """Prepare and start all nodes, and wait until each is healthy; raises StartError."""
         system = self.system
         layout = self.layout
-        for nodes in map(layout.nodes_in, layout.stages):
+        for number in layout.nodes_in(sorted(layout.finishing)):
+            self._members[number].may_finish = True
+        for index, stage in enumerate(layout.stages):
+            nodes = layout.nodes_in(stage)
             for node in (self.places[number - 1] for number in nodes):
                 node.data.mkdir(parents=True, exist_ok=True)
                 await prepare(system, system.set_up, node)
-            await self.start(*nodes)
+            with bare_errors(StartError):
+                async with self._launching:
+                    await self._launch_all([node for node in nodes if not self.is_up(node)])
+            awaited = dict.fromkeys(stage, index) | dict(layout.awaited_after)
+            await self._wait_started(layout.nodes_in(r for r in awaited if awaited[r] == index))
             if layout.calls and not isinstance(self.network, RoutedProxies):
                 await trio.sleep(_LINKS_OPEN_S)
         if workers := [node for node in self.nodes if not self.layout.has_port(node)]:
             await trio.sleep(_WORKER_START_S)
             if not is_supervised():  # in virtual time, computing takes no time
                 await self._wait_loaded(workers)
-            await self.start(*workers)  # this reports those that have exited
+            await self._wait_started(workers)  # this reports those that have exited
         await prepare(system, system.begin, self.places)
         if restarted := sorted(layout.nodes_in(layout.restarted)):
             await self._nursery.start(self._restart_during_run, restarted)
+
+    async def _wait_started(self, nodes: Sequence[int]) -> None:
+        retried = self.layout.restarted & {*self.layout.awaited_after}
+        with bare_errors(StartError):
+            async with trio.open_nursery() as waiting:
+                for node in nodes:
+                    is_retried = self.layout.role_of(node) in retried
+                    waiting.start_soon(self.wait_first_start if is_retried else self.start, node)
 
     async def _wait_loaded(self, workers: Sequence[int]) -> None:
         """Wait until each worker has made a connection, has had nothing to compute, or has exited."""
@@ -373,6 +388,8 @@ class SystemCluster(Supervisor):
         """Ask the adapter whether the node is healthy, whatever gong has done to it."""
         if self._hooks and not self.system.implements("is_healthy"):
             return await self._says(self._can_connect, node)
+        if self.has_finished(node):
+            return True
         may_exit = self._members[node].is_restarted or not self.layout.has_port(node)
         if may_exit and self._members[node].server.exit_status() is not None:
             return False  # it is about to be restarted
@@ -463,6 +480,8 @@ class SystemCluster(Supervisor):
         why = wrong_address(server.processes(), place.host, ports, advice)
         if isinstance(server, RemoteServer) and not await ask(listens, place.host, place.port()):
             why = await server.why_unreachable()
+        if isinstance(server, LocalServer) and server.container and server.container.health_problem:
+            return server.container.health_problem
         is_probed = self.layout.is_called(node) or not self.system.implements("is_healthy")
         if not why and not self._hooks and is_probed and not self._last_errors.get(node):
             why = f"gong cannot connect to {place.address()}"

@@ -1,7 +1,7 @@
 """The roles of a system's nodes, and the links between them. Replicas all have the same role."""
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import permutations
 from typing import Final, TypeAlias
 
@@ -34,6 +34,11 @@ class Layout:
     """The roles whose nodes are started again if they exit by themselves."""
     learns_links: bool = False
     """Whether services may have addresses in their code, so that `calls` may be incomplete."""
+    finishing: frozenset[str] = frozenset()
+    """The roles whose nodes have finished their work if they exit with status 0."""
+    awaited_after: Mapping[str, int] = field(default_factory=dict)
+    """The index of the stage after which a role must be healthy, if that may be a later one than
+    its own. Such a role may need one that is not healthy yet, so a failed start is repeated."""
 
     @property
     def names(self) -> list[str]:

@@ -29,14 +29,17 @@ from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interception import interception_prefix
 from gong.harness.cluster.shutdown import Shutdown, shutdown_of
 from gong.harness.cluster.terms import terms_of
+from gong.harness.containers.instance import Instance
 from gong.harness.errors import StartError
 from gong.harness.user_code import with_place
 from gong.harness.virtual.supervisor import is_supervised
+from gong.native_parts import why_missing
 
 STOP_TIMEOUT_S: Final = 5.0
 _LOOK_AGAIN_S: Final = 0.01
 _RUNS_OTHERS: Final = re.compile(r"(ba|da)?sh|env|setpriv|java|node|pypy.*|python.*")
 """Programs whose name does not say which server they start."""
+_FOR_THE_SUPERVISOR: Final = ("GONG_NODE", "GONG_CLOCK")
 
 
 class Server(Protocol):
@@ -127,15 +130,45 @@ class Launch:
     streams: tuple[int, ...] = ()
     """The descriptors for the standard input and output, which the launch closes."""
     shutdown: Shutdown = field(default_factory=Shutdown)
+    container: Instance | None = None
+
+
+def container_of(system: System, node: Node) -> Instance | None:
+    """Return the container in which a system runs the node's command, if any."""
+    # Users' adapters own all names without the prefix.
+    declared = getattr(type(system), "_gong_container", None)
+    container: Instance | None = declared(system, node) if declared else None
+    return container
 
 
 async def launch_of(system: System, node: Node, *, is_first: bool, joins: bool = False) -> Launch:
     """Ask the adapter how to start the node's server; raises StartError."""
     command = await command_of(system, node, is_first=is_first, joins=joins)
     given = await prepare(system, system.environment, node)
-    environment = {**inherited_environment(), **{str(k): str(v) for k, v in given.items()}}
+    container = container_of(system, node)
+    environment = environment_in(container) | {str(k): str(v) for k, v in given.items()}
     streams = await ask(system.streams, node) or ()
-    return Launch(command, environment, node.data, streams, shutdown_of(system, node))
+    return Launch(command, environment, node.data, streams, shutdown_of(system, node), container)
+
+
+def under_keeper(
+    command: Sequence[str],
+    environment: Mapping[str, str],
+    log: Path,
+    *,
+    streams: tuple[int, ...] = (),
+    container: Instance | None = None,
+) -> tuple[list[str], dict[str, str]]:
+    """Return the words and the environment of a keeper that runs a command. Raises StartError."""
+    program, *arguments = keeper.command_for(str(log), streams, *command)
+    if container is None:
+        return [program, *arguments], dict(environment)
+    if keeper.native_program() is None:
+        raise StartError(f"containers need gong's keeper, but {why_missing('keeper')}")
+    # The container's own variables, such as PATH and LD_PRELOAD, would not suit the keeper.
+    own = {name: environment[name] for name in _FOR_THE_SUPERVISOR if name in environment}
+    plan = container.write_plan(environment)
+    return [program, f"--container={plan}", *arguments], inherited_environment() | own
 
 
 class LocalServer:
@@ -150,6 +183,7 @@ class LocalServer:
         """The wall clock with which the server is launched, if it is not the machine's."""
         self.shutdown = Shutdown()
         """That of the last launch."""
+        self.container: Instance | None = None
         self._describe = describe
         self._log = log
         self._logged_before = 0
@@ -168,25 +202,25 @@ class LocalServer:
         await self._reap()
         launch = await self._describe(is_first=is_first)
         command, environment, streams = launch.command, dict(launch.environment), launch.streams
-        found = shutil.which(command[0], path=environment.get("PATH"))
-        self.program, self.shutdown = server_program(found or command[0]), launch.shutdown
+        self.shutdown, self.container = launch.shutdown, launch.container
+        if self.container is None:
+            found = shutil.which(command[0], path=environment.get("PATH"))
+            self.program = server_program(found or command[0])
         if self.clock is not None:
             environment |= self.clock.environment(environment.get("LD_PRELOAD", ""))
         if is_supervised():  # the supervisor names the node's random streams after this
             environment["GONG_NODE"] = self._log.stem
         self._launches += 1
-        if environment.get(name := assertions.VARIABLE) == os.environ.get(
-            name
-        ):  # not the adapter's
+        name = assertions.VARIABLE
+        if environment.get(name) in (None, os.environ.get(name)):  # the adapter has not set it
             environment[name] = str(assertions.output_file(self._log, self._launches).absolute())
         self._logged_before = self._log.stat().st_size if self._log.exists() else 0
         try:
+            words, environment = under_keeper(
+                command, environment, self._log, streams=streams, container=self.container
+            )
             self._keeper = await trio.lowlevel.open_process(
-                [
-                    *interception_prefix(self._log),
-                    *self._inside,
-                    *keeper.command_for(str(self._log), streams, *command),
-                ],
+                [*interception_prefix(self._log), *self._inside, *words],
                 stdin=subprocess.PIPE,
                 cwd=launch.directory,
                 env=environment,
@@ -200,9 +234,14 @@ class LocalServer:
 
     def kill(self) -> None:
         """Send SIGKILL to all processes of the server. They are gone when this returns."""
+        if self.container is not None:
+            self._close_input()  # so that the keeper does not report how its commands have ended
         self._signal(SIGKILL)
+        self._close_input()  # the keeper may not have started the server yet
+
+    def _close_input(self) -> None:
         if self._keeper is not None and isinstance(self._keeper.stdin, trio.lowlevel.FdStream):
-            self._keeper.stdin.close()  # the keeper may not have started the server yet
+            self._keeper.stdin.close()
 
     def kill_main(self) -> None:
         """Have the keeper send SIGKILL to the main process alone."""
@@ -214,15 +253,20 @@ class LocalServer:
     def _tell_keeper(self, request: int) -> None:
         if self._keeper is not None and isinstance(self._keeper.stdin, trio.lowlevel.FdStream):
             with suppress(BrokenPipeError):  # the server has just exited
-                os.write(self._keeper.stdin.fileno(), bytes([request]))
+                if (descriptor := self._keeper.stdin.fileno()) >= 0:  # a kill has not closed it
+                    os.write(descriptor, bytes([request]))
 
     def pause(self) -> None:
         """Send SIGSTOP to all processes of the server."""
+        if self.container is not None:
+            self._tell_keeper(SIGSTOP)
         self._signal(SIGSTOP)
 
     def resume(self) -> None:
         """Send SIGCONT to all processes of the server."""
         self._signal(SIGCONT)
+        if self.container is not None:
+            self._tell_keeper(SIGCONT)
 
     def _signal(self, number: int) -> None:
         for process in (self._keeper, *self._of_orphans):
@@ -263,14 +307,17 @@ class LocalServer:
         return not waiting.cancelled_caught
 
     async def close(self, timeout_s: float | None = None) -> None:
-        """Send SIGTERM, and kill the server if it does not stop. No process remains."""
+        """Send SIGTERM or a container's stop signal, and kill the server if it does not stop."""
         if self._keeper is not None:
             self.resume()  # a stopped process cannot handle SIGTERM
             with trio.move_on_after(timeout_s or STOP_TIMEOUT_S):
                 # A keeper that was launched a moment ago may not have started its server yet.
                 while self._keeper.poll() is None and not self.processes():  # noqa: ASYNC110
                     await trio.sleep(_LOOK_AGAIN_S)
-                self._signal(SIGTERM)
+                if self.container is None:
+                    self._signal(SIGTERM)
+                else:
+                    self._tell_keeper(self.shutdown.signal)
                 await self._keeper.wait()
             self.kill()
         await self._reap_all()
@@ -288,6 +335,15 @@ class LocalServer:
                 await self._keeper.stdin.aclose()  # tells the keeper to kill what remains
             await self._keeper.wait()
             self._keeper = None
+
+
+def environment_in(container: Instance | None) -> dict[str, str]:
+    """Return the variables that a command has unless its own override them."""
+    if container is None:
+        return inherited_environment()
+    if container.container.image is None:
+        return inherited_environment() | {"HOSTNAME": container.hostname}
+    return container.default_variables()
 
 
 def inherited_environment() -> dict[str, str]:

@@ -32,6 +32,8 @@ _VIRTUAL_STOP_S: Final = 0.5
 so a server that needs longer is only waiting, usually for peers that have already gone."""
 _RESTART_S: Final = (0.5, 10.0)
 """The bounds on the delay before a restart, which doubles while a server keeps exiting at once."""
+_START_DELAYS_S: Final = (0.5, 1.0, 2.0, 4.0, 8.0)
+"""The delays before the further tries to start a container, while others are still starting."""
 _SIGNALS: Final = {-each: f" ({each.name})" for each in Signals}
 _CRASHES: Final = {-Signals[name] for name in ("SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV")}
 """Exit statuses that a removal does not excuse."""
@@ -55,6 +57,10 @@ class Member:
     may_exit: bool = False
     is_restarted: bool = False
     """Whether `restart_after_exits` runs for the node, so that an exit is no failure."""
+    may_finish: bool = False
+    """Whether an exit with status 0 is the end of the server's work."""
+    has_finished: bool = False
+    """Whether that has happened. The node then counts as healthy, and is never launched again."""
     is_removed: bool = False
     """Whether the cluster was asked to remove the node, which allows its server to exit."""
     is_joining: bool = False
@@ -83,6 +89,16 @@ class Supervisor(ABC):
     def is_alive(self, node: int) -> bool:
         """Like `is_up`, but also notice an exit that `check_alive` has not yet reported."""
         return self.is_up(node) and self._members[node].server.exit_status() is None
+
+    def has_finished(self, node: int) -> bool:
+        """Return whether the node has exited by itself because its work is done."""
+        return self._has_finished(self._members[node])
+
+    @staticmethod
+    def _has_finished(member: Member) -> bool:
+        if member.may_finish and member.is_up and member.server.exit_status() == 0:
+            member.has_finished = True
+        return member.has_finished
 
     def processes(self, node: int) -> Sequence[int]:
         """Return the process IDs of the node's server and then of all its descendants."""
@@ -117,7 +133,8 @@ class Supervisor(ABC):
         """Start a node that is down, without waiting until it is ready; raises StartError."""
         member = self._members[node]
         assert not member.is_up, f"{member.name} is already running"
-        await member.server.launch(is_first=not member.was_launched)
+        if not member.has_finished:
+            await member.server.launch(is_first=not member.was_launched)
         member.is_up = member.was_launched = True
         member.lifetimes.launched = time.monotonic_ns()
         note_disturbance()
@@ -133,6 +150,8 @@ class Supervisor(ABC):
                     note_disturbance()
                     return
                 await pauses.pause()
+            if self._has_finished(member):
+                return
             raise StartError(f"{member.name} did not start: {self._quote(member)}")
         if member.is_restarted:
             return  # another fault may keep it from starting, so only healing sets a limit
@@ -160,6 +179,8 @@ class Supervisor(ABC):
         while True:
             started = trio.current_time()
             await member.server.wait_exit()
+            if self._has_finished(member):
+                return
             if not member.is_up or (status := member.server.exit_status()) is None:
                 await until(lambda: member.is_up)  # a fault has ended it, and will start it
                 await self._wait_launches()
@@ -172,6 +193,22 @@ class Supervisor(ABC):
             async with self._launching:
                 if self.is_up(node) and member.ends == ends:
                     await self._relaunch(member)
+
+    async def wait_first_start(self, node: int) -> None:
+        """Wait until a node is ready, and start it again if it exits before. Raises StartError."""
+        member = self._members[node]
+        for delay_s in _START_DELAYS_S:
+            try:
+                return await self._wait_ready(node)
+            except StartError:
+                if (status := member.server.exit_status()) is None:
+                    raise
+            member.lifetimes.exits.append(
+                OwnExit(status, member.lifetimes.launched, time.monotonic_ns())
+            )
+            await trio.sleep(delay_s)
+            await self._relaunch(member)
+        return await self._wait_ready(node)
 
     async def _relaunch(self, member: Member) -> None:
         try:
@@ -192,8 +229,13 @@ class Supervisor(ABC):
             pass
 
     def restart_notes(self) -> list[str]:
-        """Describe the exits after which `restart_after_exits` has stepped in."""
-        return [
+        """Describe the exits after which gong has restarted a node, or has left it finished."""
+        finished = [
+            f"{member.name} exited with status 0, and its restart policy left it stopped."
+            for member in dict.fromkeys(self._members.values())
+            if self._has_finished(member)
+        ]
+        return finished + [
             f"{member.name} exited by itself {times(len(exits))}, first with status "
             f"{exits[0].status}{_SIGNALS.get(exits[0].status, '')}. gong restarted it, as a "
             "process manager would."
@@ -314,7 +356,7 @@ class Supervisor(ABC):
             self._check_alive(member)
 
     def _check_alive(self, member: Member) -> None:
-        if member.is_restarted:
+        if self._has_finished(member) or member.is_restarted:
             return
         if member.is_up and (status := member.server.exit_status()) is not None:
             member.is_up = member.is_paused = False

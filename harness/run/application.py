@@ -92,7 +92,8 @@ class ApplicationRun(AdapterRun):
         for node, name in enumerate(layout.names, start=1):
             role, lifetimes = layout.role_of(node), cluster.lifetimes_of(node)
             should_call = (role in callers or layout.learns_links) and not layout.has_port(node)
-            is_silent = should_call and cluster.has_connected(node) is False
+            is_idle = cluster.has_connected(node) is False and not cluster.has_finished(node)
+            is_silent = should_call and is_idle
             if is_silent or lifetimes.exits:
                 words = excerpt(cluster.log_of(node))
                 self._context.observed.suspects.append(

@@ -9,10 +9,11 @@ from os import pathsep
 from pathlib import Path
 
 from gong.harness.adapters import search_path
+from gong.harness.containers.container import Container
 from gong.harness.stack.references import ValueOf, as_text, filled
 
 
-def in_shell(command: str | Sequence[str], directory: Path, value_of: ValueOf) -> list[str]:
+def _in_shell(command: str | Sequence[str], directory: Path, value_of: ValueOf) -> list[str]:
     """Return the arguments that run a command in a directory, with its placeholders filled in."""
     if isinstance(command, str):
 
@@ -43,11 +44,33 @@ def _is_venv(programs: Path) -> bool:
     return os.access(programs.parent / "pyvenv.cfg", os.F_OK)
 
 
-def environment_of(variables: Mapping[str, object], value_of: ValueOf) -> dict[str, str]:
+def _on_machine(variables: Mapping[str, object], value_of: ValueOf) -> dict[str, str]:
     """Return the variables with their placeholders filled in, and the defaults."""
     defaults = {
         "PATH": path_of_services(),
         "PYTHONUNBUFFERED": "1",  # a kill would lose the last lines of the log
     }
-    texts = {name: as_text(v) for name, v in variables.items()}
-    return defaults | {name: filled(text, value_of) for name, text in texts.items()}
+    return defaults | _filled(variables, value_of)
+
+
+def _filled(variables: Mapping[str, object], value_of: ValueOf) -> dict[str, str]:
+    """Return the variables with their placeholders filled in."""
+    return {name: filled(as_text(value), value_of) for name, value in variables.items()}
+
+
+def words_in(
+    command: str | Sequence[str], directory: Path, value_of: ValueOf, container: Container | None
+) -> list[str]:
+    """Return the arguments of a command. A container has its own directory, and may have no shell."""
+    if container is not None and container.image and not isinstance(command, str):
+        return [filled(as_text(word), value_of) for word in command]
+    return _in_shell(command, Path(container.directory) if container else directory, value_of)
+
+
+def variables_in(
+    variables: Mapping[str, object], value_of: ValueOf, container: Container | None
+) -> dict[str, str]:
+    """Return the variables of a command. The defaults of this machine do not apply to an image."""
+    if container is not None and container.image:
+        return _filled(variables, value_of)
+    return _on_machine(variables, value_of)

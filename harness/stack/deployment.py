@@ -1,10 +1,12 @@
 """What a Compose file says about an application, beyond the commands of its roles."""
 
 import shutil
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, TypeAlias
 
+from gong.harness.containers.container import Container
 from gong.harness.stack.attachment import Attachment
 from gong.harness.stack.commands import path_of_services
 from gong.harness.stack.dependency import Dependency, version_of
@@ -13,6 +15,30 @@ from gong.harness.stack.service import Service
 Part: TypeAlias = Service | Dependency
 
 _INTERPRETED: Final = ("python", "node", "ruby", "php")
+
+
+@dataclass(frozen=True, slots=True)
+class Job:
+    """A command that runs once while the stack starts, such as a migration."""
+
+    command: Service
+    container: str = ""
+    """The key of its container in the deployment. For a role, it uses that of the first node."""
+    service: str = ""
+    """Its name in the Compose file, if messages should use that instead of its command."""
+    before: Sequence[str] = ()
+    """The roles that wait for it."""
+    is_late: bool = False
+    """Whether it needs a service. Otherwise it is a migration, and runs before all services."""
+
+    @property
+    def description(self) -> str:
+        """What messages call it."""
+        return (
+            f"the service {self.service}"
+            if self.service
+            else f"the migration `{self.command.script}`"
+        )
 
 
 @dataclass(slots=True)
@@ -31,16 +57,25 @@ class Deployment:
     subnets: dict[str, str] = field(default_factory=dict)
     """The subnet of each network that declares one."""
     depends_on: dict[str, list[str]] = field(default_factory=dict)
-    late_commands: list[Service] = field(default_factory=list)
-    """The commands that run once after all services have started."""
+    awaits: dict[str, list[str]] = field(default_factory=dict)
+    """The roles that must be healthy before each role starts."""
+    finishing: list[str] = field(default_factory=list)
+    """The roles that are not restarted after an exit with status 0."""
+    jobs: list[Job] = field(default_factory=list)
+    containers: dict[str, Container] = field(default_factory=dict)
+    """The container of each role that is no substituted server, and of each job that has its own."""
+    spare: str = ""
+    """The container for the init files of substituted servers."""
+    like: dict[str, Dependency] = field(default_factory=dict)
+    """For each role with a well-known image, the dependency that has its URL and its handle."""
     protected: list[Path] = field(default_factory=list)
     """The files and directories that a run may change only in its private view."""
     volumes: list[Path] = field(default_factory=list)
     """The directories that must exist in that view."""
     scripts: list[Path] = field(default_factory=list)
     """The files that must be executable in that view."""
-    secrets: dict[str, bytes] = field(default_factory=dict)
-    """The files in `/run/secrets`."""
+    variables: Mapping[str, str] = field(default_factory=dict)
+    """The variables that the file could refer to."""
     images: dict[str, str] = field(default_factory=dict)
     """The image that each role replaces."""
     remarks: list[str] = field(default_factory=list)
@@ -48,14 +83,27 @@ class Deployment:
     missing: list[str] = field(default_factory=list)
     """What the services need on this machine."""
 
+    @property
+    def with_image(self) -> list[str]:
+        """The roles that run in their own images."""
+        return [r for r, each in self.containers.items() if each.image and r in self.roles]
+
+    @property
+    def sources(self) -> list[Path]:
+        """The files and directories of this machine that the containers of jobs and servers get."""
+        names = (*(job.container for job in self.jobs), *self.like)
+        return [path for name in names for path in self.containers[name].sources]
+
     def substitutions(self) -> str:
-        """Say what runs in the place of each image."""
+        """Say what runs in the place of each image, and what else differs from the file."""
         lines = []
         for role, image in self.images.items():
             part = self.roles[role]
             used = part.version() if isinstance(part, Dependency) else _program_for(image, part)
             lines.append(f"{role}: {used} instead of {image or 'its image'}")
-        heading = "gong runs no containers, and used the programs of this machine:"
+        heading = "gong used the programs of this machine in the place of these images:"
+        if not lines:
+            heading = "gong ran the containers without an engine:" if self.remarks else ""
         return "\n    ".join((heading, *lines, *self.remarks))
 
 

@@ -9,12 +9,12 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from gong.harness.cluster import keeper
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interception import interception_prefix
-from gong.harness.cluster.servers import inherited_environment
+from gong.harness.cluster.servers import environment_in, under_keeper
+from gong.harness.containers.instance import Instance
+from gong.harness.containers.views import WRITTEN, unmount_all
 from gong.harness.errors import StartError
-from gong.harness.stack.private_files import WRITTEN
 from gong.harness.virtual.supervisor import MOUNT_POINT
 
 ARCHIVE: Final = MOUNT_POINT / "migrated.tar"
@@ -30,14 +30,22 @@ class Migrated(StartError):
 
 
 def run_once(
-    script: str, words: Sequence[str], variables: Mapping[str, str], log: Path, timeout_s: float
+    what: str,
+    words: Sequence[str],
+    variables: Mapping[str, str],
+    log: Path,
+    *,
+    container: Instance | None,
+    timeout_s: float,
 ) -> bool:
     """Run a command under a keeper, and return whether it ended in time. Raises StartError."""
     logged = log.stat().st_size if log.exists() else 0
+    environment = environment_in(container) | dict(variables)
+    command, environment = under_keeper(words, environment, log, container=container)
     with subprocess.Popen(  # noqa: S603 - the user's own command
-        [*interception_prefix(log), *keeper.command_for(str(log), (), *words)],
+        [*interception_prefix(log), *command],
         stdin=subprocess.PIPE,
-        env={**inherited_environment(), **variables},
+        env=environment,
         start_new_session=True,
     ) as process:
         try:
@@ -45,17 +53,16 @@ def run_once(
         except subprocess.TimeoutExpired:
             return False
     if process.returncode:
-        raise StartError(
-            f"the migration `{script}` exited with status {process.returncode}: "
-            f"{excerpt(log, logged)}"
-        )
+        raise StartError(f"{what} exited with status {process.returncode}: {excerpt(log, logged)}")
     return True
 
 
 def store(temporary_files: Sequence[Path]) -> None:
     """Create the archive, once the dependencies have stopped."""
     _ENDED.write_text(str(time.monotonic()))
-    _tar("--create", "--sort=name", _DATA, MOUNT_POINT / LOG, WRITTEN, *temporary_files)
+    logs = sorted((MOUNT_POINT / LOG.parent).glob(LOG.name))
+    unmount_all()
+    _tar("--create", "--sort=name", _DATA, *logs, WRITTEN, *temporary_files)
 
 
 def restore() -> float:

@@ -6,6 +6,7 @@ import time
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from functools import partial
+from http import HTTPStatus
 from inspect import iscoroutinefunction
 from math import inf
 from os import PathLike
@@ -22,13 +23,18 @@ from gong.harness.cluster.network.interface import Network
 from gong.harness.cluster.roles import WithRoles
 from gong.harness.cluster.shutdown import Shutdown, shutdown_of
 from gong.harness.cluster.terms import Terms
+from gong.harness.containers.container import Tmpfs
+from gong.harness.containers.images import Image, source_of
+from gong.harness.containers.instance import Instance
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.stack import migrations
 from gong.harness.stack.client import StackClient
-from gong.harness.stack.commands import environment_of, in_shell
+from gong.harness.stack.commands import variables_in, words_in
+from gong.harness.stack.containers import Containers
+from gong.harness.stack.dependencies import MariaDB, Postgres
 from gong.harness.stack.dependency import Dependency, alone
-from gong.harness.stack.deployment import Deployment, Part
-from gong.harness.stack.handles import Handle, HttpHandle, OperationState
+from gong.harness.stack.deployment import Deployment, Job, Part
+from gong.harness.stack.handles import Handle, HttpError, HttpHandle, OperationState
 from gong.harness.stack.private_files import refused_writes
 from gong.harness.stack.procfile import read_env_file, read_procfile
 from gong.harness.stack.service import Server, Service, names_in, require_variables
@@ -106,7 +112,12 @@ class Stack(WithRoles, Configurable):
         self.deployment = _deployment or Deployment()
         self._parts, self._client = self.deployment.roles | roles, client
         self._directory = _callers_directory() / (directory or "")
-        self._migrations, self._reuse, self._set_up = _commands(migrate), reuse_migrations, set_up
+        jobs = [*self.deployment.jobs, *map(Job, _commands(migrate))]
+        self._migrations = [job.command for job in jobs if not job.is_late]
+        self._reuse, self._set_up = reuse_migrations, set_up
+        self._containers: Containers | None = None
+        self.containers: dict[str, Instance] = {}
+        """The containers of the current run, by the names of their nodes and jobs."""
         self._prepared: object = None
         self._surroundings: Surroundings | None = None
         self.allow_outside = _addresses(allow_outside)
@@ -116,7 +127,7 @@ class Stack(WithRoles, Configurable):
             deployment=self.deployment,
             env={name: str(value) for name, value in (env or {}).items()},
             from_file=read_env_file(self._directory / env_file) if env_file else {},
-            migrations=self._migrations,
+            jobs=jobs,
         )
         self.layout, self._shared = wiring.layout, wiring.shared
         self._validate()
@@ -136,6 +147,8 @@ class Stack(WithRoles, Configurable):
             async_library=client.async_library or library_of(client),
             log_patterns=_patterns(log_patterns),
         )
+        if self.has_containers:
+            vars(self).update(recommended={**self.recommended, "virtual_time": True})
 
     @classmethod
     def from_procfile(
@@ -172,6 +185,7 @@ class Stack(WithRoles, Configurable):
         *,
         counts: Mapping[str, int] | None = None,
         profiles: Sequence[str] = (),
+        images: bool | str | PathLike[str] | None = None,
         **options: Any,  # noqa: ANN401 - as for the constructor
     ) -> Self:
         """Return the stack of a Compose file, which runs in virtual time. Raises InputError.
@@ -180,6 +194,8 @@ class Stack(WithRoles, Configurable):
             path: the file or its directory, or a list of exactly the files to merge.
             counts: the number of instances of each service, which may be 0.
             profiles: the profiles to enable.
+            images: where the services' images come from: True for Docker or Podman, or a directory
+                of archives and OCI layouts. By default, the services run from their source.
             options: the arguments of the constructor. A role among them replaces the service of
                 that name and keeps its variables and addresses, and None leaves the service out.
         """
@@ -204,9 +220,19 @@ class Stack(WithRoles, Configurable):
             env=(read_env_file(directory / file) if file else {})
             | {n: str(v) for n, v in env.items()},
             migrations=_commands(options.pop(MIGRATE)) if MIGRATE in options else None,
+            directory=directory,
+            images=source_of(images, base),
         )
-        options |= {MIGRATE: translated.migrations, "directory": directory}
-        return cls(**options, _deployment=translated.deployment)
+        return cls(**options, directory=directory, _deployment=translated.deployment)
+
+    @property
+    def images(self) -> Mapping[str, Image]:
+        """The images of the containers, by their names."""
+        found = (container.image for container in self.deployment.containers.values())
+        return {image.name: image for image in found if image}
+
+    def _gong_container(self, node: Node) -> Instance | None:
+        return self.containers.get(node.name)
 
     def _validate(self) -> None:
         set_up: object = self._set_up
@@ -288,26 +314,31 @@ class Stack(WithRoles, Configurable):
             )
 
     def migration_sources(self) -> list[Path]:
-        """Return the directories on which the migrated data depends, or none if it is not reused."""
+        """Return the paths on which the migrated data depends, or none if it is not reused."""
         parts = {role: self._parts[role] for role in self.layout.dependencies}
-        is_safe = all(
-            isinstance(part, Dependency)
-            and part.keeps_data
-            and "appendonly" not in self._settings_of(role)
-            for role, part in parts.items()
+        is_safe = not self._migrations or all(map(self._keeps_data, parts))
+        # An image initializes its database at the first start.
+        is_costly = self._migrations or any(
+            isinstance(each, Postgres | MariaDB) for each in self.deployment.like.values()
         )
         is_alone = self._wiring.first_service == self._wiring.first_migrated
-        if not (
-            self._migrations
-            and parts
-            and is_alone
-            and (is_safe if self._reuse is None else self._reuse)
-        ):
+        is_wanted = is_safe if self._reuse is None else self._reuse
+        if not (is_costly and parts and is_alone and is_wanted):
             return []
         files = (f for part in parts.values() if isinstance(part, Dependency) for f in part.init)
         places = [Path(), *(Path(each.directory) for each in self._migrations)]
         places += (Path(each).parent for each in files)
+        places += self.deployment.sources
         return [self._directory / each for each in places]
+
+    def _keeps_data(self, role: str) -> bool:
+        """Return whether a dependency is known to have all its data on disk after it has stopped."""
+        part = self.deployment.like.get(role, self._parts[role])
+        container = self.deployment.containers.get(role)
+        if container and any(isinstance(mount, Tmpfs) for mount in container.mounts):
+            return False
+        is_default = "appendonly" not in self._settings_of(role)
+        return isinstance(part, Dependency) and part.keeps_data and is_default
 
     def network(self, nodes: int, random: Random) -> AbstractAsyncContextManager[Network] | None:
         """Return a network with the application's own addresses, if the run has its own namespaces."""
@@ -330,7 +361,8 @@ class Stack(WithRoles, Configurable):
             try:
                 yield surroundings.network
             finally:
-                self._surroundings = None
+                self._surroundings = self._containers = None
+                self.containers.clear()
 
     def fill_caches(self) -> None:
         """Do what later runs need not repeat, outside virtual time. Raises StartError."""
@@ -342,26 +374,37 @@ class Stack(WithRoles, Configurable):
         """Install a dependency's data, or run the migrations before the first service starts."""
         layout, part, around = self.layout, self._part(node), self._surroundings
         if around and node.number == layout.nodes_in(layout.stages[0])[0]:
-            around.install(node.all, self._parts, self.deployment, self._directory)
+            self._install(around, node.all)
+        wiring, is_due = self._wiring, node.number == self._wiring.first_migrated
         if around and around.migrated_at is not None:
-            if node.number == self._wiring.first_migrated:  # no timestamp may lie in the future
+            if is_due:  # no timestamp may lie in the future
                 time.sleep(max(0, around.migrated_at - time.monotonic()))
-            return
+            if not wiring.starts_after_migrations(node.number):
+                return
         if isinstance(part, System):
             part.set_up(alone(node))
-        commands: list[Service] = []
+        jobs: list[Job] = []
         for role, each in self._parts.items():
-            if node.number == self._wiring.first_service and isinstance(each, Dependency):
-                commands += each.provision(node.all[layout.roles[role][0] - 1])
-        is_due = node.number == self._wiring.first_migrated
-        self._run_once(commands + self._migrations * is_due, node)
+            if node.number == wiring.first_service and isinstance(each, Dependency):
+                commands = each.provision(node.all[layout.roles[role][0] - 1])
+                jobs += (Job(command, container=self.deployment.spare) for command in commands)
+        self._run_once([*jobs, *wiring.jobs.get(node.number, ())], node)
         if is_due and around and migrations.WANTED.exists():
             raise migrations.Migrated
+
+    def _install(self, around: Surroundings, nodes: Sequence[Node]) -> None:
+        """Prepare the files and the network for the first node's start."""
+        if migrations.ARCHIVE.exists():
+            around.migrated_at = migrations.restore()
+        self._containers = Containers(self.deployment, self.layout, nodes, around.files)
+        self.containers.update(self._containers.by_name)  # a run has a shallow copy of the stack
+        around.install(nodes, self._parts, self._directory)
+        self._containers.prepare_mounts(around.files_for)
 
     def begin(self, nodes: Sequence[Node]) -> None:
         """Run the commands and the set-up step that need the services."""
         node = nodes[self._wiring.first_migrated - 1]
-        self._run_once(self.deployment.late_commands, node)
+        self._run_once(self._wiring.jobs.get(None, ()), node)
         if self._set_up is not None:
             try:
                 self._prepared = self._set_up(self._bare_client(node))
@@ -370,22 +413,29 @@ class Stack(WithRoles, Configurable):
                     f"the stack's set_up raised {with_place(error, self._set_up)}"
                 ) from error
 
-    def _run_once(self, commands: Sequence[Service], node: Node) -> None:
-        """Run migrations, which bypass the proxies."""
+    def _run_once(self, jobs: Sequence[Job], node: Node) -> None:
+        """Run migrations and other jobs, which bypass the proxies."""
         # The limit comes just before that of the caller, which knows nothing of migrations.
         deadline = time.monotonic() + max(self.start_timeout_s - 1, 0.8 * self.start_timeout_s)
         value_of = partial(self._value_of, node, is_direct=True)
-        for each in commands:
-            log = node.data.parents[1] / migrations.LOG
-            words = in_shell(each.command, self._directory / each.directory, value_of)
-            variables = environment_of(
-                {**self._common(), **each.env, **self._settings_of("")}, value_of
+        log = node.data.parents[1] / migrations.LOG
+        for job in jobs:
+            each, what = job.command, job.description
+            instance = (
+                self._containers and job.container and self._containers.first_of(job.container)
             )
+            container = instance.container if instance else None
+            given = {**self._common(), **each.env, **self._settings_of("")}
             if not migrations.run_once(
-                each.script, words, variables, log, deadline - time.monotonic()
+                what,
+                words_in(each.command, self._directory / each.directory, value_of, container),
+                variables_in(given, value_of, container),
+                log,
+                container=instance or None,
+                timeout_s=deadline - time.monotonic(),
             ):
                 raise StartError(
-                    f"the migration `{each.script}` did not finish in time; raise the stack's "
+                    f"{what} did not finish in time; raise the stack's "
                     f"`start_timeout_s`, which is {self.start_timeout_s:g}: {excerpt(log, 0)}"
                 )
 
@@ -397,7 +447,8 @@ class Stack(WithRoles, Configurable):
         if isinstance(part := self._part(node), System):
             return part.command(alone(node))
         directory = self._directory / part.directory
-        return in_shell(part.command, directory, partial(self._value_of, node))
+        container = self.deployment.containers.get(self.layout.role_of(node.number))
+        return words_in(part.command, directory, partial(self._value_of, node), container)
 
     def environment(self, node: Node) -> Mapping[str, str]:
         """Return the variables of a service, with their placeholders filled in."""
@@ -410,7 +461,8 @@ class Stack(WithRoles, Configurable):
             **self._settings_of(""),
             **self._settings_of(self.layout.role_of(node.number)),
         }
-        return environment_of(variables, partial(self._value_of, node))
+        container = self.deployment.containers.get(self.layout.role_of(node.number))
+        return variables_in(variables, partial(self._value_of, node), container)
 
     def _gong_shutdown(self, node: Node) -> Shutdown:
         part = self._part(node)
@@ -433,12 +485,13 @@ class Stack(WithRoles, Configurable):
         )
         address = other.address(which) if is_direct else node.way_to(other, which)
         host, _, port = address.rpartition(":")
+        part = self.deployment.like.get(name, part)
         url, fields = self._url_of(name), {} if isinstance(part, Service) else part.fields
         values = {"url": url.format(address), "address": address, "host": host, "port": port}
         return {**values, **fields}.get(field)
 
     def _url_of(self, role: str) -> str:
-        part = self._parts[role]
+        part = self.deployment.like.get(role, self._parts[role])
         if isinstance(part, Dependency):
             return part.url_with(self._settings_of(role))
         return part.url if isinstance(part, Server) else _HTTP
@@ -447,10 +500,31 @@ class Stack(WithRoles, Configurable):
         """Return whether the node serves. A service without a port only has to run."""
         if isinstance(part := self._part(node), System):
             return bool(part.is_healthy(alone(node)))
+        if (instance := self._gong_container(node)) and instance.container.image:
+            return self._has_port_open(node, part, instance) and instance.passes_health_check()
         if part.health is not None:
             handle = self._http_handle(node, _HTTP, OperationState())
-            return bool(handle.get(part.health, timeout_s=_HEALTH_TIMEOUT_S))
+            try:
+                handle.get(part.health, timeout_s=_HEALTH_TIMEOUT_S)
+            except HttpError as error:  # a redirection satisfies curl and Kubernetes too
+                if error.response is None or error.response.status >= HTTPStatus.BAD_REQUEST:
+                    raise
+            return True
         return not part.listens or listens(node.host, node.port())
+
+    def _has_port_open(self, node: Node, service: Service, instance: Instance) -> bool:
+        """Return whether a container listens, or gong has no reason to wait for that any longer.
+
+        A worker often has the image of a server, and with it a port that it never opens.
+        """
+        assert self._containers is not None
+        is_known = isinstance(service, Server) or node.name in self._containers.listeners
+        if not service.listens or (instance.container.health_check and not is_known):
+            return True
+        if listens(node.host, node.port()):
+            self._containers.listeners.add(node.name)
+            return True
+        return not is_known and instance.age_s > self.start_timeout_s / 2
 
     def client(self, node: Node) -> StackClient:
         """Return a client that calls one node of each role, and this node for its own role."""
@@ -468,7 +542,7 @@ class Stack(WithRoles, Configurable):
 
     def _bare_client(self, node: Node) -> StackClient:
         state, handles = OperationState(), dict[str, Handle]()
-        for role, part in self._parts.items():
+        for role, part in (self._parts | self.deployment.like).items():
             if role in self.layout.listening:
                 kind = self._http_handle if isinstance(part, Service) else part.handle_for
                 partner = node.all[self.layout.partner(node.number, role) - 1]

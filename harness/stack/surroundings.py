@@ -14,10 +14,9 @@ from gong.harness.cluster.network.hub import mounting_hub
 from gong.harness.cluster.network.hub_relay import HubProxies
 from gong.harness.cluster.network.proxies import open_proxies
 from gong.harness.cluster.network.routed import RoutedProxies
-from gong.harness.stack import migrations
 from gong.harness.stack.addresses import Resolver
 from gong.harness.stack.dependency import Dependency
-from gong.harness.stack.deployment import Deployment, Part
+from gong.harness.stack.deployment import Part
 from gong.harness.stack.private_files import STORAGE, PrivateFiles
 from gong.harness.stack.stand_ins import certificates
 from gong.harness.stack.wiring import Wiring
@@ -37,19 +36,9 @@ class Surroundings:
         self._files_of: dict[int, dict[Path, Path]] = {}
         self._has_authority = False
 
-    def install(
-        self, nodes: Sequence[Node], parts: Mapping[str, Part], deployment: Deployment, base: Path
-    ) -> None:
-        """Prepare everything for the first node's start. Raises StartError."""
+    def install(self, nodes: Sequence[Node], parts: Mapping[str, Part], base: Path) -> None:
+        """Prepare the addresses and the certificates for the first node's start. Raises StartError."""
         files, wiring = self.files, self._wiring
-        if migrations.ARCHIVE.exists():
-            self.migrated_at = migrations.restore()
-        files.protect(deployment.protected)
-        for volume in (each for each in deployment.volumes if not each.exists()):
-            volume.mkdir(parents=True)
-        files.make_executable(deployment.scripts)
-        if deployment.secrets:
-            files.add_secrets(deployment.secrets)
         self.resolver.install(nodes, files)
         if secure := {
             r: p for r, p in parts.items() if isinstance(p, Dependency) and p.has_certificate

@@ -9,7 +9,7 @@ from gong.harness.cluster.roles import CLIENTS_ROLE, Layout
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.stack.addresses import Addresses, addresses_of
 from gong.harness.stack.dependency import Dependency
-from gong.harness.stack.deployment import Deployment, Part
+from gong.harness.stack.deployment import Deployment, Job, Part
 from gong.harness.stack.procfile import outside_servers
 from gong.harness.stack.references import ADDRESSES, OWN, referenced
 from gong.harness.stack.service import Server, Service
@@ -33,6 +33,13 @@ class Wiring:
     """The node that starts first after the dependencies."""
     first_migrated: int
     """The node that starts first after the migrations."""
+    jobs: Mapping[int | None, Sequence[Job]]
+    """The jobs that run before each node starts. Those of None run when all have started."""
+
+    def starts_after_migrations(self, node: int) -> bool:
+        """Return whether a node starts later than `first_migrated`."""
+        order = [number for stage in self.layout.stages for number in self.layout.nodes_in(stage)]
+        return order.index(node) > order.index(self.first_migrated)
 
 
 def wire(
@@ -40,13 +47,13 @@ def wire(
     *,
     env: Mapping[str, str],
     from_file: Mapping[str, str],
-    migrations: Sequence[Service],
+    jobs: Sequence[Job],
     deployment: Deployment,
 ) -> Wiring:
     """Connect the roles. `from_file` has the variables of a `.env` file. Raises InputError."""
     _validate(parts, deployment)
     services = {role: part for role, part in parts.items() if isinstance(part, Service)}
-    fields = {role: _fields_of(part) for role, part in parts.items()}
+    fields = {role: _fields_of(part) for role, part in {**parts, **deployment.like}.items()}
     addresses = addresses_of(parts, deployment)
 
     def called_by(where: str, texts: Sequence[tuple[str, str]]) -> list[str]:
@@ -86,18 +93,61 @@ def wire(
     for role in (each for each in calls if each not in trusted):
         calls[role] += (each for each in trusted if each in fixed and each not in used)
     # A service that a migration names is a server, unless it may itself need the migrated data.
-    named = called_by(MIGRATE, [text for each in migrations for text in each.texts])
+    named = called_by(MIGRATE, [t for job in jobs if not job.is_late for t in job.command.texts])
     of_services = {each for role in calls if role not in trusted for each in calls[role]}
     early = [
         r
         for r in calls
         if r in named and r in of_services and not (calls[r] or r in trusted or deployment.roles)
     ]
-    late = [role for role in calls if role not in (*trusted, *early)]
-    groups = [[*_stages(roles, calls, deployment.depends_on)] for roles in (trusted, early, late)]
-    layout = _layout(parts, calls, groups, learns_links=bool(fixed))
+    groups = _groups(calls, trusted, early, deployment)
+    layout = _layout(parts, calls, groups, deployment, learns_links=bool(fixed))
     first, migrated = (layout.roles[each[0][0]][0] for each in (groups[1] or groups[2], groups[2]))
-    return Wiring(layout, shared, addresses, first, migrated)
+    return Wiring(layout, shared, addresses, first, migrated, _schedule(jobs, layout, migrated))
+
+
+def _groups(
+    calls: Mapping[str, Sequence[str]],
+    trusted: Sequence[str],
+    early: Sequence[str],
+    deployment: Deployment,
+) -> list[list[tuple[str, ...]]]:
+    """Return the stages of the dependencies, of the services that migrations call, and of the rest."""
+    with_image = deployment.with_image
+    needed = {
+        each for role in with_image if role in trusted for each in deployment.depends_on[role]
+    }
+    first = [*trusted, *(role for role in calls if role in needed and role not in trusted)]
+    late = [role for role in calls if role not in (*first, *early)]
+    if not late:
+        first, late = [], first
+    # Containers start as `depends_on` says, because they often become healthy only together.
+    order = {role: called for role, called in calls.items() if role not in with_image}
+    return [[*_stages(roles, order, deployment.depends_on)] for roles in (first, early, late)]
+
+
+def _schedule(
+    jobs: Sequence[Job], layout: Layout, first_migrated: int
+) -> dict[int | None, list[Job]]:
+    """Run each job before the first stage that waits for it."""
+    schedule: dict[int | None, list[Job]] = {}
+    for job in jobs:
+        waiting = {*job.before} if job.is_late else {*job.before, layout.role_of(first_migrated)}
+        due = (layout.nodes_in(stage)[0] for stage in layout.stages if waiting & {*stage})
+        schedule.setdefault(next(due, None), []).append(job)
+    return schedule
+
+
+def _awaited_after(
+    groups: Sequence[Sequence[tuple[str, ...]]], deployment: Deployment
+) -> Iterator[tuple[str, int]]:
+    """Yield each role with an image, and the last stage that can start before the role is healthy."""
+    stages, end = [stage for group in groups for stage in group], 0
+    for group in groups:
+        end += len(group)
+        for role in (role for stage in group for role in stage if role in deployment.with_image):
+            waiting = {each for each, awaited in deployment.awaits.items() if role in awaited}
+            yield role, min([end, *(n for n, stage in enumerate(stages) if waiting & {*stage})]) - 1
 
 
 def _texts(variables: Iterable[tuple[str, str]]) -> list[tuple[str, str]]:
@@ -120,7 +170,8 @@ def _validate(parts: Mapping[str, Part], deployment: Deployment) -> None:
                 f"{role!r} cannot be the name of a role; expected letters, digits and underscores, "
                 f"and none of {', '.join(RESERVED)}"
             )
-    if all(isinstance(part, Dependency | Server) for part in parts.values()):
+    is_all_trusted = all(isinstance(part, Dependency | Server) for part in parts.values())
+    if is_all_trusted and not deployment.with_image:
         raise InputError("a stack needs at least one service, such as api=gong.Service(COMMAND)")
     if (nodes := sum(part.count for part in parts.values())) > NODES_MAX:
         raise InputError(f"the stack has {nodes} nodes; the maximum is {NODES_MAX}")
@@ -157,6 +208,7 @@ def _layout(
     parts: Mapping[str, Part],
     calls: Mapping[str, Sequence[str]],
     groups: Sequence[Sequence[tuple[str, ...]]],
+    deployment: Deployment,
     *,
     learns_links: bool,
 ) -> Layout:
@@ -164,7 +216,9 @@ def _layout(
     roles, first = {}, 1
     for role, part in parts.items():
         roles[role] = tuple(range(first, first := first + part.count))
-    dependencies = [role for stage in groups[0] for role in stage]
+    # A file with only well-known images tests those servers themselves.
+    trusted = {role for stage in groups[0] for role in stage}
+    dependencies = [r for r in parts if r in trusted and isinstance(parts[r], Dependency | Server)]
     listening = [role for role, part in parts.items() if _fields_of(part)]
     servers = [role for role in listening if role not in dependencies]
     entries = [role for role in servers if not any(role in calls[each] for each in servers)]
@@ -181,6 +235,8 @@ def _layout(
         restarted=frozenset(
             role for role, part in parts.items() if isinstance(part, Dependency) or part.restart
         ),
+        finishing=frozenset(deployment.finishing),
+        awaited_after=dict(_awaited_after(groups, deployment)),
     )
 
 

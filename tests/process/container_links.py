@@ -237,7 +237,7 @@ class Checks:
 
 
 async def check_all():
-    wiring = wire(PARTS, env={}, from_file={}, migrations=(), deployment=DEPLOYMENT)
+    wiring = wire(PARTS, env={}, from_file={}, jobs=(), deployment=DEPLOYMENT)
     async with open_surroundings(wiring, Random(0)) as around:
         ports = around.network.hub.plan.ports
         nodes = [

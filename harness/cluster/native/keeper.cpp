@@ -1,6 +1,9 @@
 // The keeper of one server. It does what keeper.py describes, without the cost of starting Python.
 //
-//     gong-keeper LOG STREAMS COMMAND...
+//     gong-keeper [--container=PLAN] LOG STREAMS COMMAND...
+//
+// Only this keeper can be the init of a container. It then also copies the server's output to the log, and runs further
+// commands. The bytes SIGSTOP and SIGCONT on its standard input say when those must wait.
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -16,8 +19,15 @@
 #include <cstdlib>
 #include <cstring>
 #include <ctime>
+#include <optional>
+
+#include "commands.hpp"
+#include "container.hpp"
+#include "errors.hpp"
 
 namespace {
+
+using gong::check;
 
 constexpr pid_t kAll = -1;
 constexpr pid_t kProcessIdsMax = 1 << 22;  // Linux's PID_MAX_LIMIT
@@ -25,11 +35,21 @@ constexpr int kToAll = 0x80;
 constexpr int kRunning = -1;     // this is not a wait status
 constexpr int kExitTimeout = 5;  // in seconds; a killed process cannot exit while it waits for a disk that hangs
 
-int check(int result, const char* what) {
-  if (result >= 0) return result;
-  std::fprintf(stderr, "gong-keeper: %s: %s\n", what, std::strerror(errno));
-  _exit(1);
-}
+std::optional<gong::Container> container;
+gong::Commands commands;
+
+// Programs in containers often write to /dev/stdout, which would truncate the log. They therefore get a pipe.
+struct Output {
+  int pipe = -1, log = -1;
+
+  // Returns whether there was anything to copy.
+  bool copy() {
+    static char bytes[1 << 16];
+    const ssize_t size = pipe < 0 ? 0 : read(pipe, bytes, sizeof bytes);
+    if (size == 0) pipe = -1;
+    return size > 0 && write(log, bytes, size) > 0;
+  }
+} output;
 
 // Reads the beginning of a process's file in /proc. The text stays empty if the process has gone.
 void read_about(pid_t process, const char* name, char (&text)[256]) {
@@ -61,7 +81,7 @@ bool is_wrapper(pid_t process) {
 template <typename Visit>
 void for_each_process(Visit visit) {
   DIR* processes = opendir("/proc");
-  check(processes == nullptr ? -1 : 0, "/proc");
+  check(processes == nullptr ? -1 : 0, "read /proc");
   while (const dirent* entry = readdir(processes)) {
     if (const pid_t process = std::atoi(entry->d_name); process > 0) visit(process);
   }
@@ -92,13 +112,20 @@ void signal_new_children(int signal) {
   });
 }
 
+bool has_input_closed() {
+  pollfd input{STDIN_FILENO, 0, 0};
+  return poll(&input, 1, 0) > 0;
+}
+
 // Reaps the children that have exited. Returns a wait status if the awaited process, or `kAll`, has exited.
-int reap(pid_t awaited) {
+int reap(pid_t awaited, bool reports_commands) {
   while (true) {
     int status;
     const pid_t child = waitpid(-1, &status, WNOHANG);
     if (child <= 0) return child < 0 ? 0 : kRunning;
     if (child == awaited) return status;
+    // gong closes the input before it kills a container, so that the commands count as interrupted.
+    if (reports_commands && !(WIFSIGNALED(status) && has_input_closed())) commands.report(child, status);
   }
 }
 
@@ -121,24 +148,38 @@ int execute(char** command) {
   return error;
 }
 
-[[noreturn]] void become_server(const int (&streams)[3], const sigset_t& none, char** command) {
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
+// Starts a command with further variables, and returns its process ID.
+pid_t start(const int (&streams)[3], char** command, char** variables = nullptr) {
+  if (const pid_t child = check(fork(), "start a process")) return child;
   setsid();
+  for (int number = 0; number < 3; ++number) check(dup2(streams[number], number), "pass on the standard streams");
+  if (container) container->prepare_process();
+  while (variables != nullptr && *variables != nullptr) putenv(*variables++);
+  prctl(PR_SET_PDEATHSIG, SIGKILL);                                    // a change of the user would have cleared this
   for (int each = 1; each < NSIG; ++each) std::signal(each, SIG_DFL);  // an ignored signal stays ignored after exec
+  sigset_t none;
+  sigemptyset(&none);
   sigprocmask(SIG_SETMASK, &none, nullptr);
-  for (int number = 0; number < 3; ++number) check(dup2(streams[number], number), "dup2");
   std::fprintf(stderr, "%s: %s\n", command[0], std::strerror(execute(command)));
   _exit(127);
+}
+
+pid_t start_command(const gong::Request& request) {
+  static const int nothing = check(open("/dev/null", O_RDONLY | O_CLOEXEC), "open /dev/null");
+  return start({nothing, request.output, request.output}, request.arguments, request.variables);
 }
 
 // Returns the server's wait status, or 0 if the standard input closes first.
 int wait_server(pid_t server, const sigset_t& none) {
   int stop_signal = 0;
-  for (pid_t awaited = server;;) {
-    pollfd input{STDIN_FILENO, POLLIN, 0};
-    if (ppoll(&input, 1, nullptr, &none) > 0) {  // SIGCHLD interrupts this
-      unsigned char request;
-      if (read(STDIN_FILENO, &request, 1) <= 0) return 0;
+  pid_t awaited = server;
+  const auto obey = [&](int request) {
+    if (container && (request == SIGSTOP || request == SIGCONT)) {
+      commands.set_paused(request == SIGSTOP);
+    } else if (container && container->follows_main_process()) {
+      kill(server, request & ~kToAll);
+    } else {
+      awaited = kAll;
       if (request == SIGKILL) {
         kill(server, SIGKILL);
       } else if (request & kToAll) {
@@ -146,11 +187,36 @@ int wait_server(pid_t server, const sigset_t& none) {
       } else {
         stop_signal = request;
       }
-      awaited = kAll;
     }
-    if (const int status = reap(awaited); status != kRunning) return status;
+  };
+  while (true) {
+    pollfd files[2 + gong::Commands::kSocketsMax] = {{STDIN_FILENO, POLLIN, 0}, {output.pipe, POLLIN, 0}};
+    const size_t sockets = commands.prepare(files + 2);
+    const int ready = ppoll(files, container ? 2 + sockets : 1, nullptr, &none);  // SIGCHLD interrupts this
+    if (ready > 0 && files[0].revents != 0) {
+      unsigned char request;
+      if (read(STDIN_FILENO, &request, 1) <= 0) return 0;
+      obey(request);
+    }
+    if (ready > 0 && files[1].revents != 0) output.copy();
+    if (ready > 0) commands.serve({files + 2, sockets}, start_command);
+    if (const int status = reap(awaited, container.has_value()); status != kRunning) return status;
     if (stop_signal != 0) signal_new_children(stop_signal);
   }
+}
+
+// Enters the container, and returns the descriptor that takes the place of the log.
+int enter_container(const char* plan, int log) {
+  check(dup2(log, STDERR_FILENO), "open the log");
+  container.emplace(plan);
+  commands.listen_at(container->socket());
+  container->enter();
+  int ends[2];
+  check(pipe2(ends, O_CLOEXEC), "create a pipe");
+  fcntl(ends[0], F_SETFL, O_NONBLOCK);
+  fchmod(ends[1], 0666);  // so that every user can open /dev/stdout
+  output = {ends[0], log};
+  return ends[1];
 }
 
 time_t seconds() {
@@ -162,8 +228,13 @@ time_t seconds() {
 }  // namespace
 
 int main(int count, char** arguments) {
+  const char* plan = nullptr;
+  if (count > 1 && std::string_view(arguments[1]).starts_with("--container=")) {
+    plan = std::strchr(arguments[1], '=') + 1;
+    ++arguments, --count;
+  }
   if (count < 4) {
-    std::fputs("usage: gong-keeper LOG STREAMS COMMAND...\n", stderr);
+    std::fputs("usage: gong-keeper [--container=PLAN] LOG STREAMS COMMAND...\n", stderr);
     return 2;
   }
   prctl(PR_SET_CHILD_SUBREAPER, 1);
@@ -174,23 +245,24 @@ int main(int count, char** arguments) {
   sigprocmask(SIG_SETMASK, &children, nullptr);
   std::signal(SIGCHLD, [](int) {});
 
-  const int log = check(open(arguments[1], O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644), arguments[1]);
+  int log = check(open(arguments[1], O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644), "open ", arguments[1]);
+  if (plan != nullptr) log = enter_container(plan, log);
   int streams[] = {-1, log, log};
   if (std::sscanf(arguments[2], "%d,%d", &streams[0], &streams[1]) != 2) {
-    streams[0] = check(open("/dev/null", O_RDONLY), "/dev/null");
+    streams[0] = check(open("/dev/null", O_RDONLY), "open /dev/null");
   }
   for (const int stream : streams) fcntl(stream, F_SETFD, FD_CLOEXEC);  // the server gets them under other numbers
-  const pid_t server = check(fork(), "fork");
-  if (server == 0) become_server(streams, none, arguments + 3);
+  const pid_t server = start(streams, arguments + 3);
   for (const int stream : streams) close(stream);  // so that gong sees EOF when the server closes them
 
   const int status = wait_server(server, none);
   // A zombie that is left to init may linger, and look alive to a server that checks its PID file.
-  for (const time_t deadline = seconds() + kExitTimeout; reap(kAll) == kRunning && seconds() <= deadline;) {
+  for (const time_t deadline = seconds() + kExitTimeout; reap(kAll, false) == kRunning && seconds() <= deadline;) {
     signal_descendants(SIGKILL);
     const timespec pause{0, 50'000'000};
     ppoll(nullptr, 0, &pause, &none);
   }
+  while (output.copy()) continue;
   if (!WIFSIGNALED(status)) return WEXITSTATUS(status);
   prctl(PR_SET_DUMPABLE, 0);  // so that the server's core file is the only one
   std::signal(WTERMSIG(status), SIG_DFL);

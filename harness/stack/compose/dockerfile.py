@@ -21,12 +21,12 @@ _HERE_DOCUMENT: Final = re.compile(
 )
 _EXECUTABLE: Final = r"(?:\S*[+=][rw]*x\S*|0?[57]\d\d)"
 _CHMOD: Final = re.compile(rf"\bchmod (?:-\S+ )*{_EXECUTABLE} ([^;&|]+)")
-_ABSOLUTE: Final = re.compile(r"""(?:^|(?<=[\s=,'":])|(?<=:///)|(?<=file://))/(?!/)[\w./@+-]*""")
+_MKDIR: Final = re.compile(r"\bmkdir ([^;&|]+)")
 
 
 @dataclass(slots=True)
-class Image:
-    """What one stage of a Dockerfile has set."""
+class Stage:
+    """What one stage of a Dockerfile has set, or what the configuration of an image says."""
 
     base: str = ""
     directory: str = "/"
@@ -38,6 +38,9 @@ class Image:
     """Paths in the container, each with the path on this machine that has been put there."""
     executables: list[Path] = field(default_factory=list)
     """The files and directories on this machine whose copies get the right to be executed."""
+    created: list[str] = field(default_factory=list)
+    """The directories in the container that `RUN mkdir` creates."""
+    stop_signal: str = "SIGTERM"
 
     def inside(self, path: str) -> str:
         """Return a path in the container as an absolute one."""
@@ -63,67 +66,68 @@ class Image:
         found = sorted(parent.glob(name.replace("**", "*"))) if parent else []
         return found + [source for target, source in self.places if Path(target).match(path)]
 
-    def translated(self, text: str) -> str:
-        """Replace the container's absolute paths in an argument or a value."""
 
-        def replacement(path: re.Match[str]) -> str:
-            found = path[0] != "/" and self.on_machine(path[0])
-            return str(found) + "/" * path[0].endswith("/") if found else path[0]
-
-        return _ABSOLUTE.sub(replacement, text)
-
-
-def read_image(build: Build) -> Image:
+def read_stage(build: Build) -> Stage:  # noqa: PLR0912 - one case for each instruction
     """Return the stage that is built. Raises InputError."""
     context = Path(build.context)
-    stages, image, arguments = dict[str, Image](), Image(), dict[str, str]()
+    stages, stage, arguments = dict[str, Stage](), Stage(), dict[str, str]()
     text = build.dockerfile_inline or text_of(context / build.dockerfile)
     for instruction, rest in _instructions(text):
-        words = _words(rest, arguments | image.env)
+        words = _words(rest, arguments | stage.env)
         plain = [word for word in words if not word.startswith("--")]
         match instruction, plain:
             case "FROM", [base, *others]:
-                image = deepcopy(stages.get(base.lower())) or Image(base)
-                stages[others[-1].lower() if others else str(len(stages))] = image
+                stage = deepcopy(stages.get(base.lower())) or Stage(base)
+                stages[others[-1].lower() if others else str(len(stages))] = stage
             case "ARG", _:
                 for name, _, default in (word.partition("=") for word in words):
                     arguments[name] = build.args.get(name) or default or arguments.get(name, "")
             case "ENV", [name, *_]:
                 pairs = words if "=" in name else [f"{name}={' '.join(words[1:])}"]
-                image.env.update(pair.partition("=")[::2] for pair in pairs)
+                stage.env.update(pair.partition("=")[::2] for pair in pairs)
             case "WORKDIR", [directory, *_]:
-                image.directory = image.inside(directory)
+                stage.directory = stage.inside(directory)
             case "EXPOSE", _:
-                image.exposed += plain
+                stage.exposed += plain
             case "CMD" | "ENTRYPOINT", _:
                 command = _json_form(rest)
                 name = "command" if instruction == "CMD" else "entrypoint"
-                setattr(image, name, ["sh", "-c", rest] if command is None else command)
+                setattr(stage, name, ["sh", "-c", rest] if command is None else command)
             case "COPY" | "ADD", [*sources, target]:
                 named = (w.partition("=")[2].lower() for w in words if w.startswith("--from="))
                 origin = next(
-                    (stages.get(n, Image()) for n in named), Image(places=[("/", context)])
+                    (stages.get(n, Stage()) for n in named), Stage(places=[("/", context)])
                 )
-                _copy(origin, sources, image, target, options=rest)
+                _copy(origin, sources, stage, target, options=rest)
+            case "STOPSIGNAL", [signal, *_]:
+                stage.stop_signal = signal
             case "RUN", _:
-                paths = " ".join(_CHMOD.findall(" ".join(words))).split()
-                image.executables += (each for path in paths for each in image.matching(path))
+                _run(" ".join(words), stage)
             case _:
                 pass
     if build.target and build.target.lower() not in stages:
         raise InputError(f"{context / build.dockerfile} has no stage {build.target}")
-    return stages.get(build.target.lower(), image)
+    return stages.get(build.target.lower(), stage)
 
 
-def _copy(origin: Image, sources: list[str], image: Image, target: str, *, options: str) -> None:
-    image.executables += origin.executables
-    place = image.inside(target)
+def _run(script: str, stage: Stage) -> None:
+    """Note the effects of `chmod` and `mkdir`."""
+    for path in " ".join(_CHMOD.findall(script)).split():
+        stage.executables += stage.matching(path)
+    for path in " ".join(_MKDIR.findall(script)).split():
+        if re.fullmatch(r"[\w.-]*/[\w./-]+|[A-Za-z][\w.-]*", path):
+            stage.created.append(stage.inside(path))
+
+
+def _copy(origin: Stage, sources: list[str], stage: Stage, target: str, *, options: str) -> None:
+    stage.executables += origin.executables
+    place = stage.inside(target)
     for source in sources:
         for each in origin.matching(posixpath.join("/", source)):
-            is_into = each.is_file() and (target.endswith("/") or place == image.directory)
-            image.places.append((posixpath.join(place, each.name) if is_into else place, each))
+            is_into = each.is_file() and (target.endswith("/") or place == stage.directory)
+            stage.places.append((posixpath.join(place, each.name) if is_into else place, each))
             if re.search(f"--chmod={_EXECUTABLE}", options):
-                image.executables.append(each)
+                stage.executables.append(each)
 
 
 def _instructions(text: str) -> Iterator[tuple[str, str]]:

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from gong.harness.errors import InputError
-from gong.harness.stack.compose.dockerfile import Image
+from gong.harness.stack.compose.dockerfile import Stage
 from gong.harness.stack.compose.interpolation import Interpolation
 from gong.harness.stack.dependencies import NATS, Etcd, MariaDB, Postgres, Redis
 from gong.harness.stack.dependency import Dependency
@@ -29,8 +29,14 @@ _KINDS: Final[Mapping[type[Dependency], str]] = {
 _CONSOLES: Final = (
     r"adminer|pgadmin4?|pgweb|phpmyadmin|redis-?(commander|insight)|mongo-express|flower|kibana"
     r"|grafana|prometheus|.*[-_]exporter|watchtower|dozzle|portainer.*|swagger-ui|kafka-ui"
-    r"|nginx(-unprivileged)?|traefik|caddy|haproxy|playwright"
+    r"|playwright"
 )
+_PROXIES: Final = r"nginx(-unprivileged)?|traefik|caddy|haproxy"
+_SERVERS: Final = re.compile(
+    r"(^|[\s/])(postgres|mysqld|mariadbd|(redis|valkey|keydb|rabbitmq|nats)-server|dragonfly|etcd"
+    r"|minio|server|weed)(\s|$)|^-|\.conf$"
+)
+"""A command that matches this starts the image's server, and not one of its clients."""
 _RUNTIMES: Final = (
     r"python|pypy|uv|node|bun|deno|ruby|golang|php|rust|elixir|openjdk|eclipse-temurin|alpine"
     r"|busybox|debian|ubuntu|bash|curl"
@@ -41,6 +47,14 @@ _OF_THE_CONTAINER: Final = re.compile(
     r"|authentication.policy|skip.(host.cache|name.resolve)"
 )
 """These settings concern the container's files and addresses, or exist only in MySQL."""
+_OF_REDIS: Final = {
+    "appendonly": "no",
+    "appendfsync": "everysec",
+    "save": "3600 1 300 100 60 10000",
+}
+"""Redis's own defaults, which the official image keeps. `gong.Redis` is more durable."""
+_CHARACTER_SET: Final = {"character-set-server": "utf8mb4"}
+"""The default of the images. A MariaDB before 11.6 has latin1 without its configuration files."""
 _INIT: Final = "/docker-entrypoint-initdb.d"
 
 
@@ -55,8 +69,18 @@ def kind_of(image: str) -> type[Dependency] | None:
 
 
 def is_console(image: str) -> bool:
-    """Return whether the image is a tool for people, or a proxy that gong's clients bypass."""
+    """Return whether the image is a tool for people."""
     return _is_one_of(_CONSOLES, image)
+
+
+def is_proxy(image: str) -> bool:
+    """Return whether the image is a proxy, which gong's clients can bypass."""
+    return _is_one_of(_PROXIES, image)
+
+
+def starts_server(command: Sequence[str]) -> bool:
+    """Return whether a command that replaces that of a well-known image still starts its server."""
+    return bool(_SERVERS.search(" ".join(command)))
 
 
 def is_runtime(image: str) -> bool:
@@ -65,7 +89,7 @@ def is_runtime(image: str) -> bool:
 
 
 def dependency_for(
-    kind: type[Dependency], image: Image, env: Mapping[str, str]
+    kind: type[Dependency], image: Stage, env: Mapping[str, str]
 ) -> tuple[Dependency, list[str]]:
     """Return a dependency with the container's accounts, and what it ignores. Raises InputError."""
 
@@ -107,12 +131,11 @@ def dependency_for(
             database=first("MARIADB_DATABASE MYSQL_DATABASE", "gong"),
             init=_init_files(image),
             env=env,
-            settings={name: value or "ON" for name, value in settings.items()},
+            settings=_mariadb_settings(settings),
             port=port,
         )
     elif kind is Redis:
-        password = first("REDIS_PASSWORD VALKEY_PASSWORD") if "bitnami" in image.base else ""
-        part = Redis(password=password, settings=settings, port=port)
+        part = _redis(image.base, env, settings, port)
     elif kind is RabbitMQ:
         part = RabbitMQ(
             user=first("RABBITMQ_DEFAULT_USER RABBITMQ_USERNAME", "guest"),
@@ -136,6 +159,23 @@ def dependency_for(
     return part, [*ignored, *files]
 
 
+def _redis(
+    image: str, env: Mapping[str, str], settings: Mapping[str, str], port: int | None
+) -> Redis:
+    if "bitnami" not in image:
+        return Redis(settings={**_OF_REDIS, **settings}, port=port)
+    password = env.get("REDIS_PASSWORD") or env.get("VALKEY_PASSWORD", "")
+    appends = env.get("REDIS_AOF_ENABLED") or env.get("VALKEY_AOF_ENABLED") or "yes"
+    defaults = _OF_REDIS | {"appendonly": appends, "save": ""}
+    return Redis(password=password, settings={**defaults, **settings}, port=port)
+
+
+def _mariadb_settings(given: Mapping[str, str]) -> dict[str, str]:
+    names = {name.replace("_", "-") for name in given}
+    defaults = _CHARACTER_SET if names.isdisjoint(_CHARACTER_SET) else {}
+    return defaults | {name: value or "ON" for name, value in given.items()}
+
+
 def _flags(words: Sequence[str]) -> dict[str, str]:
     """Return the settings in `--name value`, `--name=value` and `-c name=value`."""
     flags, name = dict[str, str](), ""
@@ -150,14 +190,14 @@ def _flags(words: Sequence[str]) -> dict[str, str]:
     return flags
 
 
-def _redis_file(words: Sequence[str], image: Image) -> dict[str, str]:
+def _redis_file(words: Sequence[str], image: Stage) -> dict[str, str]:
     files = filter(None, (image.on_machine(word) for word in words if word.endswith(".conf")))
     lines = (line.strip() for file in files for line in text_of(file).splitlines())
     entries = (shlex.split(line) for line in lines if line and not line.startswith("#"))
     return {name: " ".join(values) for name, *values in entries}
 
 
-def _init_files(image: Image) -> list[Path]:
+def _init_files(image: Stage) -> list[Path]:
     files: dict[str, Path] = {}
     for target, source in image.places:
         if target == _INIT:

@@ -1,8 +1,12 @@
 """Decide what becomes of each service of a Compose file, and collect all that is still needed.
 
+With images, each service is a container of its own image. Otherwise:
+
 a well-known image                     a dependency
-`build`, or a command with its source  a service, or a migration if it runs only once
-a console, or an inactive profile      nothing
+`build`, or a command with its source  a container with the files of this machine
+a proxy                                nothing
+
+A container is a role, or a job if it runs only once. Consoles and inactive profiles are left out.
 """
 
 import re
@@ -14,14 +18,29 @@ from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 from typing import Final
 
+from gong.harness.containers.container import Container
+from gong.harness.containers.images import Image, ImageSource, Wanted, find_images
 from gong.harness.errors import InputError
-from gong.harness.stack.compose.containers import Resolved
+from gong.harness.stack.compose.containers import Resolved, build_of
+from gong.harness.stack.compose.dockerfile import Stage
 from gong.harness.stack.compose.files import Project
-from gong.harness.stack.compose.images import dependency_for, is_console, is_runtime, kind_of
+from gong.harness.stack.compose.images import (
+    dependency_for,
+    is_console,
+    is_proxy,
+    is_runtime,
+    kind_of,
+    starts_server,
+)
+from gong.harness.stack.compose.keys import ignored_keys
+from gong.harness.stack.compose.model import duration_s
+from gong.harness.stack.compose.mounts import Mounting
+from gong.harness.stack.compose.networks import attachment_of, subnets_of
 from gong.harness.stack.dependency import Dependency
-from gong.harness.stack.deployment import Deployment, Part
-from gong.harness.stack.private_files import WRITTEN
+from gong.harness.stack.deployment import Deployment, Job, Part
+from gong.harness.stack.references import FromFile
 from gong.harness.stack.service import Server, Service
+from gong.harness.stack.stand_ins.mail import Mail
 from gong.harness.stack.wiring import MIGRATE, RESERVED
 
 _ONE_SHOT: Final = re.compile(
@@ -29,12 +48,15 @@ _ONE_SHOT: Final = re.compile(
     r"|create.?buckets?)($|[-_.])"
 )
 _CLIENT: Final = re.compile(r"\b(psql|createdb|pg_restore|mysql|mariadb|redis-cli|mc) ")
+_POLICIES: Final = {"none": "no", "any": "always", "unless-stopped": "always"}
+"""Other names of the restart policies "no" and "always"."""
 
 
 class Translation:
-    """The roles and the migrations of a project. Raises InputError.
+    """The roles and the jobs of a project. Raises InputError.
 
     `given` replaces, removes or adds roles. The variables in `env` override those of the file.
+    The directories of given services are relative to `directory`.
     """
 
     def __init__(
@@ -46,11 +68,16 @@ class Translation:
         profiles: Collection[str],
         env: Mapping[str, str],
         migrations: Sequence[Service] | None,
+        directory: Path,
+        images: ImageSource | None,
     ) -> None:
         self._project = project = Project(files, env)
         self._containers, self._env, self._file = project.containers, env, files[0]
-        self.deployment = Deployment(protected=[project.directory])
-        self.migrations: list[Service] = []
+        self._files, self._directory, self._images = files, directory, images
+        self.deployment = Deployment(variables=project.variables, subnets=subnets_of(project))
+        self._resolved: dict[str, Resolved] = {}
+        self._mounting = Mounting(project, self.deployment, self._resolved)
+        self._mounting.protect([project.directory])
         self._needs: list[str] = []
         self._without_command: list[str] = []
         self._late: set[str] = set()
@@ -71,29 +98,53 @@ class Translation:
                 f"{files[0]} has no {unknown[0]}; it has {', '.join(self._containers)}"
             )
         self._translate(self._active(profiles))
-        self.deployment.roles |= {
-            n: p for n, p in self._given.items() if p and n not in self._containers
-        }
+        for name, part in self._given.items():
+            if part and name not in self._containers:
+                self._add_further(name, part)
         if unset := dict.fromkeys(project.interpolation.unset):
             self.deployment.remarks.append(f"These variables are not set: {', '.join(unset)}.")
         self._refuse_if_incomplete()
-        self.migrations += map(self._like_a_service, migrations or ())
+        self.deployment.jobs += map(self._migration, migrations or ())
+        if any(
+            isinstance(part, Dependency) and part.init for part in self.deployment.roles.values()
+        ):
+            self.deployment.spare = name = "gong.init"
+            self.deployment.containers[name] = self._on_machine(Service("true"))
 
-    def _like_a_service(self, command: Service) -> Service:
-        """Give the user's migration the variables and the directory of the service that it suits."""
+    def _add_further(self, role: str, part: Part) -> None:
+        self.deployment.roles[role] = part
+        if isinstance(part, Service):
+            self.deployment.containers[role] = self._on_machine(part)
+
+    def _on_machine(self, command: Service) -> Container:
+        return self._mounting.on_machine(command, (self._directory / command.directory).resolve())
+
+    def _migration(self, command: Service) -> Job:
+        """Give the user's migration the variables and the container of the service that it suits."""
+        deployment = self.deployment
         if MIGRATE in self._containers:
-            self._resolved[MIGRATE] = Resolved(MIGRATE, self._project)
-            model = self._service(MIGRATE, command, None, is_client=False, count=1)
+            if MIGRATE not in self._resolved:
+                image = self._find_images([MIGRATE]).get(MIGRATE)
+                self._resolved[MIGRATE] = Resolved(MIGRATE, self._project, image)
+            name, resolved = MIGRATE, self._resolved[MIGRATE]
+            env: Mapping[str, object] = self._variables(resolved, command)
+            deployment.containers[name] = self._container(resolved, command, is_own=False)
         else:
-            services = [each for each in self.deployment.roles.values() if type(each) is Service]
-            model = next((each for each in services if each.listens), services[0])
-        assert model is not None
-        directory = model.directory if command.directory == "." else command.directory
-        return replace(command, env={**model.env, **command.env}, directory=directory)
+            services = {r: each for r, each in deployment.roles.items() if type(each) is Service}
+            name = next((role for role in services if services[role].listens), None) or next(
+                iter(services or deployment.containers)
+            )
+            env = services[name].env if name in services else {}
+        if command.directory != ".":
+            name = f"{MIGRATE}.{len(deployment.containers)}"
+            deployment.containers[name] = self._on_machine(command)
+        return Job(replace(command, env={**env, **command.env}), container=name)
 
     def _before(self, name: str) -> list[str]:
         container = self._containers[name]
-        named = [*container.depends_on, *(link.partition(":")[0] for link in container.links)]
+        others = (*container.links, *container.volumes_from)
+        named = [*container.depends_on, *(each.partition(":")[0] for each in others)]
+        named.append(container.network_mode.partition("service:")[2])
         return [each for each in named if each in self._containers]
 
     def _all_before(self, name: str) -> list[str]:
@@ -137,17 +188,55 @@ class Translation:
         return active
 
     def _translate(self, names: Sequence[str]) -> None:
-        self._resolved: dict[str, Resolved] = {}
+        names = [
+            name for name in names if not self._is_unneeded(name, self._containers[name].image)
+        ]
+        images = self._find_images(names)
         for name in names:
             with self._collecting(name):
-                resolved = Resolved(name, self._project)
-                if name in self._given or not is_console(resolved.image.base):
+                resolved = Resolved(name, self._project, images.get(name))
+                if resolved.image or not self._is_unneeded(name, resolved.stage.base):
                     self._resolved[name] = resolved
         for name in self._resolved:
             with self._collecting(name):
                 self._add(name)
         if left_out := [name for name in self._containers if name not in self._resolved]:
             self.deployment.remarks.append(f"These services are left out: {', '.join(left_out)}.")
+
+    def _is_unneeded(self, name: str, image: str) -> bool:
+        """Return whether a service is a console, or a proxy that cannot run without its image."""
+        if name in self._given or (self._images and name in self._counts):
+            return False
+        return is_console(image) or (not self._images and is_proxy(image))
+
+    def _find_images(self, names: Sequence[str]) -> dict[str, Image]:
+        """Return the image of each service that runs in one. gong's stand-in receives the mail."""
+        if not self._images:
+            return {}
+        wanted = {
+            name: self._wanted(name)
+            for name in names
+            if name not in self._given and kind_of(self._containers[name].image) is not Mail
+        }
+        found = find_images(wanted.values(), self._images)
+        return {name: found[each.name] for name, each in wanted.items()}
+
+    def _wanted(self, name: str) -> Wanted:
+        container, project = self._containers[name], self._project
+        if (build := build_of(name, project)) is None:
+            if not container.image:
+                raise InputError(
+                    f"{self._file}: the service {name} has neither `image` nor `build`"
+                )
+            return Wanted(container.image)
+        files = [word for file in self._files for word in ("-f", str(file))]
+        builder = next(n for n, each in self._containers.items() if each.build is build)
+        return Wanted(
+            container.image or f"{project.name}-{name}",
+            command=shlex.join(["compose", *files, "build", builder]),
+            sources=(Path(build.context, build.dockerfile), Path(build.context)),
+            aliases=() if container.image else (f"{project.name}_{name}",),
+        )
 
     @contextmanager
     def _collecting(self, name: str) -> Iterator[None]:
@@ -176,80 +265,169 @@ class Translation:
         if any(each and each.condition == "service_completed_successfully" for each in conditions):
             return True
         own, words = self._containers[name], self._resolved[name].words
-        if own.ports or own.expose or own.restart in {"always", "unless-stopped"}:
+        if own.ports or own.expose or self._restart_policy(name) == "always":
             return False
+        if self._resolved[name].image and (own.healthcheck.test or self._called_ports(name)):
+            return False  # such as the seed node of a cluster
         return bool(_ONE_SHOT.search(name)) or words[-1:] in (["migrate"], ["db:migrate"])
+
+    def _restart_policy(self, name: str) -> str:
+        """Return "no", "on-failure" or "always", or "" if the file does not say."""
+        own = self._containers[name]
+        policy = own.deploy.restart_policy.condition if own.deploy.restart_policy else own.restart
+        policy = _POLICIES.get(policy, policy.partition(":")[0])
+        if policy not in {"", "no", "on-failure", "always"}:
+            raise InputError(
+                f"restart is {policy!r:.40}; expected no, on-failure, always or unless-stopped"
+            )
+        return policy
 
     def _add(self, name: str) -> None:
         deployment, resolved, part = self.deployment, self._resolved[name], self._given.get(name)
-        role = _role_of(name)
-        kind, port = kind_of(resolved.image.base), resolved.main_port(self._called_ports(name))
-        is_client = self._runs_once(name) and _CLIENT.search(" ".join(resolved.words))
+        role, runs_once = _role_of(name), self._runs_once(name)
+        kind, port = kind_of(resolved.stage.base), resolved.main_port(self._called_ports(name))
+        is_client = runs_once and bool(_CLIENT.search(" ".join(resolved.words)))
         if not isinstance(part, Dependency):
             self._needs += resolved.needs
-        if part is None and kind and not is_client:
-            part, ignored = dependency_for(kind, resolved.image, resolved.env_with_secrets())
+        if part is None and kind and not is_client and not resolved.image:
+            part, ignored = dependency_for(kind, resolved.stage, resolved.env_with_secrets())
             if ignored:
                 deployment.remarks.append(f"gong ignores {', '.join(ignored)} of {name}.")
         elif isinstance(part, Service | None):
-            if (
-                part := self._service(
-                    name, part, port, is_client=bool(is_client), count=self._count(name)
-                )
-            ) is None:
+            is_own = part is None
+            if resolved.image:
+                part = self._in_image(name, port, None if runs_once else kind)
+            elif (part := part or self._from_source(name, port, is_client=is_client)) is None:
                 return
-            if self._runs_once(name) and not isinstance(part, Server):
-                self._add_one_shot(name, part)
+            part = self._with_settings(name, part, port, is_own=is_own)
+            deployment.containers[role] = self._container(resolved, part, is_own=is_own)
+            if runs_once and not isinstance(part, Server):
+                self._add_job(name, part)
                 return
             if not isinstance(part, Server):
                 self._late.add(name)
         deployment.roles[role], deployment.hosts[role] = part, self._hosts(name)
-        deployment.images[role] = resolved.image.base
-        if port and (part.listens if isinstance(part, Service) else not kind):
-            deployment.ports[role] = port
+        if not resolved.image:
+            deployment.images[role] = resolved.stage.base
+            if port and (part.listens if isinstance(part, Service) else not kind):
+                deployment.ports[role] = port
+        self._attach(name, is_container=resolved.image is not None)
         deployment.published |= {at: (role, own) for at, own in resolved.published().items()}
         before = map(_role_of, self._all_before(name))
         deployment.depends_on[role] = [each for each in before if each in deployment.roles]
+        deployment.awaits[role] = [*map(_role_of, self._awaited_by(name))]
 
-    def _add_one_shot(self, name: str, command: Service) -> None:
+    def _attach(self, name: str, *, is_container: bool) -> None:
+        """Give a role its networks. A service from source may expect the localhost of this machine."""
+        attachments = self.deployment.attachments
+        if (attachment := attachment_of(name, self._project)) is None:
+            return
+        if attachment.shares:
+            other = attachments.get(shares := _role_of(attachment.shares))
+            if not (is_container and other and other.is_container):
+                return
+            attachment = replace(attachment, shares=other.shares or shares)
+        attachments[_role_of(name)] = replace(attachment, is_container=is_container)
+
+    def _awaited_by(self, name: str) -> Iterator[str]:
+        """Yield the services that must be healthy before one starts, or before its jobs do."""
+        for other, each in self._containers[name].depends_on.items():
+            if each.condition == "service_healthy":
+                yield other
+        for other in self._all_before(name):
+            if other in self._resolved and self._runs_once(other):
+                yield from self._all_before(other)
+
+    def _add_job(self, name: str, command: Service) -> None:
         is_late = not self._late.isdisjoint(self._all_before(name))
-        (self.deployment.late_commands if is_late else self.migrations).append(command)
-        when = "after the services have started" if is_late else "as a migration"
+        waiting = [_role_of(each) for each in self._resolved if name in self._all_before(each)]
+        job = Job(command, container=_role_of(name), before=waiting, is_late=is_late)
+        self.deployment.jobs.append(replace(job, service=name) if self._images else job)
+        when = "after the services that it needs have started" if is_late else "as a migration"
         self.deployment.remarks.append(f"{name} runs once, {when}.")
 
-    def _service(
-        self, name: str, given: Service | None, port: int | None, *, is_client: bool, count: int
-    ) -> Service | None:
-        """Return a service with the file's settings, or None if its command is unknown."""
-        deployment, resolved = self.deployment, self._resolved[name]
-        directory = resolved.source or self._project.directory
-        env = {key: value for key, value in resolved.local_env().items() if key not in self._env}
-        deployment.secrets |= resolved.secrets
-        deployment.volumes += resolved.volumes
-        written = (directory, resolved.context or directory, *resolved.volumes)
-        deployment.protected += [each for each in written if not each.is_relative_to(WRITTEN)]
+    def _in_image(self, name: str, port: int | None, kind: type[Dependency] | None) -> Service:
+        """Return the command of a service with an image. A well-known server is trusted."""
+        resolved = self._resolved[name]
+        own, words = resolved.container, [*map(FromFile, resolved.words)]
+        if not words:
+            raise InputError("neither the file nor the image has a command")
+        is_replaced = own.entrypoint is not None or own.command is not None
+        if kind is None or kind is Mail or (is_replaced and not starts_server(words)):
+            others = {str(each): each for each in resolved.declared_ports() if each != port}
+            return Service(words, port=port or False, ports=others)
+        env = resolved.env_with_secrets()
+        try:
+            like, _ = dependency_for(kind, resolved.stage, env)
+        except (
+            InputError,
+            ValueError,
+            OSError,
+        ):  # only the real server must understand its command
+            like, _ = dependency_for(kind, Stage(resolved.stage.base), env)
+        self.deployment.like[_role_of(name)] = like
+        assert resolved.image is not None
+        known = [*resolved.declared_ports(), *(n for n, _ in resolved.image.config.exposed_ports)]
+        usual = [*like.fixed_ports]
+        port = next((each for each in usual if each in known or len(usual) == 1), port or usual[0])
+        others = {str(each): each for each in resolved.declared_ports() if each != port}
+        return Server(words, port=port, ports=others)
+
+    def _from_source(self, name: str, port: int | None, *, is_client: bool) -> Service | None:
+        """Return the file's command for this machine, or None if it is unknown."""
+        resolved = self._resolved[name]
+        has_code = resolved.source or is_runtime(resolved.stage.base) or is_client
+        if not (has_code and resolved.words) or resolved.words[0].startswith("-"):
+            command = resolved.words and f", which runs `{shlex.join(resolved.words):.60}`"
+            what = resolved.why_no_stage or resolved.stage.base or "no image"
+            self._without_command.append(" ".join(f"{name} ({what}{command or ''})".split()))
+            return None
+        words, missing = resolved.local_command(resolved.source or self._project.directory)
+        if missing:
+            self.deployment.missing.append(
+                f"{name} runs {missing}, which is missing: install or build it, or pass "
+                f"{_keyword(name)}=gong.Service(COMMAND)"
+            )
         checked, health = resolved.health()
-        if given is None:
-            has_code = resolved.source or is_runtime(resolved.image.base) or is_client
-            if not (has_code and resolved.words) or resolved.words[0].startswith("-"):
-                command = resolved.words and f", which runs `{shlex.join(resolved.words):.60}`"
-                what = resolved.why_no_image or resolved.image.base or "no image"
-                self._without_command.append(" ".join(f"{name} ({what}{command or ''})".split()))
-                return None
-            words, missing = resolved.local_command(directory)
-            if missing:
-                deployment.missing.append(
-                    f"{name} runs {missing}, which is missing: install or build it, or pass "
-                    f"{_keyword(name)}=gong.Service(COMMAND)"
-                )
-            given = Service(words, port=port or False, health=health if checked == port else None)
-        deployment.scripts += resolved.scripts()
+        command = [*map(FromFile, words)]
+        return Service(command, port=port or False, health=health if checked == port else None)
+
+    def _with_settings(
+        self, name: str, given: Service, port: int | None, *, is_own: bool
+    ) -> Service:
+        """Add what the file says about a service, unless the test has said otherwise."""
+        resolved, policy = self._resolved[name], self._restart_policy(name)
+        own = resolved.container
+        if is_own and (policy in {"no", "on-failure"} or (resolved.image and not policy)):
+            self.deployment.finishing.append(_role_of(name))
+        if given.stop_signal == Service.stop_signal:
+            given = replace(given, stop_signal=own.stop_signal or resolved.stage.stop_signal)
+        if given.stop_grace_s == Service.stop_grace_s:
+            given = replace(
+                given, stop_grace_s=duration_s(own.stop_grace_period, given.stop_grace_s)
+            )
         return replace(
             given,
-            env={**env, **given.env},
-            count=given.count if given.count > 1 else count,
+            env=self._variables(resolved, given),
+            count=given.count if given.count > 1 else self._count(name),
             port=port if given.port is None and not given.takes_port else given.port,
-            directory=str(directory) if given.directory == "." else given.directory,
+            restart=given.restart and not (is_own and policy == "no"),
+        )
+
+    def _variables(self, resolved: Resolved, given: Service) -> dict[str, object]:
+        overridden = () if isinstance(given, Server) else self._env  # a server does not get `env`
+        own = {key: FromFile(value) for key, value in resolved.env.items() if key not in overridden}
+        return {**own, **given.env}
+
+    def _container(self, resolved: Resolved, command: Service, *, is_own: bool) -> Container:
+        name, deployment = resolved.name, self.deployment
+        if ignored := [*ignored_keys(self._project.keys[name], has_image=bool(resolved.image))]:
+            deployment.remarks.append(f"gong cannot honour {', '.join(ignored)} of {name}.")
+        if resolved.image:
+            return self._mounting.in_image(resolved, is_trusted=isinstance(command, Server))
+        directory = (self._directory / command.directory).resolve()
+        return self._mounting.from_source(
+            resolved, command, None if command.directory == "." else directory, is_own=is_own
         )
 
     def _refuse_if_incomplete(self) -> None:
@@ -258,12 +436,11 @@ class Translation:
             needs.append(f"set {', '.join(required)} in .env, in the environment or in `env`")
         if self._without_command:
             needs.append(
-                "gong runs no containers, and has no command for "
-                f"{', '.join(self._without_command)}"
-                ": for each, pass NAME=gong.Service(COMMAND), NAME=gong.Server(COMMAND) for a "
-                "dependency, or NAME=None to leave it out"
+                f"gong has no command for {', '.join(self._without_command)}: pass images=True to "
+                "run the images, or for each pass NAME=gong.Service(COMMAND), "
+                "NAME=gong.Server(COMMAND) for a dependency, or NAME=None to leave it out"
             )
-        elif not needs and not any(type(part) is Service for part in parts):
+        elif not (needs or self.deployment.with_image or Service in map(type, parts)):
             needs.append("it has only dependencies, so add api=gong.Service(COMMAND, port=8000)")
         if needs:
             absent = (part.adapter({}).missing() for part in parts if isinstance(part, Dependency))

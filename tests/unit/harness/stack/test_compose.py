@@ -1,11 +1,14 @@
 """A Compose file gives a stack, or one error with all that is missing."""
 
 import re
+from dataclasses import replace
+from signal import SIGINT, SIGQUIT
 
 import pytest
 
 import gong
 from gong.harness.stack.compose.interpolation import Interpolation
+from tests.support.images import write_archive
 
 API = "services:\n  api: {image: python, command: sh, %s}\n"
 
@@ -65,9 +68,10 @@ def test_a_dockerfile_gives_the_command_and_the_paths(read, tmp_path):
         "job: {image: own, command: sh}, x: {profiles: [a]}}",
         {"Dockerfile": dockerfile, "src/run": ""},
     )
-    (api, job), source = stack.deployment.roles.values(), tmp_path / "src"
-    assert (api.command, api.env) == (["sh", f"{source}/run"], {"CONF": f"{source}/c"})
-    assert (api.port, job.port, job.directory) == (81, False, str(source))
+    (api, job), container = stack.deployment.roles.values(), stack.deployment.containers["job"]
+    assert (api.command, api.env) == (["sh", "/app/run"], {"CONF": "/app/c"})
+    assert (api.port, job.port, container.directory) == (81, False, "/app")
+    assert container.files.copies[-1] == ("/app", tmp_path / "src")
 
 
 def test_all_needs_are_listed_at_once_and_arguments_meet_them(read):
@@ -125,3 +129,90 @@ def test_scripts_are_executable_if_the_dockerfile_makes_them_so(read, lines, scr
     files = {"Dockerfile": dockerfile, "bin/start": "#!/bin/sh", "bin/data": ""}
     stack = read("services: {api: {build: .}}", files)
     assert [each.name for each in stack.deployment.scripts] == scripts
+
+
+def test_a_substituted_server_has_the_defaults_of_its_image(read):
+    servers = "  queue: {image: redis, command: --save 60 1}\n  db: {image: mysql}\n"
+    roles = read(API % "" + servers).deployment.roles
+    assert roles["queue"].settings == {
+        "appendonly": "no",
+        "appendfsync": "everysec",
+        "save": "60 1",
+    }
+    assert roles["db"].settings == {"character-set-server": "utf8mb4"}
+
+
+def test_what_gong_cannot_honour_is_named(read):
+    keys = "privileged: true, user: ann, deploy: {resources: {limits: {cpus: 1}}}, tty: false"
+    stack = read(API % f"{keys}, volumes: ['/var/run/docker.sock:/var/run/docker.sock']")
+    said = stack.deployment.substitutions()
+    assert "cannot honour privileged, user, deploy.resources of api" in said
+    assert "docker.sock in api" in said
+
+
+@pytest.fixture
+def read_with_images(read, tmp_path, image_cache):
+    def stack(text, **images):
+        for name, config in {"app": {}, "etcd": {}, "postgres": {}, **images}.items():
+            write_archive(tmp_path / "images" / f"{name}.tar", f"{name}:latest", [], **config)
+        return read(f"services:\n{text}", images=tmp_path / "images")
+
+    return stack
+
+
+def test_the_file_overrides_the_configuration_of_an_image(read_with_images):
+    check = {"Test": ["CMD", "check"], "Timeout": 2 * 10**9}
+    config = {
+        "Entrypoint": ["init"],
+        "Cmd": ["serve"],
+        "StopSignal": "SIGQUIT",
+        "Volumes": {"/d": {}},
+    }
+    stack = read_with_images(
+        "  a: {image: app, command: work, healthcheck: {interval: 1m30s}, user: '7:8'}\n"
+        "  b: {image: app, entrypoint: go, stop_signal: INT, stop_grace_period: 500ms,\n"
+        "      healthcheck: {disable: true}, volumes_from: ['a:ro'], restart: 'no'}",
+        app={**config, "Healthcheck": check},
+    )
+    (a, b), containers = stack.deployment.roles.values(), stack.deployment.containers
+    assert (a.command, a.shutdown.signal, a.restart) == (["init", "work"], SIGQUIT, True)
+    assert (b.command, b.shutdown.signal, b.shutdown.grace_s) == (["go"], SIGINT, 0.5)
+    assert not b.restart
+    check = containers["a"].health_check
+    assert (check.command, check.interval_s, check.timeout_s) == (("check",), 90, 2)
+    assert (containers["a"].account[:2], containers["b"].health_check) == ((7, 8), None)
+    assert containers["b"].mounts[-1] == replace(containers["a"].mounts[0], read_only=True)
+
+
+def test_containers_start_together_unless_one_waits_for_the_health_of_another(read_with_images):
+    stack = read_with_images(
+        "  e1: {image: etcd, command: etcd http://e2:2380}\n"
+        "  e2: {image: etcd, command: etcd http://e1:2380, depends_on: [e1]}\n"
+        "  tool: {image: postgres, command: sleep 9}\n"
+        "  api: {image: app, command: serve, depends_on: [tool]}\n"
+        "  fill: {image: app, command: fill, depends_on: [api]}\n"
+        "  web: {image: app, command: serve,\n"
+        "        depends_on: {fill: {condition: service_completed_successfully}}}"
+    )
+    layout = stack.layout
+    assert layout.stages == (("e1",), ("e2",), ("tool",), ("api",), ("web",))
+    assert layout.awaited_after == {"e1": 1, "e2": 1, "tool": 3, "api": 3, "web": 4}
+    assert layout.dependencies == {"e1", "e2"}
+    [(node, [job])] = stack._wiring.jobs.items()
+    assert (layout.role_of(node), job.service) == ("web", "fill")
+
+
+@pytest.mark.parametrize(
+    ("keys", "message"),
+    [
+        ("", "has a command"),
+        ("command: x, user: ann", "no user 'ann'"),
+        ("command: x, restart: often", "restart is 'often'"),
+        ("command: x, stop_grace_period: 5", "not a duration"),
+        ("command: x, stop_signal: STOPP", "expected a signal"),
+        ("command: x, healthcheck: {test: [curl]}", "must begin with CMD"),
+    ],
+)
+def test_a_mistake_in_a_container_is_named(read_with_images, keys, message):
+    with pytest.raises(gong.InputError, match=message):
+        read_with_images(f"  api: {{image: app, {keys}}}")

@@ -1,0 +1,76 @@
+"""Give a run its own views of directories. They keep all changes in memory.
+
+Only a process in the mount namespace of a run may use this, so the machine sees no change.
+"""
+
+import ctypes
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from gong.harness.containers.container import Copy
+from gong.harness.errors import StartError
+from gong.harness.virtual.supervisor import MOUNT_POINT
+
+STORAGE: Final = MOUNT_POINT.with_name("gong-files")
+WRITTEN: Final = STORAGE / "written"
+"""Holds the shared volumes, and all changes in views."""
+_DETACH: Final = 2
+
+
+@dataclass(frozen=True, slots=True)
+class View:
+    """A tree of merged directories, including the file systems that are mounted in them."""
+
+    name: str
+    layers: Sequence[Copy]
+    """The directories, each with its path in the tree. An earlier one hides a later one's files."""
+
+    @property
+    def root(self) -> Path:
+        """Where the tree is while it is mounted."""
+        return WRITTEN / "views" / self.name / "root"
+
+
+@contextmanager
+def mounted(views: Sequence[View]) -> Iterator[None]:
+    """Mount the views for the duration of the block. Raises StartError."""
+    orders = [
+        {
+            "root": str(view.root),
+            "work": str(STORAGE / "work" / view.name),
+            "layers": [(target, str(source)) for target, source in view.layers],
+        }
+        for view in views
+    ]
+    try:
+        done = subprocess.run(  # noqa: S603
+            [sys.executable, "-ISB", Path(__file__).with_name("view_program.py")],
+            input=json.dumps(orders),
+            # The supervisor does not count its calls, which depend on the mounts of the machine.
+            env={"GONG_SETTING_UP": "1"},
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        if done.returncode:
+            raise StartError(f"gong cannot give the run its own view of {done.stderr.strip()}")
+        yield
+    finally:
+        _unmount(view.root for view in views)
+
+
+def unmount_all() -> None:
+    """Unmount the views early, which leaves only their changes in `WRITTEN`."""
+    _unmount(sorted(WRITTEN.glob("views/*/root")))
+
+
+def _unmount(roots: Iterable[Path]) -> None:
+    for root in roots:
+        ctypes.CDLL(None).umount2(os.fsencode(root), _DETACH)

@@ -1,0 +1,189 @@
+"""Whole runs of Compose files whose services are containers, as root and as an ordinary user."""
+
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from gong.harness.virtual.supervisor import why_not
+from tests.support.images import entry, write_image
+
+pytestmark = pytest.mark.process
+
+NOBODY = 65534
+ENTRY = """#!/bin/sh
+if [ "$(id -u)" = 0 ]; then
+  chown app /var/lib/app /shared && exec setpriv --reuid=app --regid=app --clear-groups "$0" "$@"
+fi
+trap 'echo stopped >> /var/lib/app/stops; exit' INT
+echo started > /dev/stdout
+sleep 3 && echo ready > /scratch/ready
+while :; do sleep 50 & wait; done
+"""
+WITH_IMAGES = """
+services:
+  store:
+    image: app
+    hostname: vault
+    tmpfs: /scratch
+    volumes: ["shared:/shared", ".:/project"]
+    secrets: [token]
+    healthcheck: {test: cat /scratch/ready}
+  prepare:
+    image: app
+    entrypoint: sh -c 'echo prepared > /shared/note'
+    volumes: ["shared:/shared"]
+    depends_on: {store: {condition: service_healthy}}
+  worker:
+    image: app
+    user: app
+    read_only: true
+    entrypoint: sh -c 'cat /shared/note && sleep 999'
+    volumes: ["shared:/shared:ro"]
+    depends_on: {prepare: {condition: service_completed_successfully}}
+  hello: {image: app, entrypoint: "true"}
+secrets: {token: {file: mine}}
+"""
+FROM_SOURCE = """
+services:
+  store: {build: ., volumes: ["shared:/srv/shop/shared", "./other:/srv/shop/mine:ro"]}
+  worker: {build: ., volumes: ["shared:/shared"]}
+"""
+TEST = """
+import json, time, gong
+
+def observe(client):
+    for name, script in json.load(open("scripts.json")):
+        done = stack.containers[name].execute(["sh", "-c", script])
+        client.seen.append([done.status, done.output.decode().strip()])
+
+class Client(gong.StackClient):
+    seen = []
+
+    def observed(self):
+        return self.seen
+
+    def wait(self):
+        return stack.containers["store"].execute(["sleep", "1"]).was_interrupted
+
+    def stops(self):
+        return stack.containers["store"].execute(["cat", "/var/lib/app/stops"]).output.decode()
+
+stack = gong.Stack.from_compose(".", client=Client, set_up=observe, settle_s=1, images=%r)
+final = [gong.Request("observed"), gong.Request("stops")]
+load = gong.Workload(lambda _: gong.Request("wait"), final=final, invariants=[lambda _: ()])
+test = gong.Test(stack, load, seed=1, clients=2, rate=2)
+"""
+
+
+@pytest.fixture(params=["this user", "an ordinary user"])
+def project(request, monkeypatch):
+    if problem := why_not():
+        pytest.skip(problem)
+    user = {}
+    if request.param == "an ordinary user":
+        user = {"user": NOBODY, "group": NOBODY, "extra_groups": ()}
+        probe = ("/bin/sh", "-c", '"$0" -c "import gong"', sys.executable)
+        if os.geteuid() or subprocess.run(probe, check=False, **user).returncode:
+            pytest.skip("only root can be another user, who must be able to read gong")
+    with tempfile.TemporaryDirectory() as scratch:
+        monkeypatch.setenv("XDG_CACHE_HOME", f"{scratch}/cache")
+        yield Project(Path(scratch, "my shop"), user)
+
+
+class Project:
+    def __init__(self, path, user):
+        self.path, self._user = path, user
+        path.mkdir()
+        (path / "mine").write_text("sesame")
+
+    def run(self, compose, scripts, *options, images=None):
+        """Return the result, and the outputs of the operations with each name."""
+        (self.path / "compose.yaml").write_text(compose)
+        (self.path / "scripts.json").write_text(json.dumps([each[:2] for each in scripts]))
+        (self.path / "shop.py").write_text(TEST % images)
+        if self._user:
+            subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", self.path.parent], check=True)
+        result, outputs = self.gong("run", "shop.py", *options), {}
+        for line in (self.path / "runs/latest/history.jsonl").read_text().splitlines():
+            if (event := json.loads(line)).get("type") == "ok":
+                outputs.setdefault(event["f"], []).append(event["value"])
+        assert "observed" in outputs, result["reason"]
+        for (_, script, expected), (status, output) in zip(
+            scripts, outputs["observed"][0], strict=True
+        ):
+            assert (output if status == 0 else None) == expected, (script, output)
+        assert (self.path / "mine").read_text() == "sesame"
+        return result, outputs
+
+    def gong(self, *words):
+        command = (sys.executable, "-m", "gong", *words, "--json")
+        done = subprocess.run(
+            command, cwd=self.path, capture_output=True, check=False, **self._user
+        )
+        assert done.stdout, done.stderr.decode()
+        return json.loads(done.stdout)
+
+
+def test_a_container_of_an_image_behaves_as_under_compose(project):
+    write_image(
+        project.path / "images",
+        "app:latest",
+        programs=["sh", "cat", "chown", "id", "setpriv", "sleep", "stat", "true"],
+        files={"/entry": ENTRY},
+        entries=[entry("var/lib/app/seed", "from the image", uid=999)],
+        Entrypoint=["/entry"],
+        Volumes={"/var/lib/app": {}},
+        StopSignal="SIGINT",
+    )
+    scripts = [
+        ("store", "cat /proc/sys/kernel/hostname /etc/hostname", "vault\nvault"),
+        ("store", "cat /var/lib/app/seed", "from the image"),
+        ("store", "stat -c %u /scratch/ready", "999"),
+        ("store", "[ $(cat /run/secrets/token) = $(cat /project/mine) ]", ""),
+        ("store", "echo changed > /project/mine && echo new:x:5: >> /etc/group", ""),
+        ("store", "echo name > /proc/sys/kernel/domainname", None),
+        (
+            "worker",
+            "id -un; id -gn; cat /shared/note; echo $HOME",
+            "app\napp\nprepared\n/var/lib/app",
+        ),
+        ("worker", "echo > /shared/new", None),
+        ("worker", "echo > /tmp/new", None),
+    ]
+    faults = (
+        "--faults=kill:store,terminate:store,kill:hello",
+        "--fault-interval=2",
+        "--time-limit=25",
+    )
+    result, outputs = project.run(WITH_IMAGES, scripts, *faults, images="images")
+    assert result["outcome"] == "passed", result["reason"]
+    assert True in outputs["wait"]
+    assert outputs["stops"][0].split() == ["stopped"] * result["faults"]["terminate:store"]
+    log = (project.path / "runs/latest/logs/store.log").read_text()
+    assert log.count("started") > 2
+    groups = [path.read_text() for path in project.path.parent.glob("cache/**/etc/group")]
+    assert groups == ["root:x:0:\napp:x:999:\n"]
+    assert project.gong("run", "--replay=runs/latest")["replay"] == "identical"
+
+
+def test_a_service_from_source_has_its_own_view_of_this_machine(project):
+    dockerfile = "FROM debian\nWORKDIR /srv/shop\nCOPY . .\nRUN mkdir /var/shop\nCMD sleep 999"
+    (project.path / "Dockerfile").write_text(dockerfile)
+    (project.path / "other").write_text("mounted")
+    outside = project.path.with_name("outside")
+    outside.write_text("mine")
+    scripts = [
+        ("store", "pwd; cat mine", "/srv/shop\nmounted"),
+        ("store", f"echo a > own; echo b > shared/note; echo c > /var/shop/x; rm {outside}", ""),
+        ("worker", "cat own || cat /var/shop/x", None),
+        ("worker", f"cat /shared/note {outside}; uname -n", "b\nmineworker"),
+        ("worker", f"echo changed > mine && echo changed > '{project.path}/mine'", ""),
+    ]
+    project.run(FROM_SOURCE, scripts, "--faults=none", "--time-limit=1")
+    assert outside.exists()
+    assert not Path("/var/shop").exists()
