@@ -91,6 +91,17 @@ class Checks:
         callee.settimeout(PATIENCE_S)
         return caller, callee, peer
 
+    def through_proxy(self, end, address, server):
+        """In real time, a port of localhost opens only when gong's probe has reached the server."""
+        deadline = time.monotonic() + PATIENCE_S
+        while (caller := self.open(end)).connect_ex(address):
+            assert time.monotonic() < deadline
+            time.sleep(0.05)
+        caller.send(b"x")
+        while (callee := server.accept()[0]).recv(1) != b"x":
+            pass
+        return caller, callee
+
     def run_inside(self, node, program):
         command = [*self.network.inside(node), sys.executable, "-ISc", f"import socket; {program}"]
         return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
@@ -172,7 +183,8 @@ class Checks:
     def check_faults_reach_the_clients_but_not_the_health_checks(self):
         with self.open(API, at=("", 85)) as server:
             host, port = self.network.way(CLIENTS, API, 85).split(":")
-            caller, callee, _ = self.pair(CLIENTS, (host, int(port)), server)
+            assert host == "127.0.0.1"
+            caller, callee = self.through_proxy(CLIENTS, (host, int(port)), server)
             self.fault("cut", CLIENTS, API)
             caller.send(b"held")
             assert is_silent(callee.recv, callee, 9)
@@ -182,16 +194,8 @@ class Checks:
 
     def check_a_published_port_is_on_localhost_and_on_the_gateway(self):
         with self.open(API, at=("", 8000)) as server:
-            deadline = time.monotonic() + PATIENCE_S
-            for end, host in (DB, GATEWAY), (CLIENTS, "127.0.0.1"):
-                while (caller := self.open(end)).connect_ex((host, 8080)):
-                    assert (
-                        time.monotonic() < deadline
-                    )  # in real time, the port opens a moment later
-                    time.sleep(0.05)
-                caller.send(b"x")
-                while server.accept()[0].recv(1) != b"x":  # that was gong's probe
-                    pass
+            self.through_proxy(DB, (GATEWAY, 8080), server)
+            self.through_proxy(CLIENTS, ("127.0.0.1", 8080), server)
 
     def check_a_service_outside_the_containers_has_links_to_them(self):
         with self.open(DB, at=("", 84)) as server:

@@ -33,8 +33,6 @@ class AddressedProxies(Proxies, ABC):
         """The same for a container's own localhost."""
         self._decrypted: dict[int, SSLContext] = {}
         self._relayed: dict[RelayedConnection, tuple[int, int]] = {}
-        self._aliases: dict[tuple[int, int], socket.socket] = {}
-        """For each node and port, a socket that reserves the port which the clients use."""
 
     @abstractmethod
     def create_hub(self, hub: Hub) -> None:
@@ -90,23 +88,11 @@ class AddressedProxies(Proxies, ABC):
                 del self._relayed[connection]
 
     def _way_through_hub(self, source: int, target: int, port: int) -> str | None:
-        """Return the result of `way` if either end is a container."""
-        if self.hub is None or self.hub.plan.containers.keys().isdisjoint((source, target)):
+        """Return the result of `way` for two nodes, if either is a container.
+
+        The clients always get a port of localhost, as under Compose: servers check that name.
+        """
+        plan = self.hub.plan if self.hub and source != CLIENTS else None
+        if plan is None or plan.containers.keys().isdisjoint((source, target)):
             return None
-        if source == CLIENTS:
-            port = self._alias_of(target, port)
-        return self.hub.plan.way(source, target, port)
-
-    def _alias_of(self, target: int, port: int) -> int:
-        """Return the clients' number for a port, which gong's health checks reach directly."""
-        if (target, port) not in self._aliases:
-            alias = socket.socket()
-            alias.bind((LOOPBACK, 0))
-            if self._aliases.setdefault((target, port), alias) is alias:
-                self._note_alias(alias.getsockname()[1], target, port)
-            else:  # another thread has asked for the same port
-                alias.close()
-        return int(self._aliases[target, port].getsockname()[1])
-
-    @abstractmethod
-    def _note_alias(self, alias: int, target: int, port: int) -> None: ...
+        return plan.way(source, target, port)

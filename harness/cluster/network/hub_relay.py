@@ -79,7 +79,6 @@ class HubProxies(AddressedProxies):
         super().__init__(nodes, random, nursery, mover)
         self._direct = Link()
         self._owners: dict[str, int] = {}
-        self._alias_ports: dict[int, int] = {}
         self._named: dict[tuple[int, int], int] = {}
         self._moved: dict[tuple[int, int], int] = {}
         self._published: dict[int, tuple[int, int]] = {}
@@ -111,12 +110,8 @@ class HubProxies(AddressedProxies):
         return super().inside(node) or ("env", f"{_NODE}={node}")
 
     def way(self, source: int, target: int, port: int) -> str:
-        """Return an address behind the hub, or a proxy if neither end is a container."""
+        """Return an address behind the hub, or that of a proxy on localhost."""
         return self._way_through_hub(source, target, port) or super().way(source, target, port)
-
-    def _note_alias(self, alias: int, target: int, port: int) -> None:
-        del target
-        self._alias_ports[alias] = port
 
     def name_host(self, source: int, host: int, target: int) -> None:
         """Note the node that receives the connections of `source` to a host's published ports."""
@@ -156,15 +151,12 @@ class HubProxies(AddressedProxies):
                 await trio.sleep(_LOOK_AGAIN_S)
 
     async def _serve(self) -> None:
-        try:
+        with self._packets:
             while True:
                 await trio.lowlevel.wait_readable(self._packets)
                 packet, (device, *_) = self._packets.recvfrom(_PACKET_BYTES_MAX)
                 if device.startswith(_DEVICE):
                     self._take(int(device.removeprefix(_DEVICE)), packet)
-        finally:
-            for each in (self._packets, *self._aliases.values()):
-                each.close()
 
     def _take(self, place: int, packet: bytes) -> None:
         protocol, header_bytes = packet[9], 4 * (packet[0] & 0xF)
@@ -226,12 +218,11 @@ class HubProxies(AddressedProxies):
 
     async def _serve_request(self, syn: _Syn, packet: bytes) -> None:
         source = syn.place
-        is_alias = source == CLIENTS and syn.asked[1] in self._alias_ports
-        if source == CLIENTS and not is_alias:
+        if source == CLIENTS:
             source = int(variable_of_caller(syn.caller[1], _NODE) or CLIENTS)
-        target, callee = self._route(syn, source, is_alias=is_alias)
-        # The clients use other ports than the health checks of gong, which no fault affects.
-        has_link = (source != CLIENTS or is_alias) and target not in (CLIENTS, source)
+        target, callee = self._route(syn, source)
+        # The links of the clients are in their proxies, and no fault affects gong's health checks.
+        has_link = source != CLIENTS and target not in (CLIENTS, source)
         try:
             link = (source, target) if has_link else None
             if target == ANY_NODE or not await self._carry(syn, link, target, callee):
@@ -241,14 +232,14 @@ class HubProxies(AddressedProxies):
         finally:
             self._requests.remove(syn)
 
-    def _route(self, syn: _Syn, source: int, *, is_alias: bool) -> tuple[int, _Address]:
+    def _route(self, syn: _Syn, source: int) -> tuple[int, _Address]:
         """Return the node that a request is for, or `ANY_NODE`, and where that node listens."""
         host, port = syn.asked
         if host not in self._owners or not self._hub.plan.reaches(syn.place, IPv4Address(host)):
             return ANY_NODE, syn.asked
         owner = self._owners[host]
         if owner in self._hub.plan.containers:
-            return owner, (host, self._alias_ports[port] if is_alias else port)
+            return owner, syn.asked
         if owner == CLIENTS and port in self._published:  # the gateway has the published ports
             named, port = self._published[port]
             owner = self._named[source, named]

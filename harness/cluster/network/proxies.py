@@ -132,7 +132,7 @@ class Proxies(OnLoopback):
         carrying = Port(
             self._mover,
             listener,
-            (LOOPBACK, port),
+            (self.host(target), port),
             forward=self._links[source, target],
             backward=self._links[target, source],
             follow=partial(self._follow, (source, target)),

@@ -72,6 +72,8 @@ class RoutedProxies(AddressedProxies):
     def __init__(self, nodes: int, random: Random, nursery: trio.Nursery, mover: Mover) -> None:
         super().__init__(nodes, random, nursery, mover)
         self.taps = _Taps(self._tell_interests)
+        self._aliases: dict[tuple[int, int], socket.socket] = {}
+        """For each node and port, a socket that reserves the port which the clients use."""
         self._capture: Capture | None = None
         self._waiting = 0
         self._hits: dict[Ability, int] = {}
@@ -96,14 +98,16 @@ class RoutedProxies(AddressedProxies):
 
         The clients get another port, because this process also checks the servers' health directly.
         """
-        if not self._is_open:
-            return f"{self.host(target)}:{port}"
-        if address := self._way_through_hub(source, target, port):
-            return address
-        return f"{LOOPBACK}:{self._alias_of(target, port) if source == CLIENTS else port}"
-
-    def _note_alias(self, alias: int, target: int, port: int) -> None:
-        self._order(_Order.ALIAS, alias, target, port)
+        if source != CLIENTS or not self._is_open:
+            return self._way_through_hub(source, target, port) or f"{LOOPBACK}:{port}"
+        if (target, port) not in self._aliases:
+            alias = socket.socket()
+            alias.bind((LOOPBACK, 0))
+            if self._aliases.setdefault((target, port), alias) is alias:
+                self._order(_Order.ALIAS, alias.getsockname()[1], target, port)
+            else:  # another thread has asked for the same port
+                alias.close()
+        return f"{LOOPBACK}:{self._aliases[target, port].getsockname()[1]}"
 
     def create_hub(self, hub: Hub) -> None:
         """Let the supervisor create the namespaces. It ends the run if it cannot."""

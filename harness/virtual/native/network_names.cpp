@@ -52,7 +52,10 @@ std::optional<long> bind_fixed_port(World& world, const Thread& thread, const Ad
 
 Address translate_address(World& world, const Thread& thread, const Address& wanted) {
   for (const auto& [id, relay] : world.network.relays) {
-    if (relay->named_nodes.empty() || relay->aliases.contains(wanted.port())) continue;
+    if (const auto alias = relay->aliases.find(wanted.port()); alias != relay->aliases.end()) {
+      return address_of_container(*relay, alias->second.first, wanted).value_or(wanted);
+    }
+    if (relay->named_nodes.empty()) continue;
     const int source = relay->end_of(*thread.process);
     Address address = without_name(wanted);
     int host = named_host(wanted);
