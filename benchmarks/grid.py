@@ -1,7 +1,7 @@
 """Measure which histories gong decides, across models, concurrency, values, timeouts and bugs.
 
     python -m benchmarks.grid [--only REGEX] [--size 1000 ...] [--limit SECONDS] [--jobs N] [--shrink]
-                              [--shapes] [--json FILE] [--porcupine DIR]
+                              [--shapes] [--json FILE] [--porcupine PROGRAM]
 
 Each cell is one history (`benchmarks.grid_histories`), which `gong.check` checks in a separate
 process as `gong check` does: without the cyclic garbage collector, and with 1 GB of memory. Times
@@ -11,7 +11,7 @@ matches a pattern such as "^kv, 5 .*altered". `--json` merges the results into a
 prints that file without running anything. `--shapes` runs the cells of `benchmarks.shapes` instead:
 bursts of timeouts, retries, heavy-tailed latency, many clients and a user's model.
 
-`--porcupine` also checks the cells with Porcupine, whose source is in DIR; see
+`--porcupine` also checks the cells with Porcupine, through the PROGRAM that is described in
 `benchmarks.grid_porcupine`. If Porcupine takes only milliseconds, or its time depends on luck, both
 checkers run five times in new processes, and the medians are reported.
 """
@@ -23,7 +23,6 @@ import multiprocessing
 import pkgutil
 import re
 import sys
-import tempfile
 import time
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
@@ -284,8 +283,8 @@ def main() -> None:
     parser.add_argument(
         "--porcupine",
         type=Path,
-        metavar="DIR",
-        help="compare with Porcupine, whose source is in DIR",
+        metavar="PROGRAM",
+        help="compare with Porcupine, through a build of benchmarks/porcupine/main.go",
     )
     arguments = parser.parse_args()
     grid = (shapes.cells if arguments.shapes else cells)(arguments.size)
@@ -294,16 +293,13 @@ def main() -> None:
     if arguments.show:
         wanted = [cell for cell in wanted if cell in results]
     else:
-        with tempfile.TemporaryDirectory(prefix="grid-") as below:
-            source = arguments.porcupine
-            porcupine = None if source is None else grid_porcupine.build(source, Path(below))
-            how = partial(
-                judge, limit_s=arguments.limit, porcupine=porcupine, shrink=arguments.shrink
-            )
-            for first in judge_apart(wanted, how, arguments.jobs):
-                result = results[cell_of(first)] = steadied(first, how)
-                print(line_of(result), flush=True)
-                save(arguments.json, results)
+        how = partial(
+            judge, limit_s=arguments.limit, porcupine=arguments.porcupine, shrink=arguments.shrink
+        )
+        for first in judge_apart(wanted, how, arguments.jobs):
+            result = results[cell_of(first)] = steadied(first, how)
+            print(line_of(result), flush=True)
+            save(arguments.json, results)
     print(summary([results[cell] for cell in wanted]))
 
 

@@ -2,14 +2,15 @@
 //
 //	grid MODEL SECONDS < operations, one JSON object per line
 //
-// Prints the verdict and the CPU seconds. States are strings, which Porcupine compares and
-// hashes. An operation with unknown outcome returns after all others, and may have any result.
+// Prints the verdict and the CPU seconds. States are strings or small arrays, which Porcupine
+// compares and hashes (which needs a version with Model.Hash). An operation with unknown outcome returns after all others, and may have any result.
 package main
 
 import (
 	"bufio"
 	"encoding/json"
 	"fmt"
+	"hash/maphash"
 	"math"
 	"os"
 	"sort"
@@ -31,6 +32,8 @@ type operation struct {
 	Return  int64           `json:"return"`
 	Unknown bool            `json:"unknown"`
 	pair    [2]string
+	numbers []int // the integers in the argument, for the models of benchmarks/plain_models.py
+	results []int // the integers in the result
 }
 
 // Returns the state after an operation, and whether its result is possible.
@@ -152,6 +155,99 @@ func counter(state string, op *operation) (bool, string) {
 	return true, strconv.Itoa(total + more)
 }
 
+// The models of benchmarks/plain_models.py follow. Most have a few integers as their state.
+type integers [5]int
+
+type plainRule func(state integers, op *operation) (bool, integers)
+
+func integersIn(text []byte) []int {
+	found := []int{}
+	for _, digits := range strings.FieldsFunc(string(text), func(r rune) bool { return r < '0' || r > '9' }) {
+		number, _ := strconv.Atoi(digits)
+		found = append(found, number)
+	}
+	return found
+}
+
+func (op *operation) says(succeeded bool) bool {
+	return op.Unknown || string(op.Output) == strconv.FormatBool(succeeded)
+}
+
+func versions(state string, op *operation) (bool, string) {
+	if op.F == "read" {
+		return op.Unknown || string(op.Output[1:len(op.Output)-1]) == state, state
+	}
+	if state == "" {
+		return true, string(op.Value)
+	}
+	return true, string(op.Value) + "," + state
+}
+
+func text(state string, op *operation) (bool, string) {
+	if op.F == "get" && string(op.Output) == "null" {
+		return op.Unknown || state == `""`, state
+	}
+	return register(state, op)
+}
+
+func bank(state integers, op *operation) (bool, integers) {
+	if op.F == "read" {
+		return op.Unknown || *(*integers)(op.results) == state, state
+	}
+	source, target, amount := op.numbers[0], op.numbers[1], op.numbers[2]
+	succeeds := state[source] >= amount
+	if succeeds {
+		state[source] -= amount
+		state[target] += amount
+	}
+	return op.says(succeeds), state
+}
+
+// The state is the owner plus one, and how often it holds the lock.
+func reentrantLock(state integers, op *operation) (bool, integers) {
+	client := op.numbers[0] + 1
+	switch {
+	case op.F == "acquire" && (state[0] == 0 || state[0] == client) && state[1] < 2:
+		return op.says(true), integers{client, state[1] + 1}
+	case op.F == "release" && state[0] == client && state[1] > 1:
+		return op.says(true), integers{client, state[1] - 1}
+	case op.F == "release" && state[0] == client:
+		return op.says(true), integers{}
+	}
+	return op.says(false), state
+}
+
+// The state is the owner plus one, and the latest fence.
+func fencedLock(state integers, op *operation) (bool, integers) {
+	client := op.numbers[0] + 1
+	switch {
+	case op.F == "release" && state[0] == client:
+		return op.says(true), integers{0, state[1]}
+	case op.F == "release":
+		return op.says(false), state
+	case state[0] != 0:
+		return len(op.results) == 0, state
+	case len(op.results) == 0:
+		return op.Unknown, integers{client, state[1]}
+	}
+	return op.results[0] > state[1], integers{client, op.results[0]}
+}
+
+func registers(state integers, op *operation) (bool, integers) {
+	if op.F == "read" {
+		for at, found := range op.results {
+			if state[op.numbers[at]] != found {
+				return false, state
+			}
+		}
+		return true, state
+	}
+	for at := 0; at < len(op.numbers); at += 2 {
+		state[op.numbers[at]] = op.numbers[at+1]
+	}
+	return true, state
+}
+
 func used() float64 {
 	var usage syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
@@ -178,9 +274,16 @@ func main() {
 		"register": register, "cas-register": register, "kv": register, "append-list": list,
 		"fifo-queue": collection(first), "stack": collection(last), "priority-queue": collection(greatest),
 		"set": set, "mutex": mutex, "mutex owned": ownedMutex, "counter": counter,
+		"Text": text, "Versions": versions, "Queue": collection(first), "CasRegister": register,
 	}
+	plainRules := map[string]plainRule{
+		"Bank": bank, "ReentrantLock": reentrantLock, "FencedLock": fencedLock, "Registers": registers,
+	}
+	plainInitial := map[string]integers{"Bank": {100, 100, 100, 100, 100}}
+	plainStep := plainRules[os.Args[1]]
 	initial := map[string]string{
 		"register": "null", "cas-register": "null", "kv": "null", "mutex": "free", "counter": "0",
+		"Text": `""`, "CasRegister": "null",
 	}
 	step, limit := rules[os.Args[1]], 0.0
 	_, _ = fmt.Sscan(os.Args[2], &limit)
@@ -196,9 +299,14 @@ func main() {
 			_ = json.Unmarshal(op.Value, &pair)
 			op.pair = [2]string{string(pair[0]), string(pair[1])}
 		}
+		if plainStep != nil {
+			op.numbers, op.results = integersIn(op.Value), integersIn(op.Output)
+		}
 		history = append(history, porcupine.Operation{Input: op, Call: op.Call, Return: op.Return})
 	}
+	seed := maphash.MakeSeed()
 	model := porcupine.Model{
+		Hash: func(state interface{}) uint64 { return maphash.String(seed, state.(string)) },
 		Init: func() interface{} { return initial[os.Args[1]] },
 		Step: func(state, input, _ interface{}) (bool, interface{}) {
 			return step(state.(string), input.(*operation))
@@ -215,6 +323,18 @@ func main() {
 			}
 			return all
 		},
+	}
+	if plainStep != nil {
+		model.Init = func() interface{} { return plainInitial[os.Args[1]] }
+		model.Hash = func(state interface{}) (hash uint64) {
+			for _, number := range state.(integers) {
+				hash = (hash + uint64(number)) * 0x9e3779b97f4a7c15
+			}
+			return hash
+		}
+		model.Step = func(state, input, _ interface{}) (bool, interface{}) {
+			return plainStep(state.(integers), input.(*operation))
+		}
 	}
 	started := usedExactly()
 	verdicts := make(chan string)
