@@ -1,7 +1,7 @@
 """Say where an undecided history is hard, what is known about the rest, and how to change the test."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from gong.checker.values import show
@@ -44,6 +44,11 @@ class HardKey:
     """The number of operations on the key, without failed ones."""
     span: HardSpan | None = None
     """None if the limit was reached before a search got stuck, or if the engine cannot tell where."""
+    missing_declarations: dict[str, list[str]] = field(default_factory=dict, hash=False)
+    """The methods that a user's model could declare, each with the operations that it appears to fit.
+
+    These lists are empty if there was no time to try the operations.
+    """
 
 
 def hard_key(part: list[Operation], stuck: int | None, *, is_ordered_before: bool) -> HardKey:
@@ -79,7 +84,10 @@ def advice(hard: Sequence[HardKey], keys: int) -> list[str]:
     elif keys > len(hard):
         lines.append(f"The other {keys - len(hard)} keys are linearizable.")
     spans = [one.span for one in hard if one.span is not None]
-    changes = ["Raise the limit, or record fewer operations on each key by using more keys."]
+    changes = [
+        *_declarations(hard[0].missing_declarations),
+        "Raise the limit, or record fewer operations on each key by using more keys.",
+    ]
     if any(span.unknown >= _MANY for span in spans):
         changes.append(
             "Leave fewer outcomes unknown: use longer client timeouts, record a request that was "
@@ -89,6 +97,20 @@ def advice(hard: Sequence[HardKey], keys: int) -> list[str]:
         changes.append("Let fewer clients use one key at the same time.")
     changes.append("If values repeat, make them unique, so that each result identifies one update.")
     return [*lines, "To get a verdict:", *(f"- {change}" for change in changes)]
+
+
+def _declarations(missing: dict[str, list[str]]) -> list[str]:
+    if not missing:
+        return []
+    parts = [
+        ("`grows` with `may_become`" if method == "grows" else f"`{method}`")
+        + (f" for {' and '.join(names)}" if names else "")
+        for method, names in missing.items()
+    ]
+    which = "These appear to fit it" if any(missing.values()) else "It lacks these"
+    return [
+        f"Add declarations to the model, which shorten the search. {which}: {'; '.join(parts)}."
+    ]
 
 
 def _described(hard: HardKey) -> list[str]:

@@ -333,3 +333,8 @@ class Model(ABC):
 def is_ours(model: Model) -> bool:
     """Whether the model is built in, so that gong knows what its operations mean."""
     return type(model).__module__.startswith("gong.checker.models.")
+
+
+def is_written_by_user(model: Model) -> bool:
+    """Whether the model's class is not a part of the checker."""
+    return not type(model).__module__.startswith("gong.checker.")

@@ -19,6 +19,7 @@ from gong.checker.input.interpretation import interpreted
 from gong.checker.input.scope import without_remarks
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.model import Model
+from gong.checker.supplements import allowance_s
 from gong.checker.values import token, value_of
 from gong.checker.verdict import NotLinearizable, Undecided, ViolatedKeys
 from gong.history import History, Operation, Outcome
@@ -28,7 +29,7 @@ if TYPE_CHECKING or IS_NATIVE:
     from gong.checker._native import judge_registers
 
 ALLOWANCE_S: Final = 1.0
-"""The least time that counting gets. It gets as long as the check took if that is longer."""
+"""The time for counting with a built-in model. It gets as long as the check took if that is longer."""
 
 _ROUNDS_MAX: Final = 16
 """Runs of the native engine. If more keys have violations, checking them one by one is cheaper."""
@@ -54,7 +55,8 @@ def with_violated_keys(
         return verdict
     history = interpreted(history, model)
     now = monotonic()
-    deadline = now + max(ALLOWANCE_S, now - started)
+    least_s = allowance_s(model, len(history.operations), most_s=ALLOWANCE_S)
+    deadline = now + max(least_s, now - started)
     if budget.time_limit_s is not None:
         deadline = min(deadline, started + budget.time_limit_s)
     limits = Budget(time_limit_s=deadline - now, memory_limit_mb=budget.memory_limit_mb)

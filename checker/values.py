@@ -59,7 +59,8 @@ def token(value: Value) -> Hashable:
     if isinstance(value, bool):
         return Token("boolean", value)
     if isinstance(value, list | tuple):
-        return Token("list", tuple(token(item) for item in value))
+        is_plain = _PLAIN.issuperset(map(type, value))
+        return Token("list", tuple(value if is_plain else map(token, value)))
     if isinstance(value, dict):
         pairs = ((token(name), token(item)) for name, item in value.items())
         return Token("object", frozenset(pairs))

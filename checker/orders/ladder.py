@@ -18,6 +18,7 @@ from gong.checker.model import Model
 from gong.checker.orders.judge import judge
 from gong.checker.orders.problem import Order
 from gong.checker.orders.witness import validate_order
+from gong.checker.supplements import allowance_s
 from gong.checker.verdict import NotLinearizable
 from gong.history import Operation
 from gong.history.ranks import with_distinct_ranks
@@ -48,7 +49,7 @@ def with_weaker_orders(
     `engine` is as for `gong.check`.
     """
     budget = budget or Budget()
-    left = _ASKING_S_MAX
+    left = allowance_s(model, len(operations), most_s=_ASKING_S_MAX)
     if budget.time_limit_s is not None:
         left = min(left, budget.time_limit_s - (0 if started is None else monotonic() - started))
     kept = None

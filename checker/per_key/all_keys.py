@@ -82,7 +82,10 @@ class _Keys:
             if others:
                 reason += f"; {others} more of {len(self._parts)} keys are undecided too"
             hard = [
-                hard_key(self._parts[key], why.stuck, is_ordered_before=why.is_ordered_before)
+                replace(
+                    hard_key(self._parts[key], why.stuck, is_ordered_before=why.is_ordered_before),
+                    missing_declarations=why.missing_declarations,
+                )
                 for key, why in self._undecided.items()
             ]
             return Undecided(reason, statistics, hard_keys=tuple(hard))

@@ -66,7 +66,7 @@ def find_culprit(
         else:
             share = Share(meter, _EXTRA_S)
             if answer.looked_ahead:
-                event, is_first = _first_failure(native, problem, lowered, event, share)
+                event, is_first = first_failure(native, problem, lowered, event, share)
             if answer.looked_ahead or lowered.needs_are_known:
                 states, are_all = _reached(native, problem, lowered, event, share)
             if lowered.unseen in states:
@@ -134,7 +134,7 @@ class Share(Meter):
         return self._looked_at > self._until
 
 
-def _first_failure(
+def first_failure(
     native: NativeSearch, problem: Problem, lowered: Lowered, reached: int, share: Meter
 ) -> tuple[int, bool]:
     """Return the first response that cannot be linearized, and whether it is known to be first.

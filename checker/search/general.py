@@ -8,13 +8,14 @@ from gong.checker.budget import Budget, Meter
 from gong.checker.engines.interface import Accepted, Refuted
 from gong.checker.explain.wording import name
 from gong.checker.limits import LimitReached, limited
-from gong.checker.model import Model
+from gong.checker.model import Model, is_written_by_user
 from gong.checker.native_part import no_native_engine
 from gong.checker.search import NATIVE, REFERENCE
+from gong.checker.search.attempts import Attempts, brief_share
 from gong.checker.search.causes import explain, explain_briefly, mention
 from gong.checker.search.coupled_keys import judge_by_keys
 from gong.checker.search.culprit import Share, find_culprit, known_culprit
-from gong.checker.search.guided import guide_of, search_guided
+from gong.checker.search.guided import search_if_additive
 from gong.checker.search.lowering import Answer, Lowered, NativeSearch, lower, native_search, run
 from gong.checker.search.prepare import Problem, prepare
 from gong.checker.search.reference import Found, Stopped, Stuck, search
@@ -27,12 +28,6 @@ from gong.history import Operation
 _AS_IT_IS_S: Final = 0.1
 """The time for searching with exact strings, which explains best, before merging unread ones."""
 
-_UNGUIDED_S: Final = 0.1
-"""The time for the exhaustive search before the guided search. Most keys need much less."""
-
-_LOOKING_AHEAD_S: Final = 1.0
-"""The same for a model that declares growth, with which the exhaustive search usually finishes."""
-
 
 class OutOfBudget(Struct, frozen=True):
     """Time or memory ran out."""
@@ -43,6 +38,8 @@ class OutOfBudget(Struct, frozen=True):
     """The index of the operation that the search did not get past, if that is known."""
     is_ordered_before: bool = False
     """Whether the operations that completed before `stuck` have a valid order."""
+    missing_declarations: dict[str, list[str]] = {}
+    """See `HardKey`."""
 
 
 def judge(
@@ -83,7 +80,16 @@ def _judge(
         case Stopped(why, event):
             stuck_at = problem.operations[event].index if event < problem.live_count else None
             reason = f"{why}{_place(problem, event)}"
-            return engine, OutOfBudget(reason, stuck_at, is_ordered_before=event > 0)
+            missing = found.missing_declarations
+            if missing is None:
+                missing = _undeclared(model)
+            return engine, OutOfBudget(reason, stuck_at, event > 0, missing)
+
+
+def _undeclared(model: Model) -> dict[str, list[str]]:
+    """Return all declarations that a user's model lacks, for when there was no time to guess which fit."""
+    names = ("is_observer", "only_in", "overwrites", "grows") if is_written_by_user(model) else ()
+    return {name: [] for name in names if getattr(type(model), name) is getattr(Model, name)}
 
 
 def explain_known(part: list[Operation], model: Model, found: Counterexample) -> Refuted:
@@ -116,6 +122,8 @@ def _search(native: NativeSearch, problem: Problem, meter: Meter) -> Found | Stu
     outgrown = merge_unread_strings(problem)
     share = meter if outgrown is None else Share(meter, _AS_IT_IS_S)
     if outgrown is None and not lowered.needs_are_known:
+        if is_written_by_user(problem.table.model):
+            return Attempts(native, problem, lowered, meter, apart=apart).search()
         answer = _search_with_guide(native, problem, lowered, meter)
     else:
         answer = run(native, problem.table, lowered, share)
@@ -135,16 +143,11 @@ def _search_with_guide(
     native: NativeSearch, problem: Problem, lowered: Lowered, meter: Meter
 ) -> Answer | Found | Stopped:
     """Search briefly, then look for an order as if the object were additive, then search to the end."""
-    seconds = _UNGUIDED_S if lowered.reachability is None else _LOOKING_AHEAD_S
-    answer = run(native, problem.table, lowered, Share(meter, seconds))
+    answer = run(native, problem.table, lowered, brief_share(lowered, meter))
     if isinstance(answer, Answer):
         return answer
     reached = answer.event
-    try:
-        guide = guide_of(problem.table, lowered)
-    except LimitReached as why:
-        return Stopped(str(why), reached)
-    guided = 0 if guide is None else search_guided(problem, lowered, guide)
+    guided = search_if_additive(problem, lowered)
     if isinstance(guided, Found):
         return guided
     if isinstance(guided, Stopped):

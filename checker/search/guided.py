@@ -55,6 +55,15 @@ class Guide(Struct, frozen=True):
     """The fingerprint of that state."""
 
 
+def search_if_additive(problem: Problem, lowered: Lowered) -> Found | Stopped | int:
+    """Like `search_guided`, but this makes the guide, and returns 0 if the object is not additive."""
+    try:
+        guide = guide_of(problem.table, lowered)
+    except LimitReached as why:
+        return Stopped(str(why), 0)
+    return 0 if guide is None else search_guided(problem, lowered, guide)
+
+
 def guide_of(table: Table, lowered: Lowered) -> Guide | None:
     """Measure the amounts of all actions. Return None if the object is not additive.
 

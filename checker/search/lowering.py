@@ -8,7 +8,7 @@ far as is cheap: each is tested in the initial state, and every witness is repla
 
 from collections.abc import Callable
 from functools import cache
-from typing import Final, Literal
+from typing import Final, Literal, NamedTuple
 
 from msgspec import Struct, structs
 
@@ -68,6 +68,14 @@ def native_search() -> NativeSearch | None:
     return found
 
 
+class Effect(NamedTuple):
+    """What is known about a class. `Lowered` describes the fields."""
+
+    kind: int
+    only_in: int = NO_STATE
+    target: int = NOT_ASKED
+
+
 class Lowered(Struct, frozen=True):
     """The input of the native search."""
 
@@ -95,6 +103,25 @@ class Lowered(Struct, frozen=True):
         """Whether every class either overwrites the state or needs one particular state."""
         kinds = set(self.classes)
         return all(self.kinds[k] == OVERWRITE or self.only_in[k] != NO_STATE for k in kinds)
+
+    def with_effects(self, effects: list[Effect]) -> "Lowered":
+        """Replace all that is known about the classes.
+
+        Observers with unknown outcome are never required, so they are not invoked before the end. Their
+        classes are confined to one state, because they must not disable the native reductions.
+        """
+        required = set(self.classes[: self.live_count])
+        effects = [
+            Effect(OBSERVER, 0, 0) if effect.kind == OBSERVER and kind not in required else effect
+            for kind, effect in enumerate(watched(effects))
+        ]
+        kinds, only_in, targets = map(list, zip(*effects, strict=True))
+        arrivals = list(self.arrivals)
+        for number in range(self.live_count, len(arrivals)):
+            if kinds[self.classes[number]] == OBSERVER:
+                arrivals[number] = self.live_count
+        grows = [0] * len(kinds)
+        return Lowered(self.live_count, self.classes, arrivals, kinds, only_in, targets, grows)
 
     def with_probe(self, event: int, state: int | None) -> "Lowered":
         """Replace operation `event` with an observer of `state`, invoked just before its response.
@@ -140,8 +167,11 @@ def run(
     *,
     end: int | None = None,
     look_ahead: bool = True,
+    step: Step | None = None,
 ) -> Answer | Stopped:
     """Search for a linearization of the first `end` responses, or by default of all.
+
+    `step` replaces the transitions of the table.
 
     Raises:
         ModelError: the model's declarations contradict its `step`.
@@ -150,9 +180,9 @@ def run(
 
     # When no time is left to call the model, these callbacks stop the search and return a dummy
     # value. The search's result is then discarded.
-    def step(state: int, kind: int) -> int:
+    def ask(state: int, kind: int) -> int:
         try:
-            successor = rows[state][kind]
+            successor = rows[state][kind] if step is None else step(state, kind)
             if reachability is not None:
                 reachability.saw(state, kind, successor)
         except LimitReached as why:
@@ -180,7 +210,7 @@ def run(
                 lowered.targets,
                 lowered.live_count if end is None else end,
                 look_ahead,
-                step,
+                ask,
                 watch,
                 lowered.grows,
                 None if reachability is None else may_become,
@@ -234,28 +264,28 @@ def lower(problem: Problem) -> Lowered:
     )
 
 
-def _declared(table: Table, kind: int) -> tuple[int, int, int]:
-    """Return a class's kind, the only state in which it matters, and its next state."""
+def _declared(table: Table, kind: int) -> Effect:
+    """Return what the model declares about a class."""
     # Bypass `table.rows`, from which explanations infer the states that the history reaches.
     model, action = table.model, table.actions[kind]
     if model.nondeterministic:
-        return OTHER, NO_STATE, NOT_ASKED
+        return Effect(OTHER)
     if not table.observers[kind] and model.overwrites(action):
         target = table.step(0, kind)
         if target == IMPOSSIBLE or table.step(target, kind) != target:
             raise ModelError(f"the model says that {action} overwrites any state, but it does not")
-        return OVERWRITE, NO_STATE, target
+        return Effect(OVERWRITE, target=target)
     what = OBSERVER if table.observers[kind] else OTHER
     only = model.only_in(action)
     if only is ANYWHERE:
-        return what, NO_STATE, NOT_ASKED
+        return Effect(what)
     state = table.number(only)
     if state != 0 and table.step(0, kind) not in (IMPOSSIBLE, 0):
         raise ModelError(
             f"the model says that {action} matters only in the state {only!r}, but it also "
             f"changes {model.initial!r}"
         )
-    return what, state, table.step(state, kind)
+    return Effect(what, state, table.step(state, kind))
 
 
 def missed_by(table: Table, kind: int) -> int:

@@ -78,6 +78,8 @@ class Stopped(Struct, frozen=True):
     event: int
     states: Sequence[int] = ()
     """Some of the states that the object could be in at that response."""
+    missing_declarations: dict[str, list[str]] | None = None
+    """See `gong.checker.hard_keys.HardKey`. None if they have not been guessed."""
 
 
 class _Frame(Struct):

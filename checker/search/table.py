@@ -5,6 +5,7 @@ called once per pair, however many configurations the search visits. The table i
 because a history reaches few states, while the model may have infinitely many.
 """
 
+import weakref
 from collections.abc import Hashable
 from typing import Final
 
@@ -43,20 +44,23 @@ class Table:
         """`rows[state][action]` is the next state, or `IMPOSSIBLE`."""
         self.outgrown: int | None = None
         """The state that represents all unread strings (`gong.checker.search.unread_strings`)."""
+        self.steps = 0
+        """The number of transitions that have been evaluated."""
         self._numbers: Final[dict[Hashable, int]] = {}
+        # `gong check` disables the cyclic garbage collector, so rows must not keep their table alive.
+        self._weak: Final[Table] = weakref.proxy(self)
         self.number(model.initial)
 
     def number(self, state: State) -> int:
         """Return the number of a state. The initial state is 0."""
+        states = self.states
         try:
-            known = self._numbers.get(state)
+            number = self._numbers.setdefault(state, len(states))  # hashing may take long
         except TypeError as why:
             raise ModelError(f"the state {state!r} cannot be hashed: {why}") from why
-        if known is not None:
-            return known
-        self._numbers[state] = number = len(self.states)
-        self.states.append(state)
-        self.rows.append(Row(self, number))
+        if number == len(states):
+            states.append(state)
+            self.rows.append(Row(self._weak, number))
         return number
 
     def step(self, state: int, action: int) -> int:
@@ -70,11 +74,12 @@ class Table:
             raise ModelError(
                 f"the model failed on {letter} in the state {before!r}: {why!r}"
             ) from why
+        self.steps += 1
         if after is ILLEGAL:
             return IMPOSSIBLE
         if isinstance(after, Several) and not self.model.nondeterministic:
             raise ModelError(f"{letter} led to several states: set `nondeterministic` to True")
-        successor = self.number(after)
+        successor = state if after is before else self.number(after)
         if self.observers[action] and successor != state:
             raise ModelError(
                 f"the model calls {letter} an observer, but it changes {before!r} to {after!r}"

@@ -1,0 +1,343 @@
+"""Guess the declarations that a model could have made, by trying its actions in a few states.
+
+A guess may be wrong, so it may only serve to look for an order that is then replayed
+(`gong.checker.search.guesses`). A guessed state may not be a state of the model at all. It therefore stays
+out of the search's table, and an action on which the model fails counts as illegal.
+"""
+
+from bisect import bisect_left
+from collections.abc import Callable, Hashable, Iterable, Sequence
+from functools import cached_property
+from typing import Final
+
+from msgspec import structs
+
+from gong.checker.errors import ModelError
+from gong.checker.limits import watched
+from gong.checker.model import ANYWHERE, UNKNOWN, Action, State
+from gong.checker.search.lowering import (
+    GROWTH,
+    NO_STATE,
+    NOT_ASKED,
+    OBSERVER,
+    OTHER,
+    OVERWRITE,
+    Effect,
+    Lowered,
+    Step,
+)
+from gong.checker.search.reachability import Reachability
+from gong.checker.search.table import IMPOSSIBLE, Table
+from gong.history.operation import is_transaction
+
+_SAMPLES: Final = 6
+"""The number of states in which an action is tried, in addition to the initial one."""
+
+_TRIED: Final = 3
+"""The number of actions that are tried on behalf of their family."""
+
+Relation = Callable[[State, State], bool]
+"""A candidate for `Model.may_become`."""
+
+
+def _is_prefix(state: State, wanted: State) -> bool:
+    return bool(wanted[: len(state)] == state)
+
+
+def _is_suffix(state: State, wanted: State) -> bool:
+    return bool(wanted[len(wanted) - len(state) :] == state)
+
+
+def _is_subset(state: State, wanted: State) -> bool:
+    return frozenset(state) <= frozenset(wanted)
+
+
+def _holds(relation: Relation, state: State, wanted: State) -> bool:
+    """Null stands for an absent value, which may become anything."""
+    try:
+        return state is None or relation(state, wanted)
+    except (TypeError, LookupError):  # these states are not sequences or collections
+        return False
+
+
+def _frozen(value: State) -> State:
+    return tuple(map(_frozen, value)) if isinstance(value, list) else value
+
+
+_READINGS: Final[tuple[Callable[[Action], State], ...]] = (
+    lambda action: action.output,
+    lambda action: tuple(action.output),
+    lambda action: tuple(reversed(action.output)),
+    lambda action: frozenset(action.output),
+    lambda action: tuple(sorted(action.output)),
+    lambda action: _frozen(action.output),
+    lambda action: tuple(sorted(action.output.items())),
+    lambda action: frozenset(action.output.items()),
+    lambda action: _frozen(action.value[0]),  # the value that a compare-and-set expects
+)
+"""The usual ways in which an action shows the state that it found."""
+
+
+def _family(action: Action) -> Hashable:
+    """Return what actions have in common if they probably behave alike, such as all refused transfers."""
+    output = action.output
+    is_status = output is None or output is UNKNOWN or isinstance(output, bool)
+    steps = action.value if is_transaction(action.value) else ()
+    names = frozenset(str(step[0]) for step in steps if isinstance(step, list | tuple) and step)
+    return action.f, repr(output) if is_status else "", names
+
+
+class _GuessedReachability(Reachability):
+    """This omits the cross-checks, because a wrong guess is not the model's mistake."""
+
+    def __init__(self, table: Table, growing: list[int], relation: Relation) -> None:
+        super().__init__(table, growing)
+        self._relation = relation
+
+    def may_become(self, state: int, wanted: int) -> bool:
+        return _holds(self._relation, self._table.states[state], self._table.states[wanted])
+
+    def saw(self, state: int, kind: int, successor: int) -> None:
+        pass
+
+
+class Guesser:
+    """What the actions of one object appear to do."""
+
+    def __init__(self, searched: Table, lowered: Lowered) -> None:
+        """Start from the states that a search has reached, and from what the model does declare."""
+        self.table: Final = Table(searched.model, searched.actions, [False] * len(searched.actions))
+        self._searched, self._lowered = searched, lowered
+        reached = [state for state, row in zip(searched.states, searched.rows, strict=True) if row]
+        spread = reached[:: -max(1, len(reached) // _SAMPLES)][:_SAMPLES]
+        self._samples = list(dict.fromkeys([0, *map(self.table.number, spread)]))
+        self._families = [_family(action) for action in watched(searched.actions)]
+        self._members: dict[Hashable, list[int]] = {}
+        for kind, family in enumerate(self._families):
+            self._members.setdefault(family, []).append(kind)
+        self._changes = {family: self._changes_by(family) for family in self._members}
+        self._changing = {family for family, changes in self._changes.items() if changes}
+        self._overwriting = set(filter(self._overwrites, self._changing))
+
+    def step(self, state: int, kind: int) -> int:
+        """Return the next state in `table`."""
+        try:
+            return self.table.rows[state][kind]
+        except ModelError:
+            return IMPOSSIBLE  # the exhaustive search reports it if the history can get there
+
+    def note_change(self, kind: int) -> None:
+        """Record that an action which was taken for an observer has changed a state."""
+        self._changing.add(self._families[kind])
+
+    @property
+    def has_overwrites(self) -> bool:
+        """Whether some action appears to replace the whole state."""
+        return bool(self._overwriting)
+
+    @property
+    def has_growth(self) -> bool:
+        """Whether some action appears only to add to the state."""
+        return self._growth[0] is not None
+
+    def observers(self) -> list[bool]:
+        """Return for each class whether no action of its family has changed a state so far.
+
+        An action with unknown outcome may have had any result, so all families of its name count.
+        """
+        actions = self.table.actions
+        names = {actions[self._members[family][0]].f for family in self._changing}
+        return [
+            action.f not in names if action.output is UNKNOWN else family not in self._changing
+            for action, family in zip(actions, self._families, strict=True)
+        ]
+
+    def declared(self) -> tuple[Lowered, Step]:
+        """Return the problem with all guessed declarations, and its transitions."""
+        effects = [
+            self._effect(kind, is_one) for kind, is_one in enumerate(watched(self.observers()))
+        ]
+        relation, families = self._growth
+        growing = [
+            kind
+            for kind, effect in enumerate(effects)
+            if self._families[kind] in families and effect == (OTHER, NO_STATE, NOT_ASKED)
+        ]
+        merged = None if relation is None else self._merging(relation, effects, growing)
+        if merged is not None:
+            effects = [e._replace(target=merged(e.target)) for e in effects]
+            for kind in growing:
+                effects[kind] = Effect(GROWTH)
+        lowered = self._lowered.with_effects(effects)
+        if relation is not None:
+            reachability = _GuessedReachability(self.table, growing, relation)
+            grows = [int(kind in reachability.growing) for kind in range(len(effects))]
+            lowered = structs.replace(lowered, grows=grows, reachability=reachability)
+        if merged is None:
+            return lowered, self.step
+        return lowered, lambda state, kind: merged(self.step(state, kind))
+
+    def missing(self) -> dict[str, list[str]]:
+        """Return the guessed declarations that the model lacks, each with the names of its operations."""
+        guessed, _ = self.declared()
+        declared, found = self._lowered, dict[str, dict[str, None]]()
+        for kind, action in enumerate(self.table.actions):
+            what, only = guessed.kinds[kind], self._only_in[kind]
+            is_missing = {
+                "is_observer": what == OBSERVER and not self._searched.observers[kind],
+                "only_in": only != NO_STATE and declared.only_in[kind] == NO_STATE,
+                "overwrites": what == OVERWRITE and declared.kinds[kind] != OVERWRITE,
+                "grows": guessed.grows[kind] and not declared.grows[kind],
+            }
+            for declaration, is_so in is_missing.items():
+                names = found.setdefault(declaration, {})
+                if is_so:
+                    names[action.f] = None
+        return {declaration: list(names) for declaration, names in found.items() if names}
+
+    def _changes_by(self, family: Hashable) -> list[tuple[int, int]]:
+        """Return the states before and after each change that a few actions of the family make."""
+        steps = (
+            (state, self.step(state, kind))
+            for kind in self._members[family][:_TRIED]
+            for state in self._samples
+        )
+        return [(before, after) for before, after in steps if after not in (before, IMPOSSIBLE)]
+
+    def _overwrites(self, family: Hashable) -> bool:
+        for kind in self._members[family][:_TRIED]:
+            after = {self.step(state, kind) for state in self._samples}
+            if len(after) > 1 or IMPOSSIBLE in after:
+                return False
+        return len(self._samples) > 2
+
+    def _effect(self, kind: int, is_observer: bool) -> Effect:
+        if self._families[kind] in self._overwriting and self.step(0, kind) != IMPOSSIBLE:
+            return Effect(OVERWRITE, target=self.step(0, kind))
+        only = self._only_in[kind]
+        if only == NO_STATE:
+            return Effect(OBSERVER if is_observer else OTHER)
+        target = self.step(only, kind)
+        return Effect(OBSERVER if target == only else OTHER, only, target)
+
+    @cached_property
+    def _only_in(self) -> list[int]:
+        """For each class, the only state in which it appears to matter, or `NO_STATE`."""
+        found = [NO_STATE] * len(self._families)
+        for family, kinds in self._members.items():
+            if family in self._overwriting:
+                continue
+            readings, is_any_found = [self._declared_state, *_READINGS, self._empty_state], False
+            for tried, kind in enumerate(watched(kinds)):
+                if tried == _TRIED and not is_any_found:
+                    break
+                for reading in readings:
+                    found[kind] = self._state_by(reading, kind)
+                    if found[kind] != NO_STATE:
+                        readings.sort(key=lambda one: one is not reading)
+                        is_any_found = True
+                        break
+        return found
+
+    def _declared_state(self, action: Action) -> State:
+        return self.table.model.only_in(action)
+
+    def _empty_state(self, action: Action) -> State:
+        """A read that returned nothing may have found the initial state."""
+        is_empty = action.value is None and action.output in (None, "", [])
+        return self.table.model.initial if is_empty else ANYWHERE
+
+    def _state_by(self, reading: Callable[[Action], State], kind: int) -> int:
+        """Return the state that `reading` gives, if the action matters there and in no sample."""
+        try:
+            candidate = reading(self.table.actions[kind])
+            if _shape(candidate, self._length) not in self._shapes:
+                return NO_STATE
+            state = self.table.number(candidate)
+        except (TypeError, AttributeError, LookupError, ModelError):
+            return NO_STATE  # the result does not have this form
+        is_optional = self.table.actions[kind].output is UNKNOWN
+
+        def matters(state: int) -> bool:
+            after = self.step(state, kind)
+            return after != IMPOSSIBLE and not (is_optional and after == state)
+
+        others = [sample for sample in self._samples if sample != state][:2]
+        return state if matters(state) and not any(map(matters, others)) else NO_STATE
+
+    @cached_property
+    def _length(self) -> int | None:
+        """The length of the states, if they appear to be tuples with a fixed number of fields."""
+        states = [self.table.states[sample] for sample in self._samples]
+        lengths = {len(state) if isinstance(state, tuple) else None for state in states}
+        return lengths.pop() if len(lengths) == 1 else None
+
+    @cached_property
+    def _shapes(self) -> set[tuple[type, bool]]:
+        return {_shape(self.table.states[sample], self._length) for sample in self._samples}
+
+    @cached_property
+    def _growth(self) -> tuple[Relation | None, set[Hashable]]:
+        """The first relation that all changes of some family obey, and these families."""
+        states = self.table.states
+        for relation in (_is_prefix, _is_suffix, _is_subset):
+            families = {
+                family
+                for family, changes in self._changes.items()
+                if changes and family not in self._overwriting
+                if all(_holds(relation, states[old], states[new]) for old, new in changes)
+            }
+            if families:
+                return relation, families
+        return None, set()
+
+    def _merging(
+        self, relation: Relation, effects: list[Effect], growing: list[int]
+    ) -> Callable[[int], int] | None:
+        """Return a map of all sequences that nothing reads to one state, as in `unread_strings`.
+
+        The result is None unless each action overwrites the state, extends it or needs a known one.
+        """
+        actions, grows = self.table.actions, set(growing)
+        is_known = all(
+            effect.target != NOT_ASKED
+            or kind in grows
+            or (effect.kind == OBSERVER and actions[kind].output is UNKNOWN)
+            for kind, effect in enumerate(effects)
+        )
+        if not (is_known and self.has_overwrites) or relation is _is_subset:
+            return None
+        wanted = (self.table.states[e.only_in] for e in effects if e.only_in != NO_STATE)
+        return _Unread(self.table, wanted, direction=1 if relation is _is_prefix else -1).merged
+
+
+def _shape(state: State, length: int | None) -> tuple[type, bool]:
+    return type(state), isinstance(state, tuple) and len(state) == length
+
+
+class _Unread:
+    """Merges the strings or tuples that cannot grow into any wanted one, at the end or at the front."""
+
+    def __init__(self, table: Table, wanted: Iterable[State], *, direction: int) -> None:
+        self._states, self._direction = table.states, direction
+        self._wanted = sorted(self._key(state) for state in wanted)
+        self._one: int | None = None
+
+    def _key(self, state: State) -> str:
+        """Return a string in which growth adds to the end. Elements of tuples may not be comparable."""
+        if isinstance(state, str):
+            return state[:: self._direction]
+        items: Sequence[State] = state[:: self._direction] if isinstance(state, tuple) else ()
+        return "".join([f"{hash(item):x} " for item in items])
+
+    def merged(self, state: int) -> int:
+        """Return the number that stands for a state. Negative numbers stand for themselves."""
+        if state < 0:
+            return state
+        key = self._key(self._states[state])
+        at = bisect_left(self._wanted, key)
+        if at < len(self._wanted) and self._wanted[at].startswith(key):
+            return state
+        if self._one is None:
+            self._one = state
+        return self._one
