@@ -37,7 +37,7 @@ from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import FindingKind, VirtualTime
 from gong.harness.secret_values import Secrets
 from gong.harness.stored_json import read_json
-from gong.harness.virtual import supervisor
+from gong.harness.virtual import listings, supervisor
 from gong.harness.virtual.fingerprint import (
     Fingerprint,
     changed,
@@ -47,6 +47,7 @@ from gong.harness.virtual.fingerprint import (
     how_logs_differ,
     only_logs_differ,
     what_is_known,
+    what_was_hidden,
     where_runs_differ,
     with_paths,
 )
@@ -84,8 +85,30 @@ def preloaded_runner(run: PreparedRun) -> AbstractContextManager[Program]:
     modules = [child.__name__, *sorted(name for name in used if name.startswith("gong."))]
     name = "runner, with the clients and the adapter"
     return preloaded(
-        modules, name=name, day=_day_of(run.replayed), variables=_environment(run).variables
+        modules,
+        name=name,
+        day=_day_of(run.replayed),
+        variables=_environment(run).variables,
+        surroundings=_surroundings(run),
     )
+
+
+def _sources(run: PreparedRun) -> list[str]:
+    """Return the files that the options name. The first is the test, if there is one."""
+    options = run.options
+    names = (options.test, options.system, options.workload_file, *options.fault_files)
+    return [name.rpartition(":")[0] or name for name in names if name]
+
+
+def _surroundings(run: PreparedRun) -> listings.Surroundings:
+    """A replay sees the files that the stored run saw, unless changed code may need new ones."""
+    test = next((path.resolve() for path in map(Path, _sources(run)) if path.is_file()), None)
+    if run.replayed is None:
+        return listings.Surroundings(test)
+    earlier = _stored_fingerprint(RunDirectory(run.replayed))
+    if earlier is not None and has_code_changed(earlier):
+        return listings.Surroundings(test)
+    return listings.Surroundings(test, run.replayed / child.FOLDER)
 
 
 def _stored_shell(run: PreparedRun) -> Shell | None:
@@ -150,6 +173,8 @@ async def run_virtually(
     if (environment := _environment(run)).changes:
         (folder / "variables.txt").write_text(f"{environment.remark()}\n", errors="replace")
         observed.notes.append(f"Variables {environment.remark(3)} (see --own-environment).")
+    if hidden := listings.hidden_entries(folder):
+        observed.notes.append(what_was_hidden(hidden))
     if runner.why_no_snapshot:
         observed.warnings.append(
             "each run starts slowly, because gong cannot take a snapshot of its Python process: "
@@ -264,6 +289,8 @@ async def _supervise(
 ) -> list[int]:
     """Run the child to its end, and return the signals that have interrupted it."""
     earlier = None if run.replayed is None else run.replayed / child.FOLDER / _TRACE
+    surroundings = _surroundings(run)
+    (folder / listings.OF_THE_SNAPSHOT).write_bytes(runner.listings)
     start = partial(
         supervisor.start,
         runner.command,
@@ -276,6 +303,9 @@ async def _supervise(
         report=folder / _REPORT,
         trace=folder / _TRACE,
         compare=earlier if earlier is not None and earlier.exists() else None,
+        listings=folder / listings.OF_THE_RUN,
+        relist=surroundings.earlier_file(listings.OF_THE_RUN),
+        test=surroundings.test,
     )
     return await _run_child(start, folder, progress, run.secrets)
 
@@ -396,14 +426,13 @@ def _describe(
     had_evictions: bool,
 ) -> VirtualTime:
     """Store the run's fingerprint, and compare it with that of the run that it replays."""
-    options = run.options
-    names = (options.test, options.system, options.workload_file, *options.fault_files)
-    sources = [name.rpartition(":")[0] or name for name in names if name]
+    sources = _sources(run)
     variables = {n: v for n, v in environment.variables.items() if n not in environment.fillers}
     own = fingerprint_of(
         directory.path, report, sources, was_interrupted=was_interrupted, variables=variables
     )
-    own = msgspec.structs.replace(own, had_evictions=had_evictions)
+    hidden = listings.hidden_entries(directory.path / child.FOLDER)
+    own = msgspec.structs.replace(own, had_evictions=had_evictions, hidden=hidden)
     (directory.path / child.FOLDER / _FINGERPRINT).write_bytes(msgspec.json.encode(own))
     modules = (
         f"{d}/{n}" for d, names in own.directories.items() for n in names if n.endswith(".py")

@@ -18,6 +18,7 @@ from gong.harness.run.directory import RunDirectory
 from gong.harness.run.result import RunResult
 from gong.harness.run.virtual_run import SHELL
 from gong.harness.suite.child import run_in_child
+from gong.harness.virtual.listings import OF_THE_RUN, OF_THE_SNAPSHOT
 from gong.harness.virtual.supervisor import START, read_report
 from gong.node.runtime.nursery import bare_errors
 
@@ -25,6 +26,8 @@ _T = TypeVar("_T")
 _R = TypeVar("_R")
 
 _NEEDED: Final = ("run.json", "plan.json", "virtual-time/inputs.json", "virtual-time/trace")
+_OPTIONAL: Final = (SHELL, SHELL.with_name(OF_THE_RUN), SHELL.with_name(OF_THE_SNAPSHOT))
+"""Earlier versions of gong did not store these."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,8 +69,9 @@ async def replay(run: Path, changes: Changes | None, out: Path) -> Replay:
             (Path(scratch) / CHANGES).write_bytes(msgspec.json.encode(changes))
             for name in _NEEDED:
                 shutil.copyfile(run / name, Path(scratch, name))
-            if (run / SHELL).exists():  # earlier versions did not store it
-                shutil.copyfile(run / SHELL, scratch / SHELL)
+            for path in _OPTIONAL:
+                if (run / path).exists():
+                    shutil.copyfile(run / path, scratch / path)
         result = await run_in_child(
             [f"--replay={run if changes is None else scratch}", "--report=never"], out
         )

@@ -45,6 +45,8 @@ class Fingerprint(msgspec.Struct, frozen=True, kw_only=True):
     """These three are from the supervisor's report."""
     had_evictions: bool = False
     """Whether the run had gong's disks, and `evicted_pages` rose during it."""
+    hidden: list[str] = []
+    """The new files that were left out of the listings of a replay."""
 
 
 def evicted_pages(counters: Path = Path("/proc/vmstat")) -> int:
@@ -195,6 +197,14 @@ def what_is_known(earlier: Fingerprint, later: Fingerprint, intended: Sequence[s
     return ". ".join(facts)
 
 
+def what_was_hidden(names: Sequence[str]) -> str:
+    """Tell the user about the files that a replay has not seen in its listings."""
+    return (
+        f"Directory listings in the replay left out {_listed(names)}, which the stored run did not "
+        "have. Start a new run if a program should find such a file."
+    )
+
+
 def likely_causes(earlier: Fingerprint, later: Fingerprint) -> Iterator[str]:
     """Yield what has changed between two runs."""
     if earlier.was_cut_short or later.was_cut_short:
@@ -202,7 +212,8 @@ def likely_causes(earlier: Fingerprint, later: Fingerprint) -> Iterator[str]:
     # A run that has taken another course may start other programs, which is not a cause.
     shared = earlier.files.keys() & later.files.keys()
     files = {name: "changed" for name in changed(earlier.files, later.files) if name in shared}
-    files |= changes(earlier.directories, later.directories)
+    listed = changes(earlier.directories, later.directories)
+    files |= {name: how for name, how in listed if name not in later.hidden}
     for how in ("changed", "appeared", "disappeared"):
         if names := [name for name in files if files[name] == how]:
             yield f"{_listed(names)} {how}"

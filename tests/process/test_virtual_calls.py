@@ -201,7 +201,7 @@ def test_a_comparison_finds_the_first_step_that_differs(tools, tmp_path):
         ("busy_loop", "has run for 1 s without a system call"),
         ("unknown_wait", "waits in tee on pipe:"),
         ("deadlock", "waits in rt_sigsuspend"),
-        ("inheriting_mutex", "waits for a priority-inheriting futex"),
+        ("requeue_to_mutex", "calls futex with FUTEX_WAIT_REQUEUE_PI"),
         ("message_queue", "calls mq_timedreceive, but virtual time lacks"),
     ],
 )

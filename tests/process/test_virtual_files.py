@@ -7,6 +7,8 @@ import struct
 import subprocess
 import sys
 import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -35,11 +37,12 @@ def supervised(tmp_path):
     if problem := supervisor.why_not():
         is_missing(problem)
 
-    def run(*command, seed=1, cwd=INSIDE, problem=None):
+    def run(*command, seed=1, cwd=INSIDE, problem=None, **files):
         directory, report = tempfile.mkdtemp(dir=tmp_path), tmp_path / "report"
         words = [os.environ.get("GONG_SUPERVISOR") or supervisor.program(), f"--seed={seed}"]
         words += [f"--directory={directory}", f"--mount-point={supervisor.MOUNT_POINT}"]
         words += [f"--report={report}", "--date=1000000000", f"--patience={1 if problem else 20}"]
+        words += [f"--{name}={path}" for name, path in files.items()]
         words += ["--", "sh", "-ec", f'mkdir {INSIDE}; cd {cwd}; exec "$@"', "-", *command]
         environment = supervisor.environment()
         done = subprocess.run(
@@ -72,7 +75,9 @@ def test_the_same_holds_with_gongs_disk_and_a_wrong_clock(supervised, tmp_path, 
     if problem := mount.why_not(tmp_path):
         is_missing(problem)
     (clock := tmp_path / "clock").write_bytes(struct.pack("qq", 3600 * 10**9, 0))
-    script = f'for name in times named_pipes deadlocks; do GONG_CLOCK={clock} "$@" $name; done'
+    script = (
+        f'for name in times named_pipes deadlocks watches; do GONG_CLOCK={clock} "$@" $name; done'
+    )
     supervised(sys.executable, "-c", WITH_DISK, INSIDE, cwd, "sh", "-ec", script, "-", *PROGRAMS)
 
 
@@ -97,6 +102,62 @@ def test_a_cold_cache_of_bytecode_gives_the_same_run_as_a_warm_one(supervised, t
     cold = supervised(sys.executable, "-S", "-c", script, cwd=tmp_path)
     assert len([*tmp_path.glob("__pycache__/*")]) == 3
     assert supervised(sys.executable, "-S", "-c", script, cwd=tmp_path) == cold
+
+
+def test_a_cold_page_cache_gives_the_same_run_with_gongs_disk(supervised, tmp_path):
+    if problem := mount.why_not(tmp_path):
+        is_missing(problem)
+    with tempfile.NamedTemporaryFile(dir="/var/tmp") as program:
+        program.write(b"\1" * (4 << 20))
+        os.fsync(program.fileno())
+        command = (sys.executable, "-c", WITH_DISK, INSIDE, INSIDE, *PROGRAMS, "cold_pages")
+        warm = supervised(*command, program.name)
+        os.posix_fadvise(program.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        assert supervised(*command, program.name) == warm
+
+
+def test_a_watcher_sees_the_runs_own_changes_outside_its_directory(supervised, tmp_path):
+    supervised(*PROGRAMS, "watches", cwd=tmp_path)
+
+
+def test_a_run_does_not_notice_what_another_process_does_in_a_directory(supervised, tmp_path):
+    (project := tmp_path / "project").mkdir()
+    for name in ("read", "written", "removed"):
+        (project / name).touch()
+    with ThreadPoolExecutor() as pool:
+        run = pool.submit(supervised, *PROGRAMS, "outside_changes", cwd=project)
+        while not (project / "ready").exists() and not run.done():
+            time.sleep(0.01)
+        (project / "read").read_text()
+        (project / "written").write_text("text")
+        (project / "removed").unlink()
+        (project / "done").touch()
+        run.result()
+
+
+def test_a_replay_lists_only_those_new_files_that_programs_may_need(supervised, tmp_path):
+    def create(*names):
+        for name in names:
+            (project / name).parent.mkdir(parents=True, exist_ok=True)
+            (project / name).touch()
+
+    def find(listings, **options):
+        files = {"test": project / "a_test.py", "listings": tmp_path / listings, **options}
+        return supervised("find", "-type", "f", cwd=project, **files)[0].split()
+
+    project = tmp_path / "project"
+    create("a_test.py", "old.txt", "migrations/1.sql", "runs/a-20300101T000000Z-1/run.json")
+    first = find("first")
+    assert sorted(first) == ["./a_test.py", "./migrations/1.sql", "./old.txt"]
+    (project / "old.txt").unlink()
+    create("b_test.py", "new/file", "migrations/1.sql~", "runs/a-20300101T000001Z-1/run.json")
+    assert find("second", relist=tmp_path / "first") == first
+    create("migrations/2.sql")
+    assert {*find("third", relist=tmp_path / "second")} == {*first, "./migrations/2.sql"}
+
+
+def test_the_output_of_an_antithesis_sdk_is_only_appended_to(supervised):
+    supervised(*PROGRAMS, "shared_outputs")
 
 
 def test_entries_of_tmp_can_be_renamed_and_removed_but_the_machine_keeps_them(supervised):

@@ -139,19 +139,22 @@ def test_the_first_run_of_a_new_module_is_like_the_second(maelstrom, tmp_path):
     assert not (tmp_path / "__pycache__").exists()
 
 
-def test_a_replay_names_the_new_file_that_has_moved_a_nodes_objects(maelstrom, command, tmp_path):
-    # The file's name takes the place of a string of its length.
+@pytest.mark.parametrize("is_on_path", [False, True])
+def test_a_new_file_does_not_change_a_replay(maelstrom, command, tmp_path, monkeypatch, is_on_path):
+    # The file's name would take the place of a string of its length.
     strings = "[f'{n:09}' for n in range(2000)]"
     addresses = f"import json, sys; print([hex(id(s)) for s in {strings}], file=sys.stderr)"
     (tmp_path / "node.py").write_text(addresses + NODE)
+    if is_on_path:
+        monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+        monkeypatch.chdir(tmp_path)
     first = maelstrom("--seed=1")
     (tmp_path / "notes.txt").touch()
     again = command("run", f"--replay={first['run']}")
-    assert (again["replay"], again["virtual_time"]["only_logs_differ"]) == ("diverged", True)
-    (warning,) = (each for each in again["warnings"] if "the replay" in each)
-    assert warning.startswith("the replay differs only in its logs: ")
-    assert "only in memory addresses" in warning
-    assert f"Known differences: {tmp_path}/notes.txt appeared" in warning
+    assert again["replay"] == "identical"
+    assert any(f"left out {tmp_path}/notes.txt" in each for each in again["notes"])
+    seen_by_snapshot = Path(again["run"], "virtual-time/snapshot-listings").read_bytes()
+    assert (b"node.py" in seen_by_snapshot) == is_on_path
 
 
 LATE_IMPORT = """

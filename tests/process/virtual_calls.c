@@ -22,6 +22,7 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/random.h>
@@ -502,6 +503,93 @@ static void shared_futexes(void) {
   SHOW(sem_wait(semaphore) + pthread_mutex_lock(robust));
 }
 
+static pthread_mutex_t* inheriting_mutex(int robustness) {
+  pthread_mutexattr_t attributes;
+  pthread_mutexattr_init(&attributes);
+  pthread_mutexattr_setpshared(&attributes, PTHREAD_PROCESS_SHARED);
+  pthread_mutexattr_setprotocol(&attributes, PTHREAD_PRIO_INHERIT);
+  pthread_mutexattr_setrobust(&attributes, robustness);
+  pthread_mutex_t* mutex = shared_memory();
+  pthread_mutex_init(mutex, &attributes);
+  return mutex;
+}
+
+static void* count_under_lock(void* mutex) {
+  for (int round = 0; round < 100; ++round) {
+    pthread_mutex_lock(mutex);
+    const int seen = handled;
+    sched_yield();
+    handled = seen + 1;
+    pthread_mutex_unlock(mutex);
+  }
+  return NULL;
+}
+
+static void inheriting_mutexes(void) {
+  pthread_mutex_t* mutex = inheriting_mutex(PTHREAD_MUTEX_STALLED);
+  const pthread_t first = start(count_under_lock, mutex), second = start(count_under_lock, mutex);
+  count_under_lock(mutex);
+  SHOW(pthread_join(first, NULL) + pthread_join(second, NULL) + handled);
+
+  char byte;
+  mutex = inheriting_mutex(PTHREAD_MUTEX_ROBUST);
+  const pid_t owner = LATER(pthread_mutex_lock(mutex); write(ends[1], "x", 1); pause());
+  SHOW(read(ends[0], &byte, 1) + pthread_mutex_trylock(mutex));
+  struct timespec deadline = soon(CLOCK_REALTIME);
+  TIMED(pthread_mutex_timedlock(mutex, &deadline));
+  handle(SIGUSR1, 0);  // a signal does not end the wait
+  const pid_t signaller = keep_signalling(SIGUSR1), waiter = LATER(pthread_mutex_lock(mutex));
+  LATER(nap(); nap(); kill(waiter, SIGKILL); kill(owner, SIGKILL));
+  SHOW(pthread_mutex_lock(mutex));
+  finish(signaller);
+  SHOW(pthread_mutex_consistent(mutex) + pthread_mutex_unlock(mutex));
+  status_of(LATER(pthread_mutex_lock(mutex)), 0);
+  SHOW(pthread_mutex_trylock(mutex));
+
+  int word = 0;
+  SHOW(futex(&word, FUTEX_UNLOCK_PI_PRIVATE, 0, NULL, NULL, 0));
+  SHOW(futex(&word, FUTEX_LOCK_PI_PRIVATE, 0, NULL, NULL, 0) + (word == getpid()));
+  SHOW(futex(&word, FUTEX_LOCK_PI_PRIVATE, 0, NULL, NULL, 0));
+  word = FUTEX_TID_MASK;
+  SHOW(futex(&word, FUTEX_LOCK_PI_PRIVATE, 0, NULL, NULL, 0));
+}
+
+static void signal_driven_io(void) {
+  char byte;
+  int pair[2], on = 1, own = getpid();
+  socketpair(AF_UNIX, SOCK_STREAM, 0, pair);
+  handle(SIGIO, 0);
+  const sigset_t set = block(SIGIO);
+  ioctl(pair[0], FIOSETOWN, &own), ioctl(pair[0], FIOASYNC, &on);
+  pid_t writer = LATER(write(pair[1], "x", 1); pause());
+  SHOW(sigsuspend(&(sigset_t){0}));
+  SHOW(handled + read(pair[0], &byte, 1));
+  finish(writer);
+  fcntl(ends[0], F_SETOWN, own), fcntl(ends[0], F_SETFL, O_ASYNC);
+  writer = LATER(write(ends[1], "x", 1); pause());
+  SHOW(sigtimedwait(&set, NULL, &kLong));
+  write(ends[1], "x", 1);
+  TIMED(nanosleep(&kShort, NULL));  // the signal stays pending
+  finish(writer);
+}
+
+static void* switch_mode(void* unused) {
+  for (int round = 0; round < 200; ++round) {
+    fcntl(ends[0], F_SETFL, O_NONBLOCK);
+    read(ends[0], &(char){0}, 1);
+    fcntl(ends[0], F_SETFL, 0);
+  }
+  return unused;
+}
+
+static void changing_blocking_mode(void) {
+  const pid_t writer = LATER(for (;; usleep(1000)) write(ends[1], "x", 1));
+  const pthread_t other = start(switch_mode, NULL);
+  switch_mode(NULL);
+  SHOW(pthread_join(other, NULL));
+  finish(writer);
+}
+
 static void locks(void) {
   char byte;
   int file = memfd_create("lock", 0);
@@ -578,7 +666,7 @@ static void unknown_wait(void) {
 
 static void deadlock(void) { sigsuspend(&(sigset_t){0}); }
 
-static void inheriting_mutex(void) { futex(&(int){1}, FUTEX_LOCK_PI_PRIVATE, 0, NULL, NULL, 0); }
+static void requeue_to_mutex(void) { futex(&(int){0}, FUTEX_WAIT_REQUEUE_PI_PRIVATE, 0, NULL, &(int){0}, 0); }
 
 static void message_queue(void) { syscall(SYS_mq_timedreceive, -1, NULL, 0, NULL, NULL); }
 
@@ -608,10 +696,11 @@ static const struct Case kCompared[] = {
     CASE(sleeps), CASE(clocks), CASE(timeouts), CASE(invalid_calls), CASE(readiness), CASE(blocking_writes),
     CASE(sockets), CASE(interruptions), CASE(restarts), CASE(signal_masks), CASE(signal_descriptors),
     CASE(main_thread_gets_signals), CASE(stop_and_continue), CASE(ends_of_processes), CASE(death_of_a_parent),
-    CASE(signal_timers), CASE(timer_descriptors), CASE(futexes), CASE(shared_futexes), CASE(locks), {0}};
+    CASE(signal_timers), CASE(timer_descriptors), CASE(futexes), CASE(shared_futexes), CASE(locks),
+    CASE(inheriting_mutexes), CASE(signal_driven_io), CASE(changing_blocking_mode), {0}};
 static const struct Case kVirtual[] = {
     CASE(entropy), CASE(one_year), CASE(clock_jump), CASE(busy_loop), CASE(unknown_wait), CASE(deadlock),
-    CASE(inheriting_mutex), CASE(message_queue), CASE(outside_socket), CASE(forbid), {0}};
+    CASE(requeue_to_mutex), CASE(message_queue), CASE(outside_socket), CASE(forbid), {0}};
 // clang-format on
 
 int main(int count, char** words) {

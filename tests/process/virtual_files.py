@@ -8,7 +8,9 @@ The assertions of those in `PORTABLE` hold on the real kernel too.
 import ctypes
 import errno
 import fcntl
+import mmap
 import os
+import select
 import signal
 import socket
 import struct
@@ -154,7 +156,40 @@ def terminals():
     assert b"".join(parts) == b"text\r\n<text>\r\n"
 
 
-PORTABLE = (times, durations, other_clocks, listings, named_pipes, deadlocks, terminals)
+def events_of(watcher):
+    """Read the pending events of inotify."""
+    found = []
+    while select.select([watcher], [], [], 0)[0]:
+        data = os.read(watcher, 4096)
+        while data:
+            _, mask, cookie, size = struct.unpack_from("iIII", data)
+            found.append((mask, bool(cookie), data[16 : 16 + size].rstrip(b"\0").decode()))
+            data = data[16 + size :]
+    return found
+
+
+def watches():
+    modify, close_write, moved_from, moved_to, create, delete = 2, 8, 0x40, 0x80, 0x100, 0x200
+    Path("watched").mkdir()
+    watcher = LIBC.inotify_init1(os.O_NONBLOCK)
+    assert LIBC.inotify_add_watch(watcher, b"watched/missing", modify) == -1
+    number = LIBC.inotify_add_watch(watcher, b"watched", 0x3CA)
+    assert error_of(os.read, watcher, 4096) == "EAGAIN"
+    Path("watched/a").write_text("text")
+    Path("watched/a").rename("watched/b").unlink()
+    assert LIBC.inotify_rm_watch(watcher, number) == 0
+    assert events_of(watcher) == [
+        (create, False, "a"),
+        (modify, False, "a"),
+        (close_write, False, "a"),
+        (moved_from, True, "a"),
+        (moved_to, True, "b"),
+        (delete, False, "b"),
+        (0x8000, False, ""),
+    ]
+
+
+PORTABLE = (times, durations, other_clocks, listings, named_pipes, deadlocks, terminals, watches)
 
 
 def lost_updates():
@@ -207,5 +242,41 @@ def temporary_files():
         assert error_of(old["pid"].rename, "taken") in {"EACCES", "EPERM"}
 
 
+def outside_changes():
+    """Wait in real time until another process has used the working directory."""
+    watcher = LIBC.inotify_init()
+    assert LIBC.inotify_add_watch(watcher, b".", 0xFFF) > 0
+    before = sorted(os.listdir()), os.stat(".").st_mtime_ns
+    Path("ready").touch()
+    changed = os.stat(".").st_mtime_ns
+    while not os.access("done", os.F_OK):
+        pass
+    assert sorted(os.listdir()) == sorted([*before[0], "ready"])
+    assert os.stat(".").st_mtime_ns == changed != before[1]
+    assert {name for _, _, name in events_of(watcher)} == {"ready"}
+
+
+def shared_outputs():
+    for name in ("sdk.jsonl", "n1.sdk-output-2"):
+        with open(name, "w") as first, open(name, "w") as second:  # noqa: PTH123
+            print("first", file=first, flush=True)
+            second.truncate(0)
+            print("second", file=second, flush=True)
+        os.truncate(name, 0)
+        subprocess.run(f"echo third > {name}", shell=True, check=True)
+        assert Path(name).read_text().split() == ["first", "second", "third"]
+
+
+def cold_pages(path):
+    """Fault on pages of the machine just after `close` has sent a request to gong's disk."""
+    with Path(path).open("rb") as file:
+        pages = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ)
+    pages.madvise(mmap.MADV_RANDOM)
+    for offset in range(0, len(pages), 1 << 16):
+        Path("state").write_text("text")
+        assert pages[offset] == 1
+    print(time.monotonic_ns())
+
+
 if __name__ == "__main__":
-    globals()[sys.argv[1]]()
+    globals()[sys.argv[1]](*sys.argv[2:])

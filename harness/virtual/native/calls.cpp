@@ -120,7 +120,7 @@ const std::vector<CallType> kGeneralCalls = {
 
 const std::vector<CallType> kCallTypes = [] {
   std::vector<CallType> all = kGeneralCalls;
-  for (const auto& calls : {network_calls(), file_calls(), mount_calls(), user_calls()}) {
+  for (const auto& calls : {network_calls(), file_calls(), mount_calls(), user_calls(), watch_calls()}) {
     all.insert(all.end(), calls.begin(), calls.end());
   }
   std::ranges::sort(all, {}, &CallType::number);

@@ -42,6 +42,7 @@ inline Action attempt(std::optional<Registers> registers = {}, std::function<lon
 // handler has SA_RESTART, and the second makes it fail with EINTR. Without a handler, both restart it.
 constexpr long kRestartIfAllowed = -512;
 constexpr long kRestartUnlessHandled = -514;
+constexpr long kRestartAlways = -513;
 constexpr long kRestartWithSavedState = -516;
 
 inline bool would_block(long result) {
@@ -116,7 +117,7 @@ Handler on_sleep, on_epoll_wait, on_poll, on_select, on_signal_wait, on_child_wa
 
 // files.cpp
 std::vector<CallType> file_calls();
-// These look at the files of a new call, set `Call::file` and `Call::may_block`, and return what the call costs.
+// These look at the files of a new call, set `Call::file`, and return what the call costs.
 Cost inspect_descriptor(World& world, Thread& thread);
 Cost inspect_names(World& world, Thread& thread);
 // Returns the first file that a call names, which other threads may have replaced since the call began.
@@ -126,7 +127,13 @@ Action create_file(World& world, Thread& thread, const FileName& name);
 Handler on_read, on_file_read, on_file_write;
 
 // file_status.cpp
-Handler on_stat, on_list_directory;
+Handler on_stat;
+
+// listings.cpp
+Handler on_list_directory;
+
+// file_watches.cpp
+std::vector<CallType> watch_calls();
 
 // mounts.cpp
 std::vector<CallType> mount_calls();
@@ -149,6 +156,8 @@ Handler on_file_lock, write_to_terminal;
 
 // transfers.cpp
 int flags_of(const Call& call);
+// Returns false if the descriptor of a transfer has O_NONBLOCK, or if the call has MSG_DONTWAIT.
+bool may_block(Thread& thread);
 // Returns the rest of the buffer in which a transfer continues, which is empty at the end of the last one.
 iovec next_buffer(const Thread& thread);
 Handler on_receive, on_send, on_splice;
@@ -169,7 +178,9 @@ bool hide_fault(World& world, Thread& thread);
 Handler on_fault_action;
 
 // processes.cpp
-Handler on_kill;
+// Wakes the threads to which a descriptor has sent a signal, such as SIGIO. Returns whether there were any.
+bool notice_signals_of_descriptors(World& world);
+Handler on_kill, on_set_owner;
 
 // network.cpp
 // Returns the rows of the table for the calls that set up sockets.

@@ -5,12 +5,14 @@
 // After each turn it waits until every such thread has either stopped or is asleep again.
 // A device announces each request with SIGIO, so a file system that is not used costs nothing.
 #include <sys/ptrace.h>
+#include <sys/sysmacros.h>
 #include <sys/wait.h>
 
 #include <algorithm>
+#include <cstdio>
 #include <span>
 
-#include "world.hpp"
+#include "calls.hpp"
 
 namespace gong {
 namespace {
@@ -28,8 +30,10 @@ constexpr std::string_view kLockWaits[] = {
 constexpr std::string_view kPageWaits[] = {"folio_", "wait_on_page", "lock_page"};
 
 constexpr Time kPause = 20 * kMicrosecond;
-// A wait that nothing else explains is taken to depend on a device after this much real time.
-constexpr Time kRealDiskTime = 200 * kMillisecond;
+// A real disk may be busy with other work, so a wait is not put down to it for longer than this.
+constexpr Time kRealDiskTime = 500 * kMillisecond;
+// This is how long the kernel may take to wake a thread after a real disk has completed its request.
+constexpr Time kWakeUpTime = 200 * kMicrosecond;
 // Another kernel may have other names. A function is taken for a lock if a thread sleeps in it for this long, while
 // another thread waits for a device.
 constexpr Time kUnknownLockTime = 5 * kSecond;
@@ -57,6 +61,52 @@ std::string sleeps_in(const Thread& thread) {
   if (!thread.wait_channel) thread.wait_channel = thread.open_proc("wchan");
   char name[128];
   return std::string(name, std::max<ssize_t>(0, pread(*thread.wait_channel, name, sizeof name, 0)));
+}
+
+bool is_real_disk_busy() {
+  for (const std::string& line : split(read_file("/proc/diskstats"), '\n')) {
+    unsigned in_flight = 0;
+    std::sscanf(line.c_str(), "%*u %*u %*s %*u %*u %*u %*u %*u %*u %*u %*u %u", &in_flight);
+    if (in_flight > 0) return true;
+  }
+  return false;
+}
+
+bool maps_file_of_disk(const Files& files, const Thread& thread) {
+  return std::ranges::any_of(split(thread.proc("maps"), '\n'), [&](const std::string& line) {
+    unsigned major = 0, minor = 0;
+    std::sscanf(line.c_str(), "%*s %*s %*s %x:%x", &major, &minor);
+    const auto disk = files.disks.find(makedev(major, minor));
+    return disk != files.disks.end() && disk->second != 0;
+  });
+}
+
+// The result changes whenever the thread has run.
+std::string context_switches(const Thread& thread) {
+  const std::string status = thread.proc("status");
+  return status.substr(std::min(status.find("voluntary_ctxt_switches"), status.size()));
+}
+
+// Returns false if a sleep in `function` ends by itself, because it waits for a real disk. Whether a thread does that
+// depends on the kernel's cache, so the other threads must not run in the meantime.
+bool outlasts_real_disks(const World& world, const Thread& thread, const std::string& function) {
+  const Call& call = thread.call;
+  const long number = std::atol(thread.proc("syscall").c_str());
+  const bool is_call_on_disk = call.status && call.status->is_on_disk && number == call.registers.number();
+  if (is_call_on_disk && is_lock_wait(function)) return true;
+  const std::string switches = context_switches(thread);
+  if (switches == thread.known_sleep) return true;
+  // A thread that exits is in no call either, but has no maps any more.
+  const bool is_page_fault = number == -1 && !is_lock_wait(function) && !thread.proc("statm").starts_with("0 ");
+  if (is_page_fault && !maps_file_of_disk(world.files, thread)) return false;
+  for (const Time began = real_time();;) {
+    const bool is_explained = is_real_disk_busy() && real_time() - began < kRealDiskTime;
+    usleep(kWakeUpTime / kMicrosecond);
+    if (sleeps_in(thread) != function || context_switches(thread) != switches) return false;
+    if (!is_explained) break;
+  }
+  thread.known_sleep = switches;
+  return true;
 }
 
 }  // namespace
@@ -90,12 +140,13 @@ bool waits_for_device(World& world, const Thread& running) {
   if (mentions(function, kRequestWaits)) return true;
   const bool is_lock = is_lock_wait(function), is_page = mentions(function, kPageWaits);
   const bool has_company = std::ranges::any_of(world.threads, is_in_kernel);
-  if ((is_lock && has_company) || (is_page && has_new_request)) return true;
   world.asleep_since = function != "0" ? std::min(world.asleep_since, real_time()) : kNever;
   const Time asleep = real_time() - world.asleep_since;
   if (asleep >= kUnknownLockTime && has_company && running.stat_field(3) == "D") learned_lock_waits.insert(function);
-  return (is_lock || is_page) && asleep >= kRealDiskTime &&
-         (has_company || std::ranges::any_of(world.devices, has_requests));
+  if (!is_lock && !is_page) return false;
+  const bool may_be_for_device = has_company || (is_page && has_new_request) ||
+                                 (asleep >= kRealDiskTime && std::ranges::any_of(world.devices, has_requests));
+  return may_be_for_device && outlasts_real_disks(world, running, function);
 }
 
 void leave_in_kernel(World& world, Thread& thread) {
@@ -115,7 +166,9 @@ void settle_threads_in_kernel(World& world) {
         hurry_watchdog();  // no signal announces a wait for a lock, by this thread or by the next one that runs
         // Any other sleep ends by itself, at a moment that the schedule must not depend on.
         const std::string function = sleeps_in(*thread);
-        if (mentions(function, kRequestWaits) || is_lock_wait(function) || mentions(function, kPageWaits)) break;
+        if (mentions(function, kRequestWaits)) break;
+        const bool may_be_for_device = is_lock_wait(function) || mentions(function, kPageWaits);
+        if (may_be_for_device && outlasts_real_disks(world, *thread, function)) break;
         int status;
         if (await_change_or_alert(thread->id, status) == 0) {
           began = std::min(began, real_time());

@@ -1,14 +1,12 @@
-// What programs see of files: virtual times, and inode numbers and an order of directory entries from the seed.
+// What programs see of files: virtual times, and inode numbers from the seed.
 //
 // The kernel stamps files with the real time, and has no call that sets all of their times. The supervisor therefore
 // keeps its own record of each file that the run changes, and rewrites the results of `stat`.
-#include <dirent.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/sysmacros.h>
 
 #include <algorithm>
-#include <cstddef>
 
 #include "calls.hpp"
 
@@ -18,7 +16,7 @@ namespace {
 constexpr long kBlockBytes = 4096, kSectorBytes = 512;
 
 // The kernel numbers its own devices of this kind upwards from zero.
-enum ShownDevice { kMountedVolumes = 0xe0000, kRunVolume = 0xf0000, kSharedMemoryVolume, kUnnamedVolume, kDiskVolumes };
+enum ShownDevice { kRunVolume = 0xf0000, kSharedMemoryVolume, kUnnamedVolume, kDiskVolumes };
 
 // A number of 53 bits is exact in JavaScript too, and two files are unlikely to get the same one.
 ino_t inode_number(uint64_t parent, std::string_view name) { return digest_of(name, parent) >> 11; }
@@ -53,7 +51,7 @@ FileRecord& add_file_of_image(World& world, const FileStatus& file, ino_t number
   const timespec modified = from_statx(file.real.stx_mtime), &start = files.real_start;
   const bool is_new = std::tie(modified.tv_sec, modified.tv_nsec) >= std::tie(start.tv_sec, start.tv_nsec);
   FileRecord& record = add_record(files, file, is_new ? to_timespec(world.epoch) : modified);
-  record.shown = {makedev(0, kMountedVolumes + files.volumes.at(file.id().first).number), number};
+  record.shown = {files.volumes.at(file.id().first).shown, number};
   record.is_private = record.is_of_image = true;
   return record;
 }
@@ -64,7 +62,7 @@ FileRecord* record_of(World& world, const FileStatus& file) {
   if (FileRecord* record = find_record(files, file)) return record;
   if (const auto found = files.volumes.find(file.id().first); found != files.volumes.end()) {
     Volume& volume = found->second;
-    return &add_file_of_image(world, file, inode_number(volume.number, std::to_string(++volume.files_seen)));
+    return &add_file_of_image(world, file, inode_number(volume.shown, std::to_string(++volume.files_seen)));
   }
   if (file.id().first != files.pipes && file.id().first != files.memory_files) return nullptr;
   FileRecord& record = add_record(files, file, file_time(world));
@@ -115,45 +113,6 @@ void rewrite_status(const World& world, struct statx& extended, std::optional<Ow
   for (const auto& [stamp, time] : times) stamp.tv_sec = time.tv_sec, stamp.tv_nsec = time.tv_nsec;
 }
 
-// As in ext4, the position of an entry is a hash of its name, so it stays valid while other entries come and go.
-std::vector<DirectoryEntry> sorted_entries(World& world, const Descriptor& directory, const FileRecord& record,
-                                           dev_t device) {
-  Files& files = world.files;
-  std::vector<DirectoryEntry> entries;
-  const std::unique_ptr<DIR, int (*)(DIR*)> stream(opendir(path_of(directory).c_str()), closedir);
-  while (const dirent* entry = stream ? readdir(stream.get()) : nullptr) {
-    const std::string name = entry->d_name;
-    const off_t position = name == "." || name == ".." ? name.size() : 3 + (digest_of(name, files.seed) >> 34);
-    entries.push_back({position, name, entry->d_ino, entry->d_type});
-  }
-  std::ranges::sort(entries);
-  for (DirectoryEntry& entry : entries) {
-    // An overlay may list a file with another number than `stat` returns.
-    if (files.volumes.contains(device)) {
-      const ino_t number = inode_number(record.shown.second, "/" + entry.name);
-      const auto file = status_of(files, *directory, entry.name, AT_SYMLINK_NOFOLLOW);
-      if (!file || file->id().first != device) {
-        entry.number = number;  // a mount point
-      } else {
-        const FileRecord* known = find_record(files, *file);
-        entry.number = (known ? *known : add_file_of_image(world, *file, number)).shown.second;
-      }
-    } else if (const auto known = files.records.find({device, entry.number}); known != files.records.end()) {
-      entry.number = known->second.shown.second;
-    }
-  }
-  return entries;
-}
-
-std::string encode_entry(const DirectoryEntry& entry) {
-  constexpr size_t kHeaderBytes = offsetof(dirent64, d_name);
-  const uint16_t size = (kHeaderBytes + entry.name.size()) / 8 * 8 + 8;
-  const dirent64 header{entry.number, entry.position, size, entry.type, {}};
-  std::string bytes = std::string(reinterpret_cast<const char*>(&header), kHeaderBytes) + entry.name;
-  bytes.resize(size);
-  return bytes;
-}
-
 }  // namespace
 
 void note_first_files(World& world, const std::string& mount_point) {
@@ -177,6 +136,14 @@ void note_first_files(World& world, const std::string& mount_point) {
   add_first_file(world, "/tmp", kRunVolume, true);
   for (const std::string& name : names_in("/tmp")) {
     if (!is_shared_with_machine(name)) add_first_file(world, "/tmp/" + name, kRunVolume, !is_cache(name));
+  }
+  // Python lists a directory again if its time has changed, as it does when `runs` is created or an output is saved.
+  for (const std::string& path : {std::string("."), files.listings.test_directory}) {
+    FileRecord* record =
+        files.listings.file ? note_change(world, status_of(files, AT_FDCWD, path), Change::kNone) : nullptr;
+    if (record == nullptr) continue;
+    record->is_beside_test = true;
+    record->accessed = record->modified = record->changed = to_timespec(world.epoch);
   }
   if (mount_point.empty()) return;
   add_first_file(world, mount_point, kRunVolume, true);
@@ -205,8 +172,11 @@ FileRecord* note_change(World& world, const std::optional<FileStatus>& file, Cha
     record = &add_record(world.files, *file, from_statx(file->real.stx_mtime));
     record->born = from_statx(file->real.stx_btime);
     record->accessed = from_statx(file->real.stx_atime);
+    record->changed = from_statx(file->real.stx_ctime);
   }
-  if (change != Change::kNone) record->changed = file_time(world);
+  if (change == Change::kNone) return record;
+  record->was_changed = true;
+  record->changed = file_time(world);
   if (change != Change::kContents) return record;
   record->modified = record->changed;
   if (record->is_of_image) record->takes_steps = true;
@@ -218,9 +188,12 @@ FileRecord* note_creation(World& world, const Thread& thread, const std::optiona
   if (!file || file->is_on_disk || !parent) return nullptr;
   FileRecord* directory = name.empty() ? record_of(world, *parent) : note_change(world, parent, Change::kContents);
   FileRecord& record = add_record(world.files, *file, file_time(world));
+  record.was_changed = true;
+  if (directory != nullptr && directory->may_change_outside()) directory->changed_entries.emplace(name);
   if (thread.pretended) record.owner = thread.pretended->owner();
   if (directory != nullptr && directory->is_private) {
-    const std::string unique = is_cache(name) ? std::string(name) : std::to_string(++directory->children);
+    const bool is_counted = !is_cache(name) && !thread.process->is_setting_up;
+    const std::string unique = is_counted ? std::to_string(++directory->children) : "/" + std::string(name);
     record.shown = {directory->shown.first, inode_number(directory->shown.second, unique)};
     record.is_private = true;
     record.takes_steps = directory->takes_steps && !is_cache(name);
@@ -232,6 +205,8 @@ Action on_stat(World& world, Thread& thread) {
   const Call& call = thread.call;
   const std::optional<FileStatus>& file = named_file(world, thread);
   if (!file) return proceed();
+  // A directory keeps its times when another process changes it, as it keeps its entries.
+  if (file->type() == S_IFDIR) note_change(world, file, Change::kNone);
   const bool is_rewritten = file->is_on_disk || is_made_up(world.files, file->id().first) || record_of(world, *file);
   std::optional<Owner> owner;
   if (thread.pretended) owner = pretended_owner(world, thread, *file);
@@ -259,31 +234,19 @@ Action on_stat(World& world, Thread& thread) {
   });
 }
 
-Action on_list_directory(World& world, Thread& thread) {
-  const Call& call = thread.call;
-  const std::optional<FileStatus>& file = named_file(world, thread);
-  const FileRecord* record = file ? record_of(world, *file) : nullptr;
-  if (!record || !record->is_private || file->type() != S_IFDIR || file->real.stx_nlink == 0) return proceed();
-  const Descriptor directory = thread.process->copy_descriptor(call.integer(0));
-  off_t position = lseek(*directory, 0, SEEK_CUR);
-  if (position < 0) return proceed();
-  auto& [listed, entries] = world.files.last_listing;
-  if (position == 0 || listed != file->id()) entries = sorted_entries(world, directory, *record, file->id().first);
-  listed = file->id();
-
-  std::string bytes, group;  // entries with the same position must be returned together
-  auto entry = std::ranges::upper_bound(entries, position, {}, &DirectoryEntry::position);
-  for (; entry != entries.end(); ++entry) {
-    group += encode_entry(*entry);
-    if (bytes.size() + group.size() > static_cast<unsigned>(call[2])) break;
-    if (entry + 1 != entries.end() && entry[1].position == entry->position) continue;
-    bytes += std::exchange(group, "");
-    position = entry->position;
+ino_t shown_inode(World& world, const Descriptor& directory, const FileStatus& status, const DirectoryEntry& entry) {
+  Files& files = world.files;
+  const dev_t device = status.id().first;
+  if (!files.volumes.contains(device)) {
+    const auto known = files.records.find({device, entry.number});
+    return known == files.records.end() ? entry.number : known->second.shown.second;
   }
-  if (bytes.empty()) return respond(group.empty() ? 0 : -EINVAL);
-  if (!thread.write_bytes(call[1], bytes)) return respond(-EFAULT);
-  check(lseek(*directory, position, SEEK_SET), "move through a directory");
-  return respond(bytes.size());
+  // An overlay may list a file with another number than `stat` returns.
+  const ino_t number = inode_number(record_of(world, status)->shown.second, "/" + entry.name);
+  const auto file = status_of(files, *directory, entry.name, AT_SYMLINK_NOFOLLOW);
+  if (!file || file->id().first != device) return number;
+  const FileRecord* known = find_record(files, *file);
+  return (known ? *known : add_file_of_image(world, *file, number)).shown.second;
 }
 
 }  // namespace gong

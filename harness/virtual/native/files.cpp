@@ -90,7 +90,25 @@ void note_opening(World& world, const Thread& thread, int descriptor, int flags,
       (flags & O_TMPFILE) == O_TMPFILE ? note_creation(world, thread, file, look_up(files, thread, name), "")
       : !has_existed ? note_creation(world, thread, file, look_up(files, thread, name.parent()), name.last_part())
                      : note_change(world, file, flags & O_TRUNC ? Change::kContents : Change::kNone);
-  if (record && std::exchange(record->was_written, true) && !record->is_private) record->takes_steps = true;
+  if (record == nullptr) return;
+  if (std::exchange(record->was_written, true) && !record->is_private) record->takes_steps = true;
+  if (record->may_change_outside()) note_entry_of_file(world, thread, {descriptor});
+}
+
+// The SDKs of Antithesis truncate their output and write at their own offsets, although several processes share it.
+bool is_append_only(std::string_view name) { return name == "sdk.jsonl" || name.find(".sdk-output-") != name.npos; }
+
+// Returns the call with O_APPEND instead of O_TRUNC. `creat` has no flags, so each such call becomes `openat`.
+Registers open_for_appending(const Call& call, int flags) {
+  const int path = call.type->files[0].path;
+  Registers registers = call.registers;
+  registers.set_number(SYS_openat);
+  registers.set_argument(0, call.names[0].directory);
+  registers.set_argument(1, call[path]);
+  registers.set_argument(2, (flags & ~O_TRUNC) | O_APPEND);
+  registers.set_argument(3,
+                         call.type->number == SYS_openat2 ? 0666 : call[path + (call.type->name == "creat" ? 1 : 2)]);
+  return registers;
 }
 
 Action on_open(World& world, Thread& thread) {
@@ -104,7 +122,9 @@ Action on_open(World& world, Thread& thread) {
   // The call waits for the holder of a lease.
   if (std::exchange(thread.call.was_attempted, false)) return block_and_retry(world, thread.call);
   if (file) copy_up(world, thread, thread.call.names[0]);
-  return attempt({}, [&world, &thread, flags, has_existed = file.has_value()](long result) {
+  std::optional<Registers> registers;
+  if (is_append_only(thread.call.names[0].last_part())) registers = open_for_appending(thread.call, flags);
+  return attempt(registers, [&world, &thread, flags, has_existed = file.has_value()](long result) {
     if (result >= 0) note_opening(world, thread, result, flags, has_existed);
     return result;
   });
@@ -122,6 +142,7 @@ Action on_remove(World& world, Thread& thread) {
     if (result == -EBUSY) result = remove_despite_mounts(world, thread, name, result);
     if (result != 0) return result;
     note_change(world, file, Change::kStatus);
+    note_entry(world, thread, name);
     note_change(world, look_up(world.files, thread, name.parent()), Change::kContents);
     return result;
   });
@@ -144,6 +165,7 @@ Action on_move(World& world, Thread& thread) {
       return note_change(world, look_up(world.files, thread, name), change);
     };
     if (rename_flags) note(from.parent(), Change::kContents);
+    for (const FileName& name : call.names) note_entry(world, thread, name);
     const FileRecord* old = note_change(world, replaced, Change::kStatus);
     const bool is_written_again = old && old->was_written && !old->is_private;
     const FileRecord* directory = note(to.parent(), Change::kContents);
@@ -154,12 +176,27 @@ Action on_move(World& world, Thread& thread) {
   });
 }
 
+FileRecord* note_change_of_named_file(World& world, const Thread& thread, Change change) {
+  const FileName& name = thread.call.names[0];
+  FileRecord* record = note_change(world, look_up(world.files, thread, name), change);
+  if (record != nullptr && record->may_change_outside()) note_entry_of_file(world, thread, name);
+  return record;
+}
+
 // Handles a call that sets an attribute or the size. An overlay file system may copy the file in the meantime.
 template <Change kChange>
 Action on_change(World& world, Thread& thread) {
   if (is_on_disk(named_file(world, thread))) return proceed();
   copy_up(world, thread, thread.call.names[0]);
-  return attempt_and_note([&] { note_change(world, look_up(world.files, thread, thread.call.names[0]), kChange); });
+  return attempt_and_note([&] { note_change_of_named_file(world, thread, kChange); });
+}
+
+Action on_resize(World& world, Thread& thread) {
+  FileName name = thread.call.names[0];
+  if (name.path.empty())
+    name.path = read_link("/proc/" + std::to_string(thread.id) + "/fd/" + std::to_string(name.directory));
+  if (is_append_only(name.last_part()) && named_file(world, thread)) return respond(0);
+  return on_change<Change::kContents>(world, thread);
 }
 
 Action on_chown(World& world, Thread& thread) {
@@ -191,7 +228,7 @@ Action on_set_times(World& world, Thread& thread) {
   return attempt_and_note([&] {
     const auto [accessed, modified] = given_times(thread);
     if (accessed.tv_nsec == UTIME_OMIT && modified.tv_nsec == UTIME_OMIT) return;
-    FileRecord* record = note_change(world, look_up(world.files, thread, thread.call.names[0]), Change::kStatus);
+    FileRecord* record = note_change_of_named_file(world, thread, Change::kStatus);
     if (record == nullptr) return;
     if (accessed.tv_nsec != UTIME_OMIT) record->accessed = accessed.tv_nsec == UTIME_NOW ? record->changed : accessed;
     if (modified.tv_nsec != UTIME_OMIT) record->modified = modified.tv_nsec == UTIME_NOW ? record->changed : modified;
@@ -204,10 +241,18 @@ Action on_sync(World& world, Thread& thread) {
   return kind_of(world.files, file) == FileKind::kStored ? respond(0) : proceed();
 }
 
+Action on_fcntl(World& world, Thread& thread) {
+  const int command = thread.call.integer(1);
+  const bool asks_for_signals =
+      command == F_SETOWN || command == F_SETOWN_EX || command == F_SETLEASE || command == F_NOTIFY;
+  return asks_for_signals ? on_set_owner(world, thread) : on_file_lock(world, thread);
+}
+
 // Decides whether a call is a step, once its file has been looked up.
 bool is_step(World& world, Thread& thread) {
   Call& call = thread.call;
   Files& files = world.files;
+  if (thread.process->is_setting_up) return false;
   // The caller of a disk has already paid for the work that its server does.
   if (std::ranges::any_of(world.devices, [&](const Device& each) { return each.server == thread.process; }))
     return false;
@@ -251,13 +296,15 @@ constexpr FileArgument entry_at(int index, int flags = -1) { return {index, inde
 }  // namespace
 
 std::vector<CallType> file_calls() {
-  Handler *const on_attribute = on_change<Change::kStatus>, *const on_resize = on_change<Change::kContents>;
+  Handler* const on_attribute = on_change<Change::kStatus>;
 #define FILE_CALL(name, handler, ...) CALL(name, handler, Cost::kFile, {}, 0, {__VA_ARGS__})
   return {
       CALL(fsync, on_sync, Cost::kSync),
       CALL(fdatasync, on_sync, Cost::kSync),
       CALL(flock, on_file_lock, Cost::kCall),
-      CALL(fcntl, on_file_lock, Cost::kCall, {F_SETLK, F_SETLKW, F_GETLK, F_OFD_SETLK, F_OFD_SETLKW, F_OFD_GETLK}),
+      CALL(fcntl, on_fcntl, Cost::kCall,
+           {F_SETLK, F_SETLKW, F_GETLK, F_OFD_SETLK, F_OFD_SETLKW, F_OFD_GETLK, F_SETOWN, F_SETOWN_EX, F_SETLEASE,
+            F_NOTIFY}),
       FILE_CALL(pread64, on_file_read, descriptor(0)),
       FILE_CALL(preadv, on_file_read, descriptor(0)),
       FILE_CALL(preadv2, on_file_read, descriptor(0)),
@@ -333,7 +380,6 @@ Cost inspect_names(World& world, Thread& thread) {
   }
   call.status = look_up(world.files, thread, call.names[0]);
   call.file = kind_of(world.files, call.status);
-  call.may_block = false;
   return is_step(world, thread) ? Cost::kCall : Cost::kFree;
 }
 
@@ -341,13 +387,11 @@ Cost inspect_descriptor(World& world, Thread& thread) {
   Call& call = thread.call;
   const int number = call.integer(0);
   const Cost cost = call.type->cost;
-  Descriptor copy;
   if (!is_only_for_sockets(call)) {
-    if (!world.files.may_have_disks) copy = thread.process->copy_descriptor(number);
+    const Descriptor copy = world.files.may_have_disks ? Descriptor() : thread.process->copy_descriptor(number);
     call.status = copy ? status_of(world.files, *copy) : look_up(world.files, thread, {number});
     call.file = kind_of(world.files, call.status);
   }
-  call.may_block = false;
   if (call.file == FileKind::kFuseDevice && cost == Cost::kReceive) {
     const auto is_known = [&](const Device& each) {
       return each.server == thread.process && each.descriptor == number;
@@ -358,10 +402,9 @@ Cost inspect_descriptor(World& world, Thread& thread) {
   } else if (call.file != FileKind::kStream && call.file != FileKind::kTerminal) {
     return is_step(world, thread) ? Cost::kCall : Cost::kFree;
   }
-  if (!copy) copy = thread.process->copy_descriptor(number);
-  call.may_block = !(flags_of(call) & MSG_DONTWAIT) && !(fcntl(*copy, F_GETFL) & O_NONBLOCK);
   if (call.file == FileKind::kTerminal && cost == Cost::kReceive) {
-    if (call.may_block) refuse_terminal_timeout(thread, copy);
+    const Descriptor terminal = thread.process->copy_descriptor(number);
+    if (!(fcntl(*terminal, F_GETFL) & O_NONBLOCK)) refuse_terminal_timeout(thread, terminal);
     call.file = FileKind::kStream;
   }
   return cost;
@@ -398,7 +441,8 @@ Action on_file_read(World& world, Thread& thread) {
 // The times change before the call, as they do in the kernel, which saves a second stop.
 Action on_file_write(World& world, Thread& thread) {
   const Call& call = thread.call;
-  if (call.file == FileKind::kTerminal && call.may_block) return write_to_terminal(world, thread);
+  if (call.file == FileKind::kTerminal && call.type->cost == Cost::kSend && may_block(thread))
+    return write_to_terminal(world, thread);
   const bool is_empty = (call.type->number == SYS_write || call.type->number == SYS_pwrite64) && call[2] == 0;
   if (call.file == FileKind::kStored && !is_empty) note_change(world, call.status, Change::kContents);
   return proceed();

@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -26,6 +27,8 @@ struct FileStatus {
   mode_t type() const { return real.stx_mode & S_IFMT; }
 };
 
+using Listing = std::map<std::string, uint8_t>;  // the names in a directory, with their types
+
 // What the programs of the run see of a file.
 struct FileRecord {
   struct statx_timestamp real_birth{};  // tells the file from an earlier one with the same inode number
@@ -37,6 +40,13 @@ struct FileRecord {
   bool is_of_image = false;      // it was on a `Volume` when that was mounted
   std::optional<Owner> owner{};  // as pretended users see it
   uint64_t children = 0;         // the number of files that the run has created in this directory
+  bool was_changed = false;      // by the run
+  // These concern a directory whose entries other processes can change.
+  bool is_beside_test = false;              // it is the working directory of the run, or holds the test
+  std::optional<Listing> listing{};         // from when the run first listed it
+  std::set<std::string> changed_entries{};  // by the run
+
+  bool may_change_outside() const { return !is_private || is_of_image; }  // an overlay may show the user's project
 };
 
 // A file as a system call names it.
@@ -59,8 +69,25 @@ struct DirectoryEntry {
 
 // An overlay or a memory file system that the run has mounted. Only this run can change it.
 struct Volume {
-  int number;
+  dev_t shown;
+  std::vector<std::string> layers{};  // the lower directories of an overlay
   uint64_t files_seen = 0;
+};
+
+// The first listing of each directory, by the name of the node and the path.
+struct Listings {
+  Descriptor file;  // is invalid unless the listings are stored
+  std::set<std::string> written;
+  std::map<std::string, Listing> earlier;  // those of the run that this one replays
+  std::string test_directory, test_name;
+};
+
+// What a program takes for an inotify descriptor.
+struct FileWatcher {
+  Descriptor kernel, channel;
+  std::map<int, FileId> shared_files{};  // for the watches on files that are not the run's own
+  std::deque<std::string> backlog{};
+  uint32_t renames = 0;
 };
 
 struct Files {
@@ -68,13 +95,15 @@ struct Files {
   uint64_t seed = 0;  // decides inode numbers and the order of directory entries
   uint64_t unnamed_files = 0;
   std::pair<FileId, std::vector<DirectoryEntry>> last_listing;
+  Listings listings;
+  std::map<ino_t, FileWatcher> watchers;  // by the inode of the program's socket
 
   dev_t proc = 0, sysfs = 0, terminals = 0, sockets = 0, pipes = 0, memory_files = 0;
   bool may_have_disks = false;       // a process has opened /dev/fuse
   bool may_have_other_root = false;  // a process has changed its root or its mounts
   std::map<dev_t, int> disks;        // the number of each FUSE file system of the run, and 0 for other file systems
   std::map<dev_t, Volume> volumes;
-  int disk_count = 0, volume_count = 0;
+  int disk_count = 0;
   timespec real_start{};  // the kernel stamps the run's files with this time or a later one
 };
 
@@ -108,6 +137,19 @@ enum class Change { kNone, kStatus, kContents };
 FileRecord* note_change(World& world, const std::optional<FileStatus>& file, Change change);
 FileRecord* note_creation(World& world, const Thread& thread, const std::optional<FileStatus>& file,
                           const std::optional<FileStatus>& parent, std::string_view name);
+// Returns the inode number with which programs see an entry of a directory.
+ino_t shown_inode(World& world, const Descriptor& directory, const FileStatus& status, const DirectoryEntry& entry);
+
+// listings.cpp
+// Stores the listings in `file`. `earlier` is the contents of such a file, and `test` is the path of the test's file.
+void keep_listings(Files& files, Descriptor file, const std::string& earlier, const std::string& test);
+// Notes that the run has created, removed or replaced the entry with this name.
+void note_entry(World& world, const Thread& thread, const FileName& name);
+// Does the same for the entry of an existing file, which the thread may have named by a link or a descriptor.
+void note_entry_of_file(World& world, const Thread& thread, const FileName& name);
+
+// file_watches.cpp
+void forward_file_events(Files& files);
 
 // temporary_files.cpp
 // Gives the run its own /tmp, which is stored in the run directory if there is one.

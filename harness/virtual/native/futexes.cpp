@@ -10,6 +10,8 @@
 namespace gong {
 namespace {
 
+constexpr int kLockWithClock = 13;  // FUTEX_LOCK_PI2, which older headers lack
+
 // Names a word of shared memory by its file and offset, which are the same in every process. Returns "" for other
 // words.
 std::string shared_name(const Thread& thread, uint64_t address) {
@@ -26,13 +28,15 @@ std::string shared_name(const Thread& thread, uint64_t address) {
 }
 
 // Returns the threads that wait for the word at `address` of the caller, in the order of their arrival.
-std::vector<Thread*> waiters(World& world, const Thread& caller, uint64_t address, uint32_t bits) {
+std::vector<Thread*> waiters(World& world, const Thread& caller, uint64_t address, uint32_t bits,
+                             bool is_for_lock = false) {
   const bool is_private = caller.call[1] & FUTEX_PRIVATE_FLAG;
   std::optional<std::string> name;
   std::vector<Thread*> found;
   for (const auto& thread : world.threads) {
     const std::optional<FutexWait>& wait = thread->call.futex;
     if (!wait || wait->is_woken || !(wait->bits & bits) || wait->is_private != is_private) continue;
+    if (wait->is_for_lock != is_for_lock) continue;
     if (thread->process == caller.process && wait->address == address) {
       found.push_back(thread.get());
     } else if (!is_private && (wait->address - address) % 4096 == 0) {  // reading the maps is slow
@@ -90,6 +94,61 @@ long requeue(World& world, const Thread& caller) {
   return count;
 }
 
+// The word of a priority-inheriting futex holds the ID of its owner. Threads have no priorities in virtual time, so
+// only the hand-over of the lock matters; see futex(2).
+std::vector<Thread*> lock_waiters(World& world, const Thread& caller) {
+  return waiters(world, caller, caller.call[0], FUTEX_BITSET_MATCH_ANY, /*is_for_lock=*/true);
+}
+
+bool is_alive(const World& world, pid_t id) {
+  return std::ranges::any_of(
+      world.threads, [&](const auto& thread) { return thread->id == id && thread->place != Thread::Place::kGone; });
+}
+
+void hand_over(World& world, Thread& waiter, uint32_t flags) {
+  waiter.write<uint32_t>(waiter.call.futex->address, waiter.id | FUTEX_WAITERS | flags);
+  wake_waiter(world, waiter);
+}
+
+// Returns -EAGAIN if another thread has the lock.
+long try_to_lock(World& world, const Thread& thread) {
+  const uint64_t address = thread.call[0];
+  if (address % sizeof(uint32_t) != 0) return -EINVAL;
+  const auto word = thread.read<uint32_t>(address);
+  if (!word) return -EFAULT;
+  const pid_t owner = *word & FUTEX_TID_MASK;
+  if (owner == thread.id) return -EDEADLK;
+  if (owner == 0) return thread.write<uint32_t>(address, thread.id | (*word & FUTEX_OWNER_DIED));
+  if (thread.write<uint32_t>(address, *word | FUTEX_WAITERS) < 0) return -EFAULT;
+  return is_alive(world, owner) ? -EAGAIN : -ESRCH;
+}
+
+Action wait_for_lock(World& world, Thread& thread, bool is_wall) {
+  Call& call = thread.call;
+  if (!call.futex) {
+    const Time timeout = call[3] == 0 ? kNever : read_timespec(thread, call[3]);
+    const long result = timeout < 0 ? timeout : try_to_lock(world, thread);
+    if (result != -EAGAIN) return respond(result);
+    call.deadline = Deadline{timeout, is_wall};
+    call.futex = FutexWait{call[0], 0, FUTEX_BITSET_MATCH_ANY, (call[1] & FUTEX_PRIVATE_FLAG) != 0, ++world.last_id};
+    call.futex->is_for_lock = true;
+    call.on_interruption = [&call] { return call.futex->is_woken ? std::optional<long>(0) : std::nullopt; };
+  }
+  if (call.futex->is_woken) return respond(0);
+  if (has_expired(world, thread)) return respond(-ETIMEDOUT);
+  return call.has_news ? deliver_signals(call, kRestartAlways) : block();
+}
+
+long unlock(World& world, const Thread& thread) {
+  const auto word = thread.read<uint32_t>(thread.call[0]);
+  if (!word) return -EFAULT;
+  if (static_cast<pid_t>(*word & FUTEX_TID_MASK) != thread.id) return -EPERM;
+  const std::vector<Thread*> queue = lock_waiters(world, thread);
+  if (queue.empty()) return thread.write<uint32_t>(thread.call[0], 0);
+  hand_over(world, *queue[0], 0);
+  return 0;
+}
+
 }  // namespace
 
 Action on_futex(World& world, Thread& thread) {
@@ -110,12 +169,15 @@ Action on_futex(World& world, Thread& thread) {
         const int woken = wake_waiters(world, thread, call[0], call.integer(2), kAny);
         return woken + wake_waiters(world, thread, call[4], call.integer(3), kAny);
       });
-    case FUTEX_TRYLOCK_PI:
-    case FUTEX_UNLOCK_PI: return proceed();
-    default:
+    case FUTEX_LOCK_PI: return wait_for_lock(world, thread, /*is_wall=*/true);
+    case kLockWithClock: return wait_for_lock(world, thread, (call[1] & FUTEX_CLOCK_REALTIME) != 0);
+    case FUTEX_TRYLOCK_PI: return respond(try_to_lock(world, thread));
+    case FUTEX_UNLOCK_PI: return respond(unlock(world, thread));
+    case FUTEX_WAIT_REQUEUE_PI:  // only versions of glibc before 2.25 use this
       throw Refusal{thread.describe() +
-                    " waits for a priority-inheriting futex, which virtual time lacks. Configure the program to use "
+                    " calls futex with FUTEX_WAIT_REQUEUE_PI, which virtual time lacks. Configure the program to use "
                     "ordinary mutexes, or run it in real time"};
+    default: return proceed();
   }
 }
 
@@ -123,7 +185,14 @@ Action on_futex(World& world, Thread& thread) {
 void wake_abandoned_futexes(World& world) {
   for (const auto& thread : world.threads) {
     const std::optional<FutexWait>& wait = thread->call.futex;
-    if (wait && !wait->is_private && thread->read<uint32_t>(wait->address) != wait->value) wake_waiter(world, *thread);
+    if (!wait) continue;
+    if (!wait->is_for_lock) {
+      if (!wait->is_private && thread->read<uint32_t>(wait->address) != wait->value) wake_waiter(world, *thread);
+    } else if (const auto word = thread->read<uint32_t>(wait->address);
+               word && !is_alive(world, *word & FUTEX_TID_MASK)) {
+      const std::vector<Thread*> queue = lock_waiters(world, *thread);
+      if (!queue.empty()) hand_over(world, *queue[0], FUTEX_OWNER_DIED);
+    }
   }
 }
 

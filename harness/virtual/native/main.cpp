@@ -14,6 +14,9 @@
 //     --stop-at=TIME    kills all processes at that time, except those that serve file systems, and waits for these
 //     --save=FD         runs the command only until it stops itself, and writes a snapshot of it to this descriptor
 //     --restore=FD      continues the same command from that snapshot
+//     --listings=FILE   receives the entries of the machine's directories that the command lists
+//     --relist=FILE     the listings of an earlier run, which the command sees again
+//     --test=FILE       the test, next to which the command does not see any new file
 //     --real-time       runs the command in the same namespaces, but in real time; see real_time.hpp
 //
 //     gong-supervisor --create-hub=PLAN     creates the namespaces of containers within such a run; see network_hub.hpp
@@ -133,8 +136,8 @@ int supervise(char** words) {
   int status = kRefused;
   try {
     std::map<std::string, std::string> options{{"--seed", "0"}, {"--date", next_midnight()}, {"--patience", "20"}};
-    for (const char* name :
-         {"--report", "--trace", "--compare", "--log", "--directory", "--mount-point", "--branches", "--stop-at"}) {
+    for (const char* name : {"--report", "--trace", "--compare", "--log", "--directory", "--mount-point", "--branches",
+                             "--stop-at", "--listings", "--relist", "--test"}) {
       options[name] = "";
     }
     options["--real-time"] = options["--save"] = options["--restore"] = "";
@@ -151,6 +154,7 @@ int supervise(char** words) {
     if (!options["--compare"].empty()) world.trace.compare_with(read_file(options["--compare"]));
     world.trace.write_to(create(options["--trace"]));
     world.trace.log_to(create(options["--log"]));
+    keep_listings(world.files, create(options["--listings"]), read_file(options["--relist"]), options["--test"]);
 
     const bool is_real_time = !options["--real-time"].empty();
     enter_sandbox(options["--directory"], options["--mount-point"], is_real_time);

@@ -1,7 +1,7 @@
 // The file systems that the run mounts: gong's disks, and the overlays and the memory file systems of containers.
 //
 // The kernel gives a new file system any device number that is free on the machine, possibly that of an earlier one.
-// The supervisor therefore numbers the file systems in the order in which the run mounts them.
+// Programs therefore see a number that depends only on the seed and on the mount point.
 #include <sys/mount.h>
 #include <sys/sysmacros.h>
 
@@ -18,7 +18,7 @@ struct Mount {
   dev_t device;
   std::string root;   // the directory of the file system that is mounted
   std::string point;  // where it is mounted
-  std::string type, options;
+  std::string type;
 };
 
 // The kernel writes a space as \040.
@@ -37,8 +37,8 @@ std::vector<Mount> parse_mounts(const std::string& mountinfo) {
     const std::vector<std::string> fields = split(line, ' ');
     const auto hyphen = std::ranges::find(fields, "-");
     unsigned major, minor;
-    if (fields.end() - hyphen < 4 || std::sscanf(line.c_str(), "%*u %*u %u:%u", &major, &minor) != 2) continue;
-    mounts.push_back({makedev(major, minor), path(fields[3]), path(fields[4]), hyphen[1], hyphen[3]});
+    if (fields.end() - hyphen < 2 || std::sscanf(line.c_str(), "%*u %*u %u:%u", &major, &minor) != 2) continue;
+    mounts.push_back({makedev(major, minor), path(fields[3]), path(fields[4]), hyphen[1]});
   }
   return mounts;
 }
@@ -47,12 +47,30 @@ bool is_below(const std::string& path, const std::string& directory) {
   return (path + "/").starts_with(directory + "/");
 }
 
-void add_file_system(World& world, dev_t device, std::string_view type) {
+// Returns the paths of the lower layers in the options of an overlay.
+std::vector<std::string> lower_layers(Files& files, const Thread& thread, const std::string& options) {
+  constexpr std::string_view kOption = "lowerdir=";
+  std::vector<std::string> layers;
+  for (const std::string& option : split(options, ',')) {
+    if (!option.starts_with(kOption)) continue;
+    for (const std::string& layer : split(option.substr(kOption.size()), ':')) {
+      layers.push_back(read_link(path_of(open_named_file(files, thread, {AT_FDCWD, layer}))));
+    }
+  }
+  return layers;
+}
+
+void add_file_system(World& world, const Mount& mount, std::vector<std::string> layers = {}) {
   Files& files = world.files;
-  std::erase_if(files.records, [&](const auto& each) { return each.first.first == device; });
+  const dev_t device = mount.device;
+  const std::string& type = mount.type;
+  files.records.erase(files.records.lower_bound({device, 0}), files.records.lower_bound({device + 1, 0}));
   files.volumes.erase(device);
   files.disks[device] = type.starts_with("fuse") ? ++files.disk_count : 0;
-  if (type == "overlay" || type == "tmpfs" || type == "ramfs") files.volumes[device] = {++files.volume_count};
+  if (type != "overlay" && type != "tmpfs" && type != "ramfs") return;
+  constexpr unsigned kUnusedMajors = 0x800, kMinors = 1 << 20;
+  const uint64_t number = world.stream("mount " + mount.point).next();
+  files.volumes[device] = {makedev(kUnusedMajors + (number >> 53), number % kMinors), std::move(layers)};
 }
 
 Action on_mount(World& world, Thread& thread) {
@@ -64,7 +82,8 @@ Action on_mount(World& world, Thread& thread) {
   return attempt({}, [&world, &thread, type](long result) {
     if (result != 0) return result;
     const std::vector<Mount> mounts = parse_mounts(thread.proc("mountinfo"));
-    if (!mounts.empty() && mounts.back().type == type) add_file_system(world, mounts.back().device, type);
+    if (mounts.empty() || mounts.back().type != type) return result;
+    add_file_system(world, mounts.back(), lower_layers(world.files, thread, read_path(thread, thread.call[4])));
     return result;
   });
 }
@@ -77,7 +96,7 @@ Action on_fsopen(World&, Thread& thread) {
 Action on_fsmount(World& world, Thread& thread) {
   return attempt({}, [&world, &thread](long result) {
     const auto root = result < 0 ? std::nullopt : look_up(world.files, thread, {static_cast<int>(result)});
-    if (root) add_file_system(world, root->id().first, thread.file_system_type);
+    if (root) add_file_system(world, {root->id().first, "", "", thread.file_system_type});
     return result;
   });
 }
@@ -85,15 +104,6 @@ Action on_fsmount(World& world, Thread& thread) {
 Action on_new_root(World& world, Thread&) {
   world.files.may_have_other_root = true;
   return proceed();
-}
-
-// Returns the lowest directory of an overlay, or "".
-std::string lowest_layer(const Mount& overlay) {
-  std::string lowest;
-  for (const std::string& option : split(overlay.options, ',')) {
-    if (option.starts_with("lowerdir")) lowest = unescaped(option.substr(option.find_last_of("=:") + 1));
-  }
-  return lowest;
 }
 
 }  // namespace
@@ -127,9 +137,8 @@ std::vector<std::string> machine_paths(const Files& files, const Thread& thread,
     if (mount == nullptr) continue;
     const std::string inner = mount->root + path.substr(mount->point.size());
     if (files.volumes.contains(mount->device)) {
-      const std::string layer = lowest_layer(*mount);
-      const bool is_image = mount->point.empty();
-      if (!is_image && !layer.empty()) found.push_back(layer + inner);
+      if (mount->point.empty()) continue;  // the image
+      for (const std::string& layer : files.volumes.at(mount->device).layers) found.push_back(layer + inner);
       continue;
     }
     const auto own = std::ranges::find_if(

@@ -85,6 +85,12 @@ Action on_getpeername(World& world, Thread& thread) {
   return respond(thread.write_bytes(thread.call[1], bytes) ? thread.write(thread.call[2], peer.size) : -EFAULT);
 }
 
+Action on_ioctl(World& world, Thread& thread) {
+  const int request = thread.call.integer(1);
+  return request == FIOSETOWN || request == SIOCSPGRP ? on_set_owner(world, thread)
+                                                      : on_timestamp_request(world, thread);
+}
+
 }  // namespace
 
 long start_connecting(const Descriptor& socket, const Address& address) {
@@ -118,6 +124,8 @@ Action connect_stream(World& world, Thread& thread, const Descriptor& socket, co
 }
 
 std::vector<CallType> network_calls() {
+  std::vector<uint32_t> requests{FIOSETOWN, SIOCSPGRP};
+  requests.insert(requests.end(), std::begin(kTimestampRequests), std::end(kTimestampRequests));
   return {
       CALL(bind, on_bind, Cost::kCall),
       CALL(listen, on_listen, Cost::kCall),
@@ -125,7 +133,7 @@ std::vector<CallType> network_calls() {
       CALL(getpeername, on_getpeername, Cost::kFree),
       CALL(setsockopt, on_setsockopt, Cost::kFree, {SOL_SOCKET, IPPROTO_TCP, kLevelOfLinks}),
       CALL(getsockopt, on_getsockopt, Cost::kFree, {SOL_SOCKET, IPPROTO_TCP, kLevelOfLinks}),
-      CALL(ioctl, on_timestamp_request, Cost::kFree, {std::begin(kTimestampRequests), std::end(kTimestampRequests)}),
+      CALL(ioctl, on_ioctl, Cost::kFree, requests),
   };
 }
 

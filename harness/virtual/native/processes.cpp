@@ -146,6 +146,8 @@ Thread& add_thread(World& world, pid_t id, const Thread* parent) {
     thread.process->fault_action = parent->process->fault_action;
     thread.process->clock = parent->process->clock;
     thread.process->routes = parent->process->routes;
+    thread.process->is_setting_up = parent->process->is_setting_up;
+    thread.process->has_signal_driven_io = parent->process->has_signal_driven_io;
   }
   return thread;
 }
@@ -161,6 +163,7 @@ void prepare_program(World& world, Thread& thread) {
   });
   release_vfork_parent(world, thread);
   thread.call = Call{};
+  wake_abandoned_futexes(world);
   thread.process->handle = Descriptor(check(syscall(SYS_pidfd_open, thread.id, 0), "open a pidfd"));
   thread.run_to_call_boundary();
   if (!thread.registers().is_64_bit()) throw Refusal{thread.describe() + " is not a 64-bit program"};
@@ -176,6 +179,7 @@ void prepare_program(World& world, Thread& thread) {
     if (entry.starts_with("GONG_NODE=")) thread.process->node = value;
     if (entry.starts_with("GONG_CLOCK=")) thread.process->clock = open_node_clock(world, value);
     if (entry.starts_with("GONG_ROUTES=")) thread.process->routes = value;
+    if (entry.starts_with("GONG_SETTING_UP=")) thread.process->is_setting_up = true;
   }
   // A program's random numbers depend only on how often its node has started it, and not on wrappers or other nodes.
   give_streams(thread, world.stream("program " + thread.process->node + " " + thread.proc("comm")));
@@ -216,6 +220,27 @@ void notice_signals(World& world, pid_t only) {
     // The first thread that runs takes a signal for the process, and the kernel would prefer the main thread.
     if (thread->id == thread->process->id) thread->ready_at = 0;
   }
+}
+
+bool notice_signals_of_descriptors(World& world) {
+  bool has_woken = false;
+  for (const auto& thread : world.threads) {
+    if (!thread->is_blocked || !thread->process->has_signal_driven_io) continue;
+    // A signal that the thread has blocked stays pending, and must not wake it again and again.
+    const uint64_t pending = thread->pending_signals(), seen = std::exchange(thread->call.signals_seen, pending);
+    if ((pending & ~seen) == 0) continue;
+    notice_signals(world, thread->id);
+    has_woken = true;
+  }
+  return has_woken;
+}
+
+// Any call of any thread can now make the descriptor send a signal. Its receiver may be a whole group of processes.
+Action on_set_owner(World& world, Thread& thread) {
+  for (const auto& other : world.threads) {
+    if (other->process->node == thread.process->node) other->process->has_signal_driven_io = true;
+  }
+  return proceed();
 }
 
 void notice_children(World& world) {

@@ -140,7 +140,8 @@ void run_until_root_exits(World& world) {
       polled_at = world.now();
       has_run_since_poll = false;
       move_traffic(world);
-      if (wake_ready_threads(world) || next_delivery(world) < time) continue;
+      const bool has_signalled = notice_signals_of_descriptors(world);
+      if (wake_ready_threads(world) || has_signalled || next_delivery(world) < time) continue;
     }
     if (time >= kNever) throw deadlock(world);
     take_branches(world, time);
@@ -157,6 +158,7 @@ void run_until_root_exits(World& world) {
     }
     has_run_since_poll = true;
     settle_threads_in_kernel(world);
+    forward_file_events(world.files);
     std::erase_if(world.threads, [](const auto& thread) { return thread->place == Thread::Place::kGone; });
   }
 }

@@ -42,6 +42,8 @@ struct Process {
   uint64_t vdso_code = 0;      // where it has mapped `vdso_code()`
   SignalAction fault_action;   // of SIGSEGV
   bool has_spun = false;
+  bool is_setting_up = false;         // its calls on files depend on the machine, and must not change the schedule
+  bool has_signal_driven_io = false;  // its node has asked a descriptor to send signals
 
   // Returns a copy of one of the process's descriptors, which is invalid if the process has no such descriptor.
   Descriptor copy_descriptor(int number) const;
@@ -60,6 +62,7 @@ struct FutexWait {
   bool is_private;
   uint64_t turn;  // waiters are woken in the order of their arrival
   bool is_woken = false;
+  bool is_for_lock = false;  // the thread waits to be made the owner of a priority-inheriting futex
 };
 
 // A wait for another thread to open a named pipe.
@@ -87,10 +90,11 @@ struct Call {
   Registers registers;               // as the program has set them
   std::optional<Deadline> deadline;  // is set when the timeout is first read
   Time began = 0;
-  bool was_attempted = false;  // the kernel has found that it would block
-  bool has_news = false;       // only the kernel can tell what has changed: a signal has come, or a child has ended
-  bool is_restarting = false;  // the thread's next call is this one again, unless a signal handler runs first
-  bool may_block = true;       // false if its descriptor is a file or has O_NONBLOCK
+  bool was_attempted = false;     // the kernel has found that it would block
+  bool has_news = false;          // only the kernel can tell what has changed: a signal has come, or a child has ended
+  bool is_restarting = false;     // the thread's next call is this one again, unless a signal handler runs first
+  std::optional<bool> may_block;  // see the function with this name
+  uint64_t signals_seen = 0;      // by `notice_signals_of_descriptors`
   FileKind file = FileKind::kStream;
   std::vector<FileName> names;       // of the files in `CallType::files`
   std::optional<FileStatus> status;  // of the first file, if it exists
@@ -151,11 +155,12 @@ struct Thread {
   bool is_blocked = false;
   Time latency = 0;  // how long after its deadline it runs
   std::vector<Watched> watched;
-  pid_t vfork_child = 0;     // the thread cannot run until this child has called `execve` or has ended
-  int spins = 0;             // the number of calls in a row that only looked for something to do
-  int slow_reads = 0;        // how many of its next reads of the clock are system calls
-  int sleeps = 0;            // how often it was left in the kernel since its last call
-  bool is_stepping = false;  // it stops by itself after one instruction
+  pid_t vfork_child = 0;            // the thread cannot run until this child has called `execve` or has ended
+  int spins = 0;                    // the number of calls in a row that only looked for something to do
+  int slow_reads = 0;               // how many of its next reads of the clock are system calls
+  int sleeps = 0;                   // how often it was left in the kernel since its last call
+  mutable std::string known_sleep;  // its context switches, when it was last found to wait for gong's disk
+  bool is_stepping = false;         // it stops by itself after one instruction
   Spin spin;
   Random timing;                    // decides its costs and latencies, and with them the order of the threads
   mutable Descriptor wait_channel;  // /proc/ID/wchan, once it was needed

@@ -149,7 +149,8 @@ class Turn {
     thread_.spin.examination.reset();
     if (status >> 16 != PTRACE_EVENT_SECCOMP && !stalls_at_read_) renew_reads();
     const bool follows_file_call = call_.type != nullptr && call_.type->cost == Cost::kFile;
-    if (!follows_file_call || ++file_stops_ % kFileStopsPerStop == 0) ++stops_;
+    const bool counts = !follows_file_call || ++file_stops_ % kFileStopsPerStop == 0;
+    if (counts && !thread_.process->is_setting_up) ++stops_;
     if (!WIFSTOPPED(status) || status >> 16 == PTRACE_EVENT_EXIT) {
       thread_.unhandled_status = status;
       reap_dying(world_);
@@ -224,7 +225,7 @@ class Turn {
     long result = std::exchange(call_.finish, nullptr)(thread_.registers().result());
     if (thread_.place != Place::kElsewhere) return false;  // it has killed a process, and has had to die with it
     if (would_block(result)) {
-      if (result != kRestartIfAllowed) result = kRestartUnlessHandled;
+      if (result != kRestartIfAllowed && result != kRestartAlways) result = kRestartUnlessHandled;
       call_.was_attempted = call_.is_restarting = true;
     }
     set_result(result);

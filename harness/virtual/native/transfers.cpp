@@ -173,6 +173,16 @@ std::optional<Action> connect_first(World& world, Thread& thread) {
 
 int flags_of(const Call& call) { return flags_index(call) == 0 ? 0 : call.integer(flags_index(call)); }
 
+// Other threads can change the mode while a call waits for its turn, but it no longer matters once the call has begun.
+bool may_block(Thread& thread) {
+  Call& call = thread.call;
+  if (!call.may_block) {
+    const int mode = fcntl(*thread.process->copy_descriptor(call.integer(0)), F_GETFL);
+    call.may_block = !(flags_of(call) & MSG_DONTWAIT) && !(mode & O_NONBLOCK);
+  }
+  return *call.may_block;
+}
+
 std::vector<Message> messages_of(const Thread& thread) {
   const Call& call = thread.call;
   const auto buffers_at = [&](uint64_t address, uint64_t count) {
@@ -239,7 +249,7 @@ iovec next_buffer(const Thread& thread) {
 Action on_receive(World& world, Thread& thread) {
   const Call& call = thread.call;
   if (call.file != FileKind::kStream && call.file != FileKind::kFuseDevice) return on_file_read(world, thread);
-  if (call.may_block) return transfer(world, thread, false);
+  if (may_block(thread)) return transfer(world, thread, false);
   return may_receive_timestamps(world, call) ? attempt_receive(world, thread) : proceed();
 }
 
@@ -257,7 +267,7 @@ Action on_send(World& world, Thread& thread) {
     }
     if (const std::optional<long> result = send_datagrams(world, thread, messages)) return respond(*result);
   }
-  if (call.may_block)
+  if (may_block(thread))
     return call.type->number == SYS_sendfile ? on_splice(world, thread) : transfer(world, thread, true);
   const std::optional<Registers> changed = without_delays(thread);
   return changed ? attempt(changed) : proceed();
