@@ -11,14 +11,24 @@ import yaml
 from msgspec import ValidationError, convert
 
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.stack.compose.env_files import read_raw_variables, read_variables
 from gong.harness.stack.compose.interpolation import Interpolation
 from gong.harness.stack.compose.model import Container, Source, absolute, listed, long_form
-from gong.harness.stack.procfile import read_env_file, text_of
+from gong.harness.stack.compose.scalars import as_boolean, as_variable
+from gong.harness.stack.procfile import text_of
+from gong.harness.stack.references import FromFile
 
 _Tree: TypeAlias = dict[str, Any]
 _Place: TypeAlias = tuple[str, ...]
 
-_NAMES: Final = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
+_NAMES: Final = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
+_OVERRIDES: Final = (
+    *("compose.override.yml", "compose.override.yaml"),
+    *("docker-compose.override.yml", "docker-compose.override.yaml"),
+)
+"""Of each of these two lists, Compose takes the first file that exists."""
+_VARIABLES: Final = ("environment", "args")
+_BOOLEANS: Final = ("disable", "external", "init", "internal", "nocopy", "privileged", "read_only", "required")
 _REPLACED: Final = ("command", "entrypoint", "test")
 """A later file replaces these lists, and extends all others."""
 _VALUES_MAX: Final = 200_000
@@ -32,11 +42,19 @@ class _Tagged(NamedTuple):
     value: object
 
 
+class _Unquoted(str):
+    """A scalar that YAML may read as a number, a date or a boolean."""
+
+    __slots__ = ()
+
+
 class _Loader(yaml.SafeLoader):
     """Reads scalars as text. In PyYAML's YAML 1.1, `no` is false and `22:22` is 1342."""
 
-    def text(self, node: yaml.Node) -> str:
-        return str(node.value)
+    def construct_scalar(self, node: yaml.ScalarNode | yaml.MappingNode) -> str:
+        text = str(super().construct_scalar(node))
+        has_tag = str(node.start_mark.buffer).startswith("!!str", node.start_mark.pointer)
+        return text if has_tag or getattr(node, "style", None) else _Unquoted(text)
 
     def tagged(self, node: yaml.Node) -> _Tagged:
         if node.tag == "!reset":
@@ -45,35 +63,54 @@ class _Loader(yaml.SafeLoader):
             return _Tagged(self.construct_mapping(node, deep=True))
         if isinstance(node, yaml.SequenceNode):
             return _Tagged(self.construct_sequence(node, deep=True))
-        return _Tagged(node.value)
+        assert isinstance(node, yaml.ScalarNode)
+        return _Tagged(self.construct_scalar(node))
 
 
 for _tag in "bool", "int", "float", "timestamp", "value":
-    _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", _Loader.text)
+    _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", _Loader.construct_scalar)
 for _tag in "!reset", "!override":
     _Loader.add_constructor(_tag, _Loader.tagged)
 
 
-def files_at(path: Path) -> list[Path]:
-    """Return the Compose file that a path stands for, and its override file. Raises InputError."""
-    if path.is_dir():
-        if not (found := [path / name for name in _NAMES if (path / name).exists()]):
-            raise InputError(f"{path} has none of {', '.join(_NAMES)}")
-        path = found[0]
-    overrides = (path.with_suffix(f".override.{suffix}") for suffix in ("yaml", "yml"))
-    return [path, *(each for each in overrides if path.name in _NAMES and each.exists())][:2]
+class Files(NamedTuple):
+    """The files of a project."""
+
+    merged: list[Path]
+    directory: Path
+    """The directory in which the user would run Compose."""
+
+
+def files_at(path: Path, variables: Mapping[str, str]) -> Files:
+    """Return the Compose files that a file or a directory stands for. Raises InputError."""
+    directory = path if path.is_dir() else path.parent
+    standard = [directory / name for name in _NAMES if (directory / name).exists()]
+    overrides = [directory / name for name in _OVERRIDES if (directory / name).exists()]
+    if not path.is_dir():
+        if [path] != standard[:1]:
+            overrides = [each for each in overrides if each.stem == f"{path.stem}.override"]
+        return Files([path, *overrides[:1]], directory)
+    settings = _with_dotenv(directory, {**os.environ, **variables}, Interpolation({}))
+    if names := settings.get("COMPOSE_FILE"):
+        separator = settings.get("COMPOSE_PATH_SEPARATOR") or os.pathsep
+        return Files([directory / name for name in names.split(separator)], directory)
+    if not standard:
+        raise InputError(f"{path} has none of {', '.join(_NAMES)}")
+    return Files([standard[0], *overrides[:1]], directory)
 
 
 class Project:
     """The merged contents of some files. `variables` override all others. Raises InputError."""
 
-    def __init__(self, files: Sequence[Path], variables: Mapping[str, str]) -> None:
-        self.files = [*files]
+    def __init__(self, given: Files, variables: Mapping[str, str]) -> None:
+        self.files = files = given.merged
         self.directory = files[0].parent.resolve()
         self._values = 0
-        self.variables = _dotenv(self.directory) | os.environ | {"PWD": str(self.directory)}
-        self.variables |= variables
-        self.interpolation = Interpolation(self.variables)
+        self.variables = {**os.environ, "PWD": str(given.directory.resolve()), **variables}
+        self.interpolation = Interpolation({})
+        for directory in dict.fromkeys((given.directory.resolve(), self.directory)):
+            self.variables = _with_dotenv(directory, self.variables, self.interpolation)
+        self.interpolation.variables = self.variables
         self.name = self.variables["COMPOSE_PROJECT_NAME"] = self._name()
         tree = self._merged(files, self.directory, ())
         self.keys: dict[str, _Tree] = tree["services"]
@@ -91,6 +128,26 @@ class Project:
         with as_input_error(*_MISTAKES, where=f"{files[0]}: secrets or configs"):
             self.secrets = convert(tree["secrets"], dict[str, Source])
             self.configs = convert(tree["configs"], dict[str, Source])
+
+    def environment_of(self, container: Container) -> dict[str, str | None]:
+        """Return the variables of `env_file` and `environment`. Missing files are skipped.
+
+        A variable that is None has no value, and the image's value does not apply either.
+        """
+        own = {
+            name: self.variables.get(name) if value is None else value
+            for name, value in container.environment.items()
+        }
+        outer = {name: value for name, value in own.items() if value is not None} | self.variables
+        values: dict[str, str] = {}
+        for file in container.env_file:
+            if not (path := Path(file.path)).exists():
+                continue
+            if file.format == "raw":
+                values |= read_raw_variables(path, outer)
+            else:
+                values = read_variables(path, outer, values, self.interpolation.using)
+        return {**{name: FromFile(value) for name, value in values.items()}, **own}
 
     def _name(self) -> str:
         """Return the name of the project, with which those of its images and volumes begin."""
@@ -123,10 +180,9 @@ class Project:
         if not (files := [Path(absolute(each, directory)) for each in listed(given.get("path"))]):
             raise InputError("include: expected a path")
         own = Path(absolute(given.get("project_directory", str(files[0].parent)), directory))
-        outer, defaults = self.interpolation.variables, _dotenv(own)
-        for name in listed(given.get("env_file")):
-            defaults |= read_env_file(Path(absolute(name, directory)))
-        self.interpolation.variables = {**defaults, **outer}
+        outer = self.interpolation.variables
+        named = [Path(absolute(name, directory)) for name in listed(given.get("env_file"))]
+        self.interpolation.variables = _with_files(named or _dotenv(own), outer, self.interpolation)
         tree = self._merged(files, own, chain)
         self.interpolation.variables = outer
         return tree
@@ -166,7 +222,7 @@ class Project:
                     with as_input_error(*_MISTAKES, where=f"{file}: {section}.{name}.{key}"):
                         if key == "file":
                             tree[section][name][key] = absolute(value, directory)
-                        elif value is not None:
+                        elif value is not None or key in _REPLACED:
                             tree[section][name][key] = long_form(key, value, directory)
         return tree, tagged
 
@@ -180,11 +236,17 @@ class Project:
             value = value.value
         if isinstance(value, dict):
             plain = {k: self._plain(v, (*place, str(k)), tagged) for k, v in value.items()}
-            return {k: v for k, v in plain.items() if value[k] != _Tagged(None)}
+            return {str(k): v for k, v in plain.items() if value[k] != _Tagged(None)}
         if isinstance(value, list):
             return [self._plain(each, (*place, str(n)), tagged) for n, each in enumerate(value)]
+        if not isinstance(value, str):
+            return value
+        is_variable = place[-2:-1] and place[-2] in _VARIABLES
+        if is_variable and isinstance(value, _Unquoted):
+            value = as_variable(value)
         with as_input_error(InputError, where=".".join(place)):
-            return self.interpolation(value) if isinstance(value, str) else value
+            text = self.interpolation(value)
+        return as_boolean(text) if place[-1] in _BOOLEANS and not is_variable else text
 
 
 def _load(file: Path) -> _Tree:
@@ -200,8 +262,27 @@ def _load(file: Path) -> _Tree:
     return loaded or {}
 
 
-def _dotenv(directory: Path) -> dict[str, str]:
-    return read_env_file(directory / ".env") if (directory / ".env").is_file() else {}
+def _dotenv(directory: Path) -> list[Path]:
+    return [directory / ".env"] if (directory / ".env").is_file() else []
+
+
+def _with_dotenv(
+    directory: Path, outer: Mapping[str, str], interpolation: Interpolation
+) -> dict[str, str]:
+    """Add the variables of `.env`, or of the files that the shell names instead."""
+    files = [directory / name for name in outer.get("COMPOSE_ENV_FILES", "").split(",") if name]
+    if not files and outer.get("COMPOSE_DISABLE_ENV_FILE", "").lower() not in ("1", "t", "true"):
+        files = _dotenv(directory)
+    return _with_files(files, outer, interpolation)
+
+
+def _with_files(
+    files: Sequence[Path], outer: Mapping[str, str], interpolation: Interpolation
+) -> dict[str, str]:
+    values: dict[str, str] = {}
+    for file in files:
+        values = read_variables(file, outer, values, interpolation.using)
+    return {**{name: FromFile(value) for name, value in values.items()}, **outer}
 
 
 def _remove(tree: object, place: _Place) -> None:
@@ -218,5 +299,12 @@ def _merge(earlier: _Tree, later: _Tree) -> _Tree:
         if isinstance(old, dict) and isinstance(new, dict):
             merged[key] = _merge(old, new)
         elif isinstance(old, list) and isinstance(new, list) and key not in _REPLACED:
-            merged[key] = [*old, *new]  # of two mounts with one target, the later one counts
+            merged[key] = [*{_identity(key, each): each for each in (*old, *new)}.values()]
     return merged
+
+
+def _identity(key: str, item: object) -> str:
+    """Return what two items of a list have in common if the later one replaces the earlier one."""
+    if isinstance(item, dict) and key in ("volumes", "secrets", "configs", "env_file"):
+        return str(item.get("target") or item.get("source") or item.get("path"))
+    return repr(item)

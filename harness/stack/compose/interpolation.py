@@ -35,6 +35,12 @@ class Interpolation:
             result += self._value(*parts.groups(""))
         return result + text[at:]
 
+    def using(self, text: str, variables: Mapping[str, str]) -> str:
+        """Like a call, but with other variables."""
+        other = Interpolation(variables)
+        other.unset, other.required = self.unset, self.required
+        return other(text)
+
     def _value(self, name: str, colon: str = "", operator: str = "", rest: str = "") -> str:
         value = self.variables.get(name)
         if value is not None and (value or not colon):

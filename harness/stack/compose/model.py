@@ -1,13 +1,14 @@
 """The parts of a Compose file that gong reads, and the conversion of their short forms."""
 
 import re
-import shlex
 from pathlib import Path
 from typing import Any, Final
 
 from msgspec import Struct, convert, field
+from msgspec.structs import asdict
 
 from gong.harness.errors import InputError
+from gong.harness.stack.compose.scalars import split_command
 
 _UNITS_S: Final = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
 _PART_OF_DURATION: Final = re.compile(rf"(\d+(?:\.\d*)?|\.\d+)({'|'.join(_UNITS_S)})")
@@ -144,11 +145,13 @@ def long_form(key: str, value: Any, directory: Path) -> object:  # noqa: ANN401,
     """Return an attribute of a service in the form in which files are merged. Raises ValueError."""
     match key, value:
         case "command" | "entrypoint", str():
-            return shlex.split(value)
+            return split_command(value)
         case "environment", list():
             pairs = (each.partition("=") for each in convert(value, list[str]))
             return {name: text if equals else None for name, equals, text in pairs}
-        case "depends_on" | "networks", list():
+        case "depends_on", list():  # this also overrides the condition of an earlier file
+            return {name: asdict(_Condition()) for name in convert(value, list[str])}
+        case "networks", list():
             return {name: {} for name in convert(value, list[str])}
         case "depends_on" | "networks", dict():
             return {name: each or {} for name, each in value.items()}
