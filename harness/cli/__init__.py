@@ -39,6 +39,7 @@ _SECTIONS: Final = {
         "inspect": "Replay a run up to a moment, and show the nodes' files.",
         "maelstrom": "Test a node for one of Maelstrom's workloads.",
         "list": "List the built-in systems, workloads, faults or models.",
+        "images": "List or empty the cache of unpacked container images.",
         "doctor": "Say what this machine can do, and how to enable the rest.",
     },
     "Check a history": {

@@ -16,6 +16,8 @@ from gong.harness.adapters.catalogue import built_in_adapters
 from gong.harness.cluster import clocks
 from gong.harness.cluster.disk import mount
 from gong.harness.cluster.network import namespaces
+from gong.harness.containers.images import cache as image_cache
+from gong.harness.containers.images.suppliers import installed_engines
 from gong.harness.virtual import supervisor
 from gong.native_parts import missing_parts
 
@@ -62,6 +64,20 @@ def _why_no_trap() -> str:
     return ""
 
 
+def _why_no_engine() -> str:
+    if installed_engines():
+        return ""
+    return "install Docker or Podman, or pass a directory of archives as images=DIR"
+
+
+def _why_no_image_cache() -> str:
+    cache = image_cache.directory()
+    nearest = next(each for each in (cache, *cache.parents) if os.access(each, os.F_OK))
+    if os.access(nearest, os.W_OK | os.X_OK):
+        return ""
+    return f"gong cannot write to {nearest}; set XDG_CACHE_HOME to a writable directory"
+
+
 _TRAPPED: Final = "cntvct" if platform.machine() == "aarch64" else "cpuid"
 _FEATURES: Final[dict[str, tuple[str, Callable[[], str]]]] = {
     "native_parts": ("native parts", _why_no_native_parts),
@@ -71,6 +87,8 @@ _FEATURES: Final[dict[str, tuple[str, Callable[[], str]]]] = {
     "partitions": ("partitions in real time", namespaces.why_not),
     "clock_faults": ("clock faults in real time", clocks.why_not),
     "disk_faults": ("disk faults", lambda: mount.why_not(Path("runs"))),
+    "image_engine": ("Docker or Podman installed", _why_no_engine),
+    "image_cache": ("unpacking images", _why_no_image_cache),
 }
 """By their names in JSON: a label, and a function that returns the problem and its remedy, or ""."""
 

@@ -101,6 +101,8 @@ def perform_search(
             names = dict.fromkeys(name for each in arguments for name in names_in(each))
             workers = stack.enter_context(connect(params["scheduler"], names, params["send"]))
             trial = result_of(workers.submit(trying, given_by(portable_arguments(arguments))))
+        if checked and trial.image_ids != RunDirectory(checked.source).read_options().image_ids:
+            checked.first = ()  # a replay would run the old images
         if trial.why_real_time:
             click.echo(f"note: this search runs in real time: {trial.why_real_time}", err=True)
         perform, jobs = place_runs(

@@ -18,6 +18,7 @@ from rich.live import Live
 from rich.text import Text
 
 from gong.harness.client_errors import ErrorGroup
+from gong.harness.containers.images.names import short_id
 from gong.harness.interrupts import discard_lost_output
 from gong.harness.plurals import count_of, times
 from gong.harness.report.coverage_table import COVERAGE_COLUMNS, columns_for, coverage_row
@@ -290,6 +291,11 @@ def _faults(result: RunResult, *, is_verbose: bool) -> str:
 def _figures(result: RunResult, *, is_verbose: bool) -> Iterator[tuple[str, str]]:
     if result.program:
         yield "program", result.program
+    if result.images:
+        yield (
+            "images",
+            ", ".join(f"{name} ({short_id(each)})" for name, each in result.images.items()),
+        )
     retries = f", {count_of(result.retries, 'retry', 'retries')}"
     yield "operations", _operations(result) + retries * is_verbose
     if result.faults:

@@ -52,7 +52,14 @@ def migrated_data(
     )
     options = inputs.options
     order = msgspec.json.encode(
-        Order(options.test, options.system, options.settings, inputs.import_path)
+        Order(
+            options.test,
+            options.system,
+            options.settings,
+            inputs.import_path,
+            options.images,
+            options.image_ids,
+        )
     )
     state = partial(state_of, sources, run.options.out.resolve())
     key = xxh3_128_hexdigest(ascii((order, test, runner.day, runner.variables)).encode())
@@ -80,6 +87,8 @@ def state_of(sources: Sequence[Path], out: Path) -> str:
     outputs = {os.path.realpath(f"/proc/{pid}/fd/{n}") for pid in _ancestors() for n in (1, 2)}
     roots = [*dict.fromkeys(map(Path.resolve, sources))]
     for root in roots:
+        if root.is_file():
+            files[str(root)] = root.stat().st_size, root.stat().st_ctime_ns
         for directory, folders, names in os.walk(root):
             folders[:] = [n for n in folders if not _is_left_out(Path(directory, n), out)]
             for folder in (Path(directory, name) for name in folders):

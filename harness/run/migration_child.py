@@ -30,6 +30,8 @@ class Order(msgspec.Struct, frozen=True):
     system: str
     settings: tuple[str, ...]
     import_path: tuple[str, ...]
+    images: str | None
+    image_ids: tuple[tuple[str, str], ...]
 
 
 def migrate_if_wanted(read_test: Callable[[Path], Test]) -> bool:
@@ -38,7 +40,12 @@ def migrate_if_wanted(read_test: Callable[[Path], Test]) -> bool:
         return False
     order = msgspec.json.decode(migrations.WANTED.read_bytes(), type=Order)
     sys.path += [entry for entry in order.import_path if entry not in sys.path]
-    given = {"test": order.test, "system": order.system, "settings": order.settings}
+    given: dict[str, object] = {
+        "test": order.test,
+        "system": order.system,
+        "settings": order.settings,
+    }
+    given |= {"images": order.images, "image_ids": order.image_ids}
     test = read_test(MOUNT_POINT / TEST) if order.test == UNNAMED else None
     run = prepare(given | {"nemesis": (), "virtual_time": True}, test=test)
     assert isinstance(run.system, Adapted)

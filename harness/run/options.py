@@ -254,6 +254,13 @@ class RunOptions(Options):
         flag="--setting",
         metavar="NAME=VALUE",
     )
+    images: str | None = option(
+        None,
+        SERVERS,
+        "Take the images of containers from the archives (`docker save`) and OCI layouts in this "
+        "directory. The services of a Compose file then run in their images.",
+        metavar="DIR",
+    )
     test: str | None = option(
         None,
         RUNS,
@@ -263,6 +270,8 @@ class RunOptions(Options):
     out: Path = option(  # noqa: RUF009 - it returns a field
         Path("runs"), RUNS, "The directory in which run directories are created."
     )
+    image_ids: tuple[tuple[str, str], ...] = ()
+    """The name and the ID of each image. A replay uses these even if the names have moved."""
     write_once_keys: int | None = None
     """The number of further keys that are written only once. By default, gong chooses it."""
     workload_file: str | None = None

@@ -25,6 +25,7 @@ from gong.harness.run.configuration import fault_names
 from gong.harness.run.definition import Test, adapter_of
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.fault_selection import select_faults
+from gong.harness.run.images import images_chosen_by, with_image_ids
 from gong.harness.run.options import OWN_OPTIONS, RunOptions
 from gong.harness.run.references import PYTEST, UNNAMED, is_reference, load_reference
 from gong.harness.run.replay import replayed_options, replayed_plan
@@ -95,15 +96,16 @@ def prepare(
     the test is the one that `given` names, if any, and its system decides on the `factory`. Raises
     InputError.
     """
-    test = test or named_test(given.get("test"))
+    test = test or named_test(given)
     if given.get("settings"):
         known = test.options.get("settings", ())
         given = {**given, "settings": secret_settings.restored(given["settings"], known)}
     try:
-        resolved, given = _resolve(test, {**test.options, **given})
-        system = factory(resolved) if factory else _system_of(given["system"], resolved)
+        with images_chosen_by(given):
+            resolved, given = _resolve(test, {**test.options, **given})
+            system = factory(resolved) if factory else _system_of(given["system"], resolved)
         _refuse_misplaced(given, system)
-        options = system.configure(varied(given, system))
+        options = with_image_ids(system.configure(varied(given, system)), system.images)
         if options.virtual_time:
             _refuse_virtual_time(system)
         faults = select_faults(
@@ -151,12 +153,13 @@ def as_replay(prepared: PreparedRun, run: Path, given: Mapping[str, Any]) -> Pre
     directory = RunDirectory(run.resolve())  # `latest` is about to name the new run
     stored, options = directory.read_options(), prepared.options
     stored = replace(stored, settings=secret_settings.restored(stored.settings, options.settings))
-    compared = given.keys() - {"out", "test", "nemesis"}
+    compared = given.keys() - {"out", "test", "nemesis", "images"}
     is_exact = (
         directory.virtual_inputs.exists()
         and all(getattr(options, name) == getattr(stored, name) for name in compared)
         and fault_names(given.get("nemesis", stored.nemesis)) == fault_names(stored.nemesis)
         and options.test == stored.test
+        and options.image_ids == stored.image_ids
     )
     changes = (
         read_changes(directory.path) if is_exact and (directory.path / CHANGES).exists() else None
@@ -185,8 +188,9 @@ def _refuse_misplaced(given: Mapping[str, Any], system: SystemFactory) -> None:
         raise InputError("--transport: name the machines with --hosts")
 
 
-def named_test(reference: str | None) -> Test:
+def named_test(given: Mapping[str, Any]) -> Test:
     """Load the test that the option `test` names. Raises InputError."""
+    reference = given.get("test")
     if reference == PYTEST:
         raise InputError("pytest made this run; use the command under `replay` in its result.json")
     if reference == UNNAMED:
@@ -194,7 +198,8 @@ def named_test(reference: str | None) -> Test:
             "the test was not a global variable of a file, so gong cannot load it; name it with "
             "--test FILE.py:NAME, or call gong.run(test, replay=RUN)"
         )
-    return Test() if reference is None else load_reference(reference, Test)
+    with images_chosen_by(given):
+        return Test() if reference is None else load_reference(reference, Test)
 
 
 def _resolve(test: Test, given: dict[str, Any]) -> tuple[Test, dict[str, Any]]:

@@ -74,6 +74,7 @@ def _with_paths(options: RunOptions, change: Callable[[str], str]) -> RunOptions
         options,
         system=changed(options.system),
         test=options.test and changed(options.test),
+        images=options.images and change(options.images),
         workload_file=options.workload_file and changed(options.workload_file),
         fault_files=tuple(map(changed, options.fault_files)),
     )

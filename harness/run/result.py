@@ -191,6 +191,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     run: str | None = None
     """The run directory, or None if the run broke before it had a result of its own."""
     program: str | None = None
+    images: dict[str, str] = {}
+    """The ID of each container image, by its name."""
     operations: int = 0
     ok: int = 0
     fail: int = 0

@@ -14,6 +14,7 @@ from random import Random
 from typing import Any, ClassVar, Protocol
 
 from gong.harness.cluster.network.opening import Kind as NetworkKind
+from gong.harness.containers.images import Image
 from gong.harness.faults.fault import Kind, Lacks
 from gong.harness.faults.interface import ClientBarrier, Cluster
 from gong.harness.faults.plan import Plan
@@ -124,6 +125,8 @@ class SystemFactory(ABC):
 
     def __init__(self, test: Test) -> None:
         self.test = test
+        self.images: Mapping[str, Image] = {}
+        """The images of the system's containers, by their names."""
         self.left_out: dict[str, str] = {}
         """The kinds of fault that `configure` has excluded, each with the reason."""
 

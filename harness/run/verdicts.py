@@ -24,6 +24,7 @@ from gong.harness.run.checks.history import check_run
 from gong.harness.run.checks.invariants import SurplusExample
 from gong.harness.run.choices import with_injected
 from gong.harness.run.directory import RunDirectory
+from gong.harness.run.images import check_images
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.references import UNNAMED
@@ -75,6 +76,7 @@ def judge(
         assertions=read_assertions(directory.path),
     )
     found = [finding for check in (*CHECKS, *run.system.checks) for finding in check(ended)]
+    found += check_images(run.system.images, is_replay=run.original is not None)
     errors = error_groups(history.operations)
     tracebacks = write_tracebacks(directory.path, errors, observed.tracebacks)
     result = replace(
@@ -82,6 +84,7 @@ def judge(
         consistency=guarantee,
         run=str(directory.path),
         program=observed.program or None,
+        images=dict(options.image_ids),
         faults_skipped={**observed.faults_skipped, **run.faults_skipped},
         fail_fast=_fail_fast(ended) if options.fail_fast else None,
         virtual_time=observed.virtual_time,

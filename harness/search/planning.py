@@ -40,6 +40,7 @@ class Trial:
     may_use_real_time: bool = False
     """Whether gong has chosen virtual time, and the test can do without it."""
     origin: Origin
+    image_ids: tuple[tuple[str, str], ...] = ()
     retries: list[Retry] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
 
@@ -48,7 +49,7 @@ def try_out(
     given: Mapping[str, Any], stored: Mapping[Path, StoredFailure], test: Test | None = None
 ) -> Trial:
     """Refuse what `gong run` would refuse, and choose virtual time unless it cannot work."""
-    test = test or named_test(given.get("test"))
+    test = test or named_test(given)
     chosen = {**test.options, **given}
     if needs_virtual_time(fault_names(chosen.get("nemesis", ()))) and "virtual_time" not in chosen:
         given, chosen = {**given, "virtual_time": True}, chosen | {"virtual_time": True}
@@ -89,6 +90,7 @@ def try_check(given: Mapping[str, Any], retry: Retry) -> Trial:
         run = Attempt(retry.scenario, 0).prepare(given, None)
     return Trial(
         seed=given["seed"],
+        image_ids=run.options.image_ids,
         is_virtual=run.options.virtual_time,
         shares_servers=run.shares_servers,
         why_real_time=None,

@@ -109,6 +109,7 @@ def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
     directory = RunDirectory(run)
     options = restated(asdict(directory.read_options()), given)
     del options["out"], options["already_tried"]
+    del options["image_ids"]  # a fix comes as a new image
     result, steps = directory.read_result(), directory.read_plan() or ()
     if result.faults and not steps and directory.read_plan() is None:
         raise InputError(f"{run} has no plan.json; expected a run that has stored its steps")

@@ -24,6 +24,7 @@ from gong.harness.stored_json import read_json
 _NOT_STORED: Final = {
     *(name for name, each in OPTIONS.items() if each.section in {RUNS, SERVERS, STORE, VERDICT}),
     *("system", "network", "workload_file", "fault_files", "already_tried", "choices"),
+    "image_ids",
 } - {"settings"}
 _SUSPECT: Final = re.compile("KEY|TOKEN|SECRET|PASS|CREDENTIAL|AUTH|DSN|URL", re.IGNORECASE)
 _SECRET_MIN: Final = 6

@@ -215,6 +215,7 @@ class Tally:
             consistency=passed.consistency,
             reason=self.problem,
             program=passed.program,
+            images=passed.images,
             operations=self._sums["operations"],
             ok=self._sums["ok"],
             fail=self._sums["fail"],

@@ -10,11 +10,15 @@ from gong.harness.containers.images.configuration import (
     signal_number as signal_number,
 )
 from gong.harness.containers.images.finding import (
-    ImageSource as ImageSource,
     Wanted as Wanted,
     choosing_images as choosing_images,
     find_images as find_images,
+    has_moved as has_moved,
     image_by_id as image_by_id,
     source_of as source_of,
 )
-from gong.harness.containers.images.image import Account as Account, Image as Image
+from gong.harness.containers.images.image import (
+    Account as Account,
+    Image as Image,
+    ImageSource as ImageSource,
+)

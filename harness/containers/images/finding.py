@@ -11,10 +11,10 @@ from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from os import PathLike
 from pathlib import Path
-from typing import Final, Literal, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from gong.harness.containers.images import cache
-from gong.harness.containers.images.image import Image
+from gong.harness.containers.images.image import Image, ImageSource
 from gong.harness.containers.images.names import is_id, parse_name, short_id
 from gong.harness.containers.images.suppliers import (
     ENGINES,
@@ -25,9 +25,6 @@ from gong.harness.containers.images.suppliers import (
 )
 from gong.harness.errors import InputError
 from gong.harness.virtual.supervised import is_supervised
-
-ImageSource: TypeAlias = Literal[True] | Path
-"""Docker and Podman, or else a directory of archives and OCI layouts."""
 
 
 @dataclass(frozen=True)
@@ -89,7 +86,25 @@ def find_images(wanted: Iterable[Wanted], source: ImageSource) -> dict[str, Imag
         found = {name: _unpacked_earlier(name, ids.get(name), source) for name in by_name}
     else:
         found = _unpack_all([*by_name.values()], ids, source)
-    return {n: replace(found[n], sources=tuple(each.sources)) for n, each in by_name.items()}
+    return {
+        name: replace(
+            found[name], sources=(*each.sources,), aliases=(*each.aliases,), origin=source
+        )
+        for name, each in by_name.items()
+    }
+
+
+def has_moved(image: Image) -> bool:
+    """Return whether the name of an image is known to stand for another image now."""
+    try:
+        offer = _first_offer(_suppliers_of(image.origin), [image.name, *image.aliases])
+    except InputError:  # a replay that finds its images in the cache needs no archives
+        return False
+    return offer is not None and offer.id != image.id
+
+
+def _suppliers_of(source: ImageSource) -> Sequence[Engine | Directory]:
+    return installed_engines() if source is True else [Directory(source)]
 
 
 def image_by_id(image_id: str, name: str, source: ImageSource = True) -> Image:
@@ -112,7 +127,7 @@ def _unpacked_earlier(name: str, image_id: str | None, source: ImageSource) -> I
 def _unpack_all(
     wanted: Sequence[Wanted], ids: Mapping[str, str], source: ImageSource
 ) -> dict[str, Image]:
-    suppliers = installed_engines() if source is True else [Directory(source)]
+    suppliers = _suppliers_of(source)
     found: dict[str, Image] = {}
     offers: dict[str, Offer] = {}
     for each in wanted:

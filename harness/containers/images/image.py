@@ -2,13 +2,16 @@
 
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final, Literal, NamedTuple, TypeAlias
 
 from gong.harness.containers.images.configuration import ImageConfig
 from gong.harness.containers.images.names import short_id
 from gong.harness.containers.images.rooted import resolve_in
 from gong.harness.containers.images.staleness import changed_since
 from gong.harness.errors import InputError, as_input_error
+
+ImageSource: TypeAlias = Literal[True] | Path
+"""Docker and Podman, or else a directory of archives and OCI layouts."""
 
 _TABLE_BYTES_MAX: Final = 16 << 20
 
@@ -40,6 +43,8 @@ class Image:
     created: float | None = None
     sources: tuple[Path, ...] = ()
     """The files and directories from which the image is built."""
+    aliases: tuple[str, ...] = ()
+    origin: ImageSource = True
 
     @property
     def warning(self) -> str:

@@ -28,7 +28,16 @@ _OVERRIDES: Final = (
 )
 """Of each of these two lists, Compose takes the first file that exists."""
 _VARIABLES: Final = ("environment", "args")
-_BOOLEANS: Final = ("disable", "external", "init", "internal", "nocopy", "privileged", "read_only", "required")
+_BOOLEANS: Final = (
+    "disable",
+    "external",
+    "init",
+    "internal",
+    "nocopy",
+    "privileged",
+    "read_only",
+    "required",
+)
 _REPLACED: Final = ("command", "entrypoint", "test")
 """A later file replaces these lists, and extends all others."""
 _VALUES_MAX: Final = 200_000

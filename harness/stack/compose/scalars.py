@@ -29,7 +29,9 @@ def as_variable(plain: str) -> str:
         return plain.lower()
     if _TIME.fullmatch(plain):
         try:
-            return f"{datetime.fromisoformat(plain).replace(tzinfo=UTC):%Y-%m-%d %H:%M:%S} +0000 UTC"
+            return (
+                f"{datetime.fromisoformat(plain).replace(tzinfo=UTC):%Y-%m-%d %H:%M:%S} +0000 UTC"
+            )
         except ValueError:
             return plain
     digits = plain if plain.startswith("_") else plain.replace("_", "")
