@@ -12,6 +12,7 @@ from struct import pack, unpack
 from typing import Any, Final, NamedTuple
 
 from gong.harness.adapters.connection import Connection, Declined
+from gong.harness.adapters.postgres_login import Login
 
 _VERSION: Final = 3 << 16
 _BOOLEAN: Final = 16
@@ -42,8 +43,11 @@ class Result(NamedTuple):
 class Session:
     """A session that runs each statement in its own transaction."""
 
-    def __init__(self, address: str, user: str, database: str = "postgres") -> None:
+    def __init__(
+        self, address: str, user: str, database: str = "postgres", password: str = ""
+    ) -> None:
         self._user, self._database = user, database
+        self._login = Login(user, password)
         self._connection = Connection(address, self._greet)
 
     def run(self, statement: str, *parameters: str) -> Result:
@@ -88,13 +92,12 @@ class Session:
         self._connection.close()
 
     def _greet(self, connection: Connection) -> None:
-        """Send the startup message. Test servers use trust authentication, so need no password."""
+        """Send the startup message, and log in."""
         options = f"user\0{self._user}\0database\0{self._database}\0\0".encode()
         connection.send(pack("!ii", len(options) + 8, _VERSION) + options)
         self._result(connection)
 
-    @staticmethod
-    def _result(connection: Connection) -> Result:
+    def _result(self, connection: Connection) -> Result:
         """Read messages up to ReadyForQuery."""
         rows: list[Sequence[str | None]] = []
         tag, error, types = "", None, list[int]()
@@ -116,8 +119,8 @@ class Session:
                     if not isinstance(error, Declined):
                         connection.close()  # the rest of this response is never read
                         raise error
-                case b"R" if unpack("!i", body[:4]) != (0,):
-                    raise Declined("the server requires a password")
+                case b"R" if (response := self._login.response(body)) is not None:
+                    connection.send(_message(b"p", response))
                 case b"Z":
                     if error is not None:
                         raise error

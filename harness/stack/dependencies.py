@@ -101,7 +101,8 @@ class _PostgresHandle(_DatabaseHandle):
         """Run one SQL statement, whose parameters are `$1`, `$2` and so on. Return its rows."""
         user, database = self.account["user"], database or self.account["database"]
         self.note_sent()
-        with closing(Session(self.node.address(), user, database)) as session:
+        password = self.account["password"]
+        with closing(Session(self.node.address(), user, database, password)) as session:
             rows = session.query(statement, *parameters)
         self.note_done()
         return rows

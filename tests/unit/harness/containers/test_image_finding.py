@@ -26,6 +26,7 @@ from gong.harness.containers.images import (
 from gong.harness.containers.images.streams import zstd
 from gong.harness.errors import InputError
 from gong.harness.virtual.supervised import VARIABLE
+from tests.support.command_line import caller
 from tests.support.images import MTIME, configuration, digest, entry, symlink, tar, write_archive
 
 pytestmark = pytest.mark.usefixtures("image_cache")
@@ -206,6 +207,16 @@ def test_nothing_is_unpacked_in_virtual_time(tmp_path, monkeypatch):
     assert find("a:1", tmp_path).id == unpacked
     with pytest.raises(InputError, match="does not unpack images in virtual time"):
         find("b:1", tmp_path)
+
+
+def test_a_command_lists_and_empties_the_cache(tmp_path, capsys, image_cache):
+    gong, image_id = caller(capsys), write_archive(tmp_path / "a.tar", "a:1", [LAYER])
+    find("a:1", tmp_path)
+    assert gong("images").out.split()[:2] == ["a:1", image_id[7:19]]
+    listed = json.loads(gong("images", "--json").out)["images"]
+    assert listed == [{"name": "a:1", "id": image_id, "bytes": 4}]
+    assert gong("images", "--clear") == (0, "Removed 1 image.\n", "")
+    assert [path.name for path in image_cache.iterdir()] == ["lock"]
 
 
 def test_the_option_overrides_the_argument():
