@@ -42,6 +42,7 @@ nav:
   - Test an application:
       - applications/tutorial.md
       - applications/compose.md
+      - applications/images.md
       - applications/stacks.md
       - applications/stand-ins.md
       - applications/call-faults.md

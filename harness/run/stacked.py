@@ -7,6 +7,7 @@ from random import Random
 from typing import Any, Final
 
 from gong.harness.cluster.network.opening import Kind
+from gong.harness.containers.images import are_chosen
 from gong.harness.errors import InputError, StartError, as_input_error
 from gong.harness.faults import fault
 from gong.harness.faults.fault import Lacks, Need
@@ -57,8 +58,11 @@ class Stacked(Adapted):
     """The system of a test that has a `gong.Stack`."""
 
     def __init__(self, test: Test, adapter: Stack) -> None:
+        read_again = adapter._gong_read_again  # noqa: SLF001 - subclasses own all other names
+        if read_again and not are_chosen(adapter.images):  # it was defined before the replay began
+            adapter = read_again()
         super().__init__(test, adapter)
-        self.stack = adapter
+        self.stack, self.images = adapter, adapter.images
         self.needs_sandbox = adapter.has_containers
         self.run_class = StackRun
         self.checks = (

@@ -22,6 +22,7 @@ import msgspec
 import trio
 
 from gong.harness.cluster.network.listeners import listening_ports, open_table
+from gong.harness.containers.images import cache as image_cache
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Need
 from gong.harness.full_disk import require_space
@@ -129,7 +130,10 @@ def read_shell(run: Path) -> Shell | None:
 
 def _environment(run: PreparedRun) -> Restored:
     shell, own = _stored_shell(run), supervisor.environment()
-    return Restored(own) if shell is None else restored(shell, own)
+    environment = Restored(own) if shell is None else restored(shell, own)
+    if run.options.image_ids:  # a replay may have restored another HOME
+        environment.variables.update(image_cache.variables_to_share(environment.variables))
+    return environment
 
 
 def import_path_of(run: Path) -> list[str]:

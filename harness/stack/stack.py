@@ -73,6 +73,8 @@ class Stack(WithRoles, Configurable):
     """
 
     _gong_module = "gong"  # the name of the system is `gong.Stack`, as its users write it
+    _gong_read_again: Callable[[], "Stack"] | None = None
+    """Repeats the call of `from_compose`, which other images can give another result."""
     _gong_terms = Terms(
         system="stack",
         client="client",
@@ -204,26 +206,29 @@ class Stack(WithRoles, Configurable):
         base, own = _callers_directory(), cls.__init__.__kwdefaults__ or {}
         if not path or not isinstance(counts, Mapping | None):
             raise InputError("from_compose needs a path, and `counts` must be a dictionary")
-        paths = (
-            files.files_at(base / path)
-            if isinstance(path, str | PathLike)
-            else [base / p for p in path]
-        )
-        directory = base / options.pop("directory", paths[0].parent)
         require_variables(env := options.get("env") or {})
+        env, source = {name: str(value) for name, value in env.items()}, source_of(images, base)
+        if isinstance(path, str | PathLike):
+            found = files.files_at(path := base / path, env)
+        else:
+            path = paths = [base / each for each in path]
+            found = files.Files(paths, paths[0].parent)
+        directory = base / options.pop("directory", found.merged[0].parent)
+        again = partial(cls.from_compose, path, counts=counts, profiles=profiles, **options)
         file = options.get("env_file")
         translated = translation.Translation(
-            paths,
+            found,
             given={name: options.pop(name) for name in [*options] if name not in own},
             counts=counts or {},
             profiles=names_in(profiles, "profiles"),
-            env=(read_env_file(directory / file) if file else {})
-            | {n: str(v) for n, v in env.items()},
+            env=(read_env_file(directory / file) if file else {}) | env,
             migrations=_commands(options.pop(MIGRATE)) if MIGRATE in options else None,
             directory=directory,
-            images=source_of(images, base),
+            images=source,
         )
-        return cls(**options, directory=directory, _deployment=translated.deployment)
+        stack = cls(**options, directory=directory, _deployment=translated.deployment)
+        stack._gong_read_again = partial(again, images=source, directory=directory)
+        return stack
 
     @property
     def images(self) -> Mapping[str, Image]:

@@ -15,7 +15,7 @@ import os
 import shutil
 import sys
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final, TypeVar
@@ -33,6 +33,7 @@ from gong.harness.interrupts import Termination
 from gong.harness.stored_json import read_json
 from gong.harness.virtual.supervised import is_supervised
 
+_HOME_VARIABLE: Final = "XDG_CACHE_HOME"
 _ENTRY: Final = "entry.json"
 _IN_USE: Final = "in-use"
 _used: Final[dict[Path, int]] = {}
@@ -54,8 +55,17 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True):
 
 def directory() -> Path:
     """Return the cache. Each user has one, because `sudo` may keep the home directory."""
-    base = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")  # noqa: PTH111 - it never raises
-    return Path(base, "gong", f"images-{os.geteuid()}").absolute()
+    return Path(_home(os.environ), "gong", f"images-{os.geteuid()}").absolute()
+
+
+def variables_to_share(variables: Mapping[str, str]) -> dict[str, str]:
+    """Return what must be added to an environment so that it has the cache of this process."""
+    return {} if _home(variables) == _home(os.environ) else {_HOME_VARIABLE: _home(os.environ)}
+
+
+def _home(variables: Mapping[str, str]) -> str:
+    home = variables.get("HOME") or os.path.expanduser("~")  # noqa: PTH111 - it never raises
+    return variables.get(_HOME_VARIABLE) or f"{home}/.cache"
 
 
 def created_directory() -> Path:

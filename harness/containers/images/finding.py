@@ -61,6 +61,15 @@ def choosing_images(*, directory: Path | None, ids: Mapping[str, str]) -> Iterat
         _choice.reset(token)
 
 
+def are_chosen(images: Mapping[str, Image]) -> bool:
+    """Return whether images that were found earlier agree with the current `choosing_images`."""
+    if (choice := _choice.get()) is None:
+        return True
+    if choice.directory and not images:
+        return False
+    return all(choice.ids.get(name, image.id) == image.id for name, image in images.items())
+
+
 def source_of(images: object, base: Path) -> ImageSource | None:
     """Interpret a test's argument `images`, unless `--images` overrides it. Raises InputError."""
     if not isinstance(images, bool | str | PathLike | None) or images == "":

@@ -15,7 +15,6 @@ from gong.harness.stack.commands import path_of_services
 from gong.harness.stack.compose.dockerfile import Stage, read_stage
 from gong.harness.stack.compose.files import Project
 from gong.harness.stack.compose.model import Build, Source, duration_s, port_range
-from gong.harness.stack.procfile import read_env_file, text_of
 
 _OF_THE_IMAGE: Final = re.compile(
     r"(LD_LIBRARY_|GO|GEM_|NODE_)?PATH|(JAVA_|GEM_|PYTHON|CARGO_|PNPM_)?HOME|VIRTUAL_ENV|LD_PRELOAD"
@@ -108,17 +107,10 @@ class Resolved:
                 self.needs.append(f"the {kind} {mount.source} needs {origin}")
 
     def _environment(self) -> dict[str, str]:
-        env, variables = dict(self.stage.env), self._project.variables
-        for file in self.container.env_file:
-            if not (path := Path(file.path)).exists():
-                self.needs += [f"create {path}"] * file.required
-            elif file.format == "raw":
-                env.update(re.findall(r"(?m)^(\w+)=(.*)", text_of(path)))
-            else:
-                env |= read_env_file(path, variables)
-        for name, value in self.container.environment.items():
-            if value is not None or name in variables:
-                env[name] = variables[name] if value is None else value
+        absent = (f for f in self.container.env_file if f.required and not Path(f.path).exists())
+        self.needs += [f"create {file.path}" for file in absent]
+        given = {**self.stage.env, **self._project.environment_of(self.container)}
+        env = {name: value for name, value in given.items() if value is not None}
         if self.image is not None:
             return env
         return {name: value for name, value in env.items() if not _OF_THE_IMAGE.fullmatch(name)}

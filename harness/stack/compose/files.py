@@ -16,7 +16,6 @@ from gong.harness.stack.compose.interpolation import Interpolation
 from gong.harness.stack.compose.model import Container, Source, absolute, listed, long_form
 from gong.harness.stack.compose.scalars import as_boolean, as_variable
 from gong.harness.stack.procfile import text_of
-from gong.harness.stack.references import FromFile
 
 _Tree: TypeAlias = dict[str, Any]
 _Place: TypeAlias = tuple[str, ...]
@@ -156,7 +155,7 @@ class Project:
                 values |= read_raw_variables(path, outer)
             else:
                 values = read_variables(path, outer, values, self.interpolation.using)
-        return {**{name: FromFile(value) for name, value in values.items()}, **own}
+        return {**values, **own}
 
     def _name(self) -> str:
         """Return the name of the project, with which those of its images and volumes begin."""
@@ -291,7 +290,7 @@ def _with_files(
     values: dict[str, str] = {}
     for file in files:
         values = read_variables(file, outer, values, interpolation.using)
-    return {**{name: FromFile(value) for name, value in values.items()}, **outer}
+    return {**values, **outer}
 
 
 def _remove(tree: object, place: _Place) -> None:

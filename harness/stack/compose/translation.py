@@ -23,7 +23,7 @@ from gong.harness.containers.images import Image, ImageSource, Wanted, find_imag
 from gong.harness.errors import InputError
 from gong.harness.stack.compose.containers import Resolved, build_of
 from gong.harness.stack.compose.dockerfile import Stage
-from gong.harness.stack.compose.files import Project
+from gong.harness.stack.compose.files import Files, Project
 from gong.harness.stack.compose.images import (
     dependency_for,
     is_console,
@@ -61,7 +61,7 @@ class Translation:
 
     def __init__(
         self,
-        files: Sequence[Path],
+        files: Files,
         *,
         given: Mapping[str, Part | None],
         counts: Mapping[str, int],
@@ -72,8 +72,8 @@ class Translation:
         images: ImageSource | None,
     ) -> None:
         self._project = project = Project(files, env)
-        self._containers, self._env, self._file = project.containers, env, files[0]
-        self._files, self._directory, self._images = files, directory, images
+        self._containers, self._env, self._file = project.containers, env, files.merged[0]
+        self._files, self._directory, self._images = files.merged, directory, images
         self.deployment = Deployment(variables=project.variables, subnets=subnets_of(project))
         self._resolved: dict[str, Resolved] = {}
         self._mounting = Mounting(project, self.deployment, self._resolved)
@@ -95,7 +95,7 @@ class Translation:
             self._counts[MIGRATE] = 0
         if unknown := [name for name in self._counts if name not in self._containers]:
             raise InputError(
-                f"{files[0]} has no {unknown[0]}; it has {', '.join(self._containers)}"
+                f"{self._file} has no {unknown[0]}; it has {', '.join(self._containers)}"
             )
         self._translate(self._active(profiles))
         for name, part in self._given.items():

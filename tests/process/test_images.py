@@ -1,0 +1,74 @@
+"""A run stores the IDs of its images: a replay uses them, and the check of a fix does not."""
+
+import json
+import os
+import subprocess
+import sys
+
+import pytest
+
+from gong.harness.virtual.supervisor import why_not
+from tests.support.images import write_image
+
+pytestmark = [pytest.mark.process, pytest.mark.usefixtures("image_cache")]
+
+SHOP = """
+import gong
+
+class Client(gong.StackClient):
+    def state(self):
+        return stack.containers["api"].execute(["cat", "/state"]).output.decode()
+
+def is_good(history):
+    return [([each], "it is bad") for each in history.operations if each.output == "bad"][:1]
+
+stack = gong.Stack.from_compose(".", client=Client, settle_s=0.1, images="images")
+load = gong.Workload(lambda _: gong.Request("state"), invariants=[is_good])
+test = gong.Test(stack, load, faults=[], seed=1, clients=1, rate=5, time_limit_s=2)
+"""
+
+
+@pytest.fixture
+def python(tmp_path):
+    def run(*arguments, **variables):
+        done = subprocess.run(
+            [sys.executable, *map(str, arguments)],
+            cwd=tmp_path,
+            env=os.environ | variables,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        assert done.stdout, done.stderr
+        return json.loads(done.stdout)
+
+    return run
+
+
+def test_a_replay_has_the_old_image_and_the_check_of_a_fix_has_the_new_one(tmp_path, python):
+    if problem := why_not():
+        pytest.skip(problem)
+
+    def build(folder, state):
+        config = {"programs": ["cat", "sleep"], "files": {"/state": state}, "Cmd": ["sleep", "99"]}
+        return write_image(tmp_path / folder, "api", **config)
+
+    (tmp_path / "compose.yaml").write_text("services: {api: {image: api, build: .}}")
+    (tmp_path / "shop.py").write_text(SHOP)
+    old, gong = build("images", "bad"), ("-m", "gong", "run", "--json")
+    failed = python(*gong, "shop.py")
+    assert (failed["outcome"], failed["images"]) == ("failed", {"api": old})
+    assert any("is older than its source" in each for each in failed["warnings"])
+
+    new, _ = build("images", "good"), build("kept", "bad")
+    cold = str(tmp_path / "cold")
+    replay = python(*gong, "--replay", failed["run"], "--images=kept", XDG_CACHE_HOME=cold)
+    assert (replay["replay"], replay["images"]) == ("identical", {"api": old})
+
+    call = f"gong.run(shop.test, replay={failed['run']!r}).result"
+    replay = python("-c", f"import gong, json, shop; print(json.dumps({call}))")
+    assert (replay["outcome"], replay["images"]) == ("failed", {"api": old})
+    assert any("api is now another image" in each for each in replay["warnings"])
+
+    fixed = python(*gong, "--replay", failed["run"], "--search=1")
+    assert (fixed["outcome"], fixed["images"]) == ("passed", {"api": new})
