@@ -16,6 +16,7 @@ from typing import Final
 
 from gong.harness.containers.container import Copy
 from gong.harness.errors import StartError
+from gong.harness.shared_cache import unnamed_file
 from gong.harness.virtual.supervisor import MOUNT_POINT
 
 STORAGE: Final = MOUNT_POINT.with_name("gong-files")
@@ -50,15 +51,18 @@ def mounted(views: Sequence[View]) -> Iterator[None]:
         for view in views
     ]
     try:
-        done = subprocess.run(  # noqa: S603
-            [sys.executable, "-ISB", Path(__file__).with_name("view_program.py")],
-            input=json.dumps(orders),
-            # The supervisor does not count its calls, which depend on the mounts of the machine.
-            env={"GONG_SETTING_UP": "1"},
-            capture_output=True,
-            text=True,
-            check=False,
-        )
+        # The digest of a run includes what passes through pipes, and the cache may have moved.
+        with unnamed_file() as file:
+            os.pwrite(file, json.dumps(orders).encode(), 0)
+            done = subprocess.run(  # noqa: S603
+                [sys.executable, "-ISB", Path(__file__).with_name("view_program.py")],
+                stdin=file,
+                # The supervisor does not count its calls, which depend on the mounts of the machine.
+                env={"GONG_SETTING_UP": "1"},
+                capture_output=True,
+                text=True,
+                check=False,
+            )
         if done.returncode:
             raise StartError(f"gong cannot give the run its own view of {done.stderr.strip()}")
         yield

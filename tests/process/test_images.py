@@ -55,13 +55,15 @@ def test_a_replay_has_the_old_image_and_the_check_of_a_fix_has_the_new_one(tmp_p
 
     (tmp_path / "compose.yaml").write_text("services: {api: {image: api, build: .}}")
     (tmp_path / "shop.py").write_text(SHOP)
+    (tmp_path / "Dockerfile").touch()
+    (tmp_path / "kept").mkdir()
     old, gong = build("images", "bad"), ("-m", "gong", "run", "--json")
     failed = python(*gong, "shop.py")
     assert (failed["outcome"], failed["images"]) == ("failed", {"api": old})
     assert any("is older than its source" in each for each in failed["warnings"])
 
     new, _ = build("images", "good"), build("kept", "bad")
-    cold = str(tmp_path / "cold")
+    cold = str(tmp_path / "kept" / "another cache")
     replay = python(*gong, "--replay", failed["run"], "--images=kept", XDG_CACHE_HOME=cold)
     assert (replay["replay"], replay["images"]) == ("identical", {"api": old})
 

@@ -75,6 +75,8 @@ def created_directory() -> Path:
         # Images hold secrets and world-writable directories, so other users must stay out.
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
         (path / "notes").mkdir(exist_ok=True)
+        if not (tag := path / "CACHEDIR.TAG").exists():  # backup programs skip such a directory
+            tag.write_text("Signature: 8a477f597d28d172789f06886806bc55\n")
     except OSError as error:
         raise InputError(
             f"cannot create {path} for unpacked images: {error.strerror}; set XDG_CACHE_HOME to a "

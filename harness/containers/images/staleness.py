@@ -11,6 +11,9 @@ from typing import Final
 _YEAR_2000: Final = 946_684_800
 """Reproducible builds, such as those of Bazel, Nix and Buildpacks, claim an earlier date."""
 _GENERATED: Final = frozenset({"__pycache__", "node_modules"})
+_MARKS_OF_OUTPUT: Final = ("run.json", "suite.json", "pyvenv.cfg", "oci-layout", "CACHEDIR.TAG")
+_NOT_SOURCES: Final = re.compile(r"(docker-)?compose(\..*)?\.ya?ml|.*\.(log|tar(\.\w+)?|tgz)")
+_IMPORT_OF_GONG: Final = re.compile(rb"(?m)^(from|import) (.*, )?gong\b")
 _WILDCARDS: Final = {"**/": "(.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]"}
 
 
@@ -18,8 +21,8 @@ _WILDCARDS: Final = {"**/": "(.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]"}
 def changed_since(built: float, sources: tuple[Path, ...]) -> Path | None:
     """Return the newest of the source files that are newer than an image, if there is one.
 
-    Hidden files, gong's runs and what `.dockerignore` excludes do not count. The result is cached,
-    because each run of a search asks.
+    Hidden files, what `.dockerignore` excludes, and the files of testing do not count. The result is
+    cached, because each run of a search asks.
     """
     if built < _YEAR_2000:
         return None
@@ -27,9 +30,18 @@ def changed_since(built: float, sources: tuple[Path, ...]) -> Path | None:
     for source in sources:
         for file in _files_in(source) if source.is_dir() else [source]:
             with suppress(OSError):  # a file that cannot be read cannot be built from either
-                if (modified := file.lstat().st_mtime) > newest_time:
+                if (modified := file.lstat().st_mtime) > newest_time and not _is_of_testing(file):
                     newest, newest_time = file, modified
     return newest
+
+
+def _is_of_testing(file: Path) -> bool:
+    """Return whether a file is a Compose file, an archive, a test of gong, or gong's output."""
+    if _NOT_SOURCES.fullmatch(file.name) or not file.is_file():
+        return True
+    if any(file.samefile(f"/proc/self/fd/{output}") for output in (1, 2)):
+        return True
+    return file.suffix == ".py" and bool(_IMPORT_OF_GONG.search(file.read_bytes()))
 
 
 def _files_in(context: Path) -> Iterator[Path]:
@@ -44,7 +56,7 @@ def _files_in(context: Path) -> Iterator[Path]:
     def may_have_sources(directory: Path) -> bool:
         if directory.name.startswith(".") or directory.name in _GENERATED:
             return False
-        is_generated = any(os.path.lexists(directory / each) for each in ("run.json", "pyvenv.cfg"))
+        is_generated = any(os.path.lexists(directory / each) for each in _MARKS_OF_OUTPUT)
         return not is_generated and (has_exceptions or not is_ignored(directory))
 
     for directory, directories, files in os.walk(context):

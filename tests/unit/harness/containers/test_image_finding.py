@@ -145,7 +145,7 @@ def test_a_damaged_archive_is_refused_and_leaves_nothing(tmp_path, image_cache, 
     archive.write_bytes(damage(archive.read_bytes()))
     with pytest.raises(InputError, match=r"a\.tar is truncated or damaged"):
         find("a:1", tmp_path)
-    assert {path.name for path in image_cache.iterdir()} <= {"lock", "notes"}
+    assert {path.name for path in image_cache.iterdir()} <= {"CACHEDIR.TAG", "lock", "notes"}
 
 
 @pytest.mark.parametrize(
@@ -165,7 +165,7 @@ def test_an_interruption_leaves_nothing(tmp_path, image_cache, monkeypatch, numb
     monkeypatch.setattr(layers.Tree, "finish", lambda _: signal.raise_signal(number))
     with pytest.raises(KeyboardInterrupt):
         find("a:1", tmp_path)
-    assert {path.name for path in image_cache.iterdir()} == {"lock", "notes"}
+    assert {path.name for path in image_cache.iterdir()} == {"CACHEDIR.TAG", "lock", "notes"}
 
 
 @pytest.mark.slow
@@ -216,7 +216,7 @@ def test_a_command_lists_and_empties_the_cache(tmp_path, capsys, image_cache):
     listed = json.loads(gong("images", "--json").out)["images"]
     assert listed == [{"name": "a:1", "id": image_id, "bytes": 4}]
     assert gong("images", "--clear") == (0, "Removed 1 image.\n", "")
-    assert [path.name for path in image_cache.iterdir()] == ["lock"]
+    assert {path.name for path in image_cache.iterdir()} == {"CACHEDIR.TAG", "lock"}
 
 
 def test_the_option_overrides_the_argument():
@@ -256,18 +256,21 @@ def test_the_configuration_has_dockers_defaults(tmp_path):
         ("src/main.py", True),
         ("docs/keep.md", True),
         ("docs/page.md", False),
-        ("src/deep/debug.log", False),
+        ("src/deep/debug.out", False),
         (".git/index", False),
+        ("images/api.tar", False),
+        ("compose.override.yaml", False),
+        ("shop_test.py", False),
         ("runs/first/run.json", False),
     ],
 )
 def test_an_image_that_is_older_than_its_source_has_a_warning(tmp_path, changed, is_stale):
     write_archive(tmp_path / "a.tar", "a:1", [LAYER])
     (file := tmp_path / "app" / changed).parent.mkdir(parents=True)
-    (tmp_path / "app/.dockerignore").write_text("# comment\n/docs/\n!docs/keep.md\n**/*.log\n")
+    (tmp_path / "app/.dockerignore").write_text("# comment\n/docs/\n!docs/keep.md\n**/*.out\n")
     (old := tmp_path / "app/Dockerfile").touch()
     os.utime(old, (MTIME, MTIME))
-    file.touch()
+    file.write_text("import gong" if "test" in changed else "")
     warning = find("a:1", tmp_path, sources=[tmp_path / "app"]).warning
     assert (f"is older than its source: {file} has changed" in warning) if is_stale else not warning
 

@@ -89,7 +89,7 @@ def test_links_are_followed_inside_the_image(unpack, tmp_path, is_absolute):
 def test_a_bad_entry_is_refused_and_leaves_nothing(unpack, image_cache, entries, message):
     with pytest.raises(InputError, match=rf"a\.tar.*{message}"):
         unpack([entry("first")], entries)
-    assert sorted(path.name for path in image_cache.iterdir()) == ["lock", "notes"]
+    assert sorted(path.name for path in image_cache.iterdir()) == ["CACHEDIR.TAG", "lock", "notes"]
 
 
 def test_the_number_of_files_is_limited(unpack, monkeypatch):
