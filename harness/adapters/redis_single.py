@@ -4,6 +4,7 @@ With the default `appendfsync everysec`, a power cut loses the writes of the las
 `--setting appendfsync=always` it loses none.
 """
 
+import re
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from typing import ClassVar
@@ -27,7 +28,7 @@ class System(Configurable):
     def command(self, node: Node) -> Sequence[str]:
         """Start the server with the settings as arguments."""
         settings = {"port": str(node.port()), "bind": node.host, **(self.settings or {})}
-        words = [word for name, value in settings.items() for word in (f"--{name}", value)]
+        words = [word for name, value in settings.items() for word in _arguments(name, value)]
         return [redis_sentinel.find_server() or "redis-server", *words]
 
     def client(self, node: Node) -> redis_sentinel.Commands:
@@ -51,3 +52,10 @@ class System(Configurable):
     def missing(self) -> str:
         """Say how to install the server if neither Redis nor Valkey is found."""
         return redis_sentinel.System().missing()
+
+
+def _arguments(name: str, value: str) -> list[str]:
+    """Return the arguments for a setting. Before Redis 7, each `save` takes exactly two numbers."""
+    if name == "save" and (pairs := re.findall(r"(\d+) +(\d+)", value)):
+        return [word for pair in pairs for word in ("--save", *pair)]
+    return [f"--{name}", value]

@@ -277,7 +277,8 @@ class Redis(Dependency):
         super().__init__(**options)
         if password:
             self.settings["requirepass"] = str(password)
-        self.keeps_data = self.settings.get("appendonly", "yes") == "yes"
+        is_appending = self.settings.get("appendonly", "yes") == "yes"
+        self.keeps_data = is_appending or bool(self.settings.get("save"))  # it saves when it stops
 
     def url_with(self, overrides: Mapping[str, str]) -> str:
         """Add the password of the setting `requirepass`."""

@@ -149,8 +149,6 @@ class Stack(WithRoles, Configurable):
             async_library=client.async_library or library_of(client),
             log_patterns=_patterns(log_patterns),
         )
-        if self.has_containers:
-            vars(self).update(recommended={**self.recommended, "virtual_time": True})
 
     @classmethod
     def from_procfile(
@@ -321,20 +319,27 @@ class Stack(WithRoles, Configurable):
     def migration_sources(self) -> list[Path]:
         """Return the paths on which the migrated data depends, or none if it is not reused."""
         parts = {role: self._parts[role] for role in self.layout.dependencies}
-        is_safe = not self._migrations or all(map(self._keeps_data, parts))
-        # An image initializes its database at the first start.
-        is_costly = self._migrations or any(
-            isinstance(each, Postgres | MariaDB) for each in self.deployment.like.values()
-        )
         is_alone = self._wiring.first_service == self._wiring.first_migrated
-        is_wanted = is_safe if self._reuse is None else self._reuse
-        if not (is_costly and parts and is_alone and is_wanted):
+        if not (parts and is_alone and (self._reuses_migrations or self._reuses_first_start)):
             return []
         files = (f for part in parts.values() if isinstance(part, Dependency) for f in part.init)
         places = [Path(), *(Path(each.directory) for each in self._migrations)]
         places += (Path(each).parent for each in files)
         places += self.deployment.sources
         return [self._directory / each for each in places]
+
+    @property
+    def _reuses_migrations(self) -> bool:
+        is_safe = all(map(self._keeps_data, self.layout.dependencies))
+        return bool(self._migrations) and (is_safe if self._reuse is None else self._reuse)
+
+    @property
+    def _reuses_first_start(self) -> bool:
+        """Whether the runs share what images do at their first start, even if each migrates."""
+        like = self.deployment.like
+        is_costly = any(isinstance(each, Postgres | MariaDB) for each in like.values())
+        is_safe = all(role in like or self._keeps_data(role) for role in self.layout.dependencies)
+        return is_costly and is_safe and self._reuse is not False
 
     def _keeps_data(self, role: str) -> bool:
         """Return whether a dependency is known to have all its data on disk after it has stopped."""
@@ -381,21 +386,30 @@ class Stack(WithRoles, Configurable):
         if around and node.number == layout.nodes_in(layout.stages[0])[0]:
             self._install(around, node.all)
         wiring, is_due = self._wiring, node.number == self._wiring.first_migrated
+        jobs = wiring.jobs.get(node.number, ())
+        is_repeated = is_due and not self._reuses_migrations
         if around and around.migrated_at is not None:
             if is_due:  # no timestamp may lie in the future
                 time.sleep(max(0, around.migrated_at - time.monotonic()))
-            if not wiring.starts_after_migrations(node.number):
-                return
+            if is_repeated or wiring.starts_after_migrations(node.number):
+                self._run_once(jobs, node)
+            return
         if isinstance(part, System):
             part.set_up(alone(node))
-        jobs: list[Job] = []
-        for role, each in self._parts.items():
-            if node.number == wiring.first_service and isinstance(each, Dependency):
-                commands = each.provision(node.all[layout.roles[role][0] - 1])
-                jobs += (Job(command, container=self.deployment.spare) for command in commands)
-        self._run_once([*jobs, *wiring.jobs.get(node.number, ())], node)
-        if is_due and around and migrations.WANTED.exists():
+        if node.number == wiring.first_service:
+            self._run_once([*self._provision(node.all)], node)
+        is_last = bool(is_due and around and migrations.WANTED.exists())
+        if not (is_last and is_repeated):
+            self._run_once(jobs, node)
+        if is_last:
             raise migrations.Migrated
+
+    def _provision(self, nodes: Sequence[Node]) -> Iterator[Job]:
+        """Prepare the dependencies after their first start, and yield the jobs that must follow."""
+        for role, part in self._parts.items():
+            if isinstance(part, Dependency):
+                for command in part.provision(nodes[self.layout.roles[role][0] - 1]):
+                    yield Job(command, container=self.deployment.spare)
 
     def _install(self, around: Surroundings, nodes: Sequence[Node]) -> None:
         """Prepare the files and the network for the first node's start."""

@@ -43,7 +43,7 @@ _RUNTIMES: Final = (
 )
 _OF_THE_CONTAINER: Final = re.compile(
     r"bind.*|listen_addresses|.*dir(ectory|ectories)?|.*file|.*socket.*|user|ssl.*|tls.*|daemonize"
-    r"|supervised|include|loadmodule|default.authentication.plugin|mysql.native.password"
+    r"|.*_command|supervised|include|loadmodule|default.authentication.plugin|mysql.native.password"
     r"|authentication.policy|skip.(host.cache|name.resolve)"
 )
 """These settings concern the container's files and addresses, or exist only in MySQL."""

@@ -15,23 +15,31 @@ from gong.harness.stack.compose import model
 from gong.harness.stack.compose.containers import Resolved, is_of_the_system
 from gong.harness.stack.compose.files import Project
 from gong.harness.stack.deployment import Deployment
+from gong.harness.stack.references import FromFile
 from gong.harness.stack.service import Service
 
 _LIBRARIES: Final = ("node_modules", ".venv", "venv", "vendor", "target", "_build", "deps")
 """A volume with one of these names only keeps the image's libraries from being hidden."""
-_TEMPORARY: Final = re.compile(r"""/tmp/[^\s'":,;/]+""")  # noqa: S108
+_PATH: Final = re.compile(r"""(?:^|(?<=[\s='",])|(?<=:///))/[^\s'":,;?/]+/[^\s'":,;?]+""")
+"""An absolute path with at least two parts. A shorter one is more often a route."""
 
 
 class Mounting:
     """Creates the containers of a project, each after those whose volumes it takes.
 
-    It adds the directories that they share with the run to the deployment, and remarks.
+    It adds the directories that they share with the run to the deployment, and remarks. `env` has
+    the variables that the test gives to all services.
     """
 
     def __init__(
-        self, project: Project, deployment: Deployment, services: Mapping[str, Resolved]
+        self,
+        project: Project,
+        deployment: Deployment,
+        services: Mapping[str, Resolved],
+        env: Mapping[str, str],
     ) -> None:
         self._project, self._deployment, self._services = project, deployment, services
+        self._env = env
         self._mounts: dict[str, list[Mount]] = {}
 
     def in_image(self, service: Resolved, *, is_trusted: bool) -> Container:
@@ -89,6 +97,8 @@ class Mounting:
     ) -> Container:
         """Keep the project and the programs where they are on this machine, as tests name them."""
         shared = [self._project.directory, *filter(None, [directory])]
+        given = [text for text, _ in command.texts if not isinstance(text, FromFile)]
+        shared += _directories_in([*given, *self._env.values()])
         self.protect(shared)
         mounts = [
             Bind(str(path), path)
@@ -96,8 +106,7 @@ class Mounting:
             if not is_of_the_system(path) and not _is_taken(path, machine.copies)
         ]
         needed = [*shared, *_programs(), *(source for _, source in machine.copies)]
-        named = (_TEMPORARY.findall(text) for text, _ in command.texts)
-        needed += (Path(name) for names in named for name in names)
+        needed += (Path(name) for text, _ in command.texts for name in _PATH.findall(text))
         existing = [path for path in dict.fromkeys(needed) if os.path.exists(path)]  # noqa: PTH110
         return replace(
             container,
@@ -204,6 +213,15 @@ def _is_taken(path: Path, copies: Sequence[Copy]) -> bool:
         or (path.is_relative_to(target) and os.path.lexists(source / path.relative_to(target)))
         for target, source in copies
     )
+
+
+def _directories_in(texts: Iterable[str]) -> Iterator[Path]:
+    """Yield the directories of the data that a test names. Its client may read that data too."""
+    for path in (Path(name) for text in texts for name in _PATH.findall(text)):
+        if os.path.isdir(path):  # noqa: PTH112 - it never raises
+            yield path
+        elif os.path.isdir(path.parent) and not os.access(path, os.X_OK):  # noqa: PTH112
+            yield path.parent
 
 
 def _programs() -> Iterator[Path]:

@@ -21,6 +21,7 @@ from typing import Final
 from gong.harness.containers.container import Container
 from gong.harness.containers.images import Image, ImageSource, Wanted, find_images
 from gong.harness.errors import InputError
+from gong.harness.secret_values import masking_errors
 from gong.harness.stack.compose.containers import Resolved, build_of
 from gong.harness.stack.compose.dockerfile import Stage
 from gong.harness.stack.compose.files import Files, Project
@@ -76,7 +77,7 @@ class Translation:
         self._files, self._directory, self._images = files.merged, directory, images
         self.deployment = Deployment(variables=project.variables, subnets=subnets_of(project))
         self._resolved: dict[str, Resolved] = {}
-        self._mounting = Mounting(project, self.deployment, self._resolved)
+        self._mounting = Mounting(project, self.deployment, self._resolved, env)
         self._mounting.protect([project.directory])
         self._needs: list[str] = []
         self._without_command: list[str] = []
@@ -97,19 +98,19 @@ class Translation:
             raise InputError(
                 f"{self._file} has no {unknown[0]}; it has {', '.join(self._containers)}"
             )
-        self._translate(self._active(profiles))
-        for name, part in self._given.items():
-            if part and name not in self._containers:
-                self._add_further(name, part)
+        with masking_errors(project.variables.items()):
+            self._translate(self._active(profiles))
+            self._refuse_if_incomplete()
+            self._add_jobs_of_test(migrations or ())
         if unset := dict.fromkeys(project.interpolation.unset):
             self.deployment.remarks.append(f"These variables are not set: {', '.join(unset)}.")
-        self._refuse_if_incomplete()
-        self.deployment.jobs += map(self._migration, migrations or ())
-        if any(
-            isinstance(part, Dependency) and part.init for part in self.deployment.roles.values()
-        ):
-            self.deployment.spare = name = "gong.init"
-            self.deployment.containers[name] = self._on_machine(Service("true"))
+
+    def _add_jobs_of_test(self, migrations: Sequence[Service]) -> None:
+        deployment = self.deployment
+        deployment.jobs += map(self._migration, migrations)
+        if any(isinstance(part, Dependency) and part.init for part in deployment.roles.values()):
+            deployment.spare = "gong.init"
+            deployment.containers[deployment.spare] = self._on_machine(Service("true"))
 
     def _add_further(self, role: str, part: Part) -> None:
         self.deployment.roles[role] = part
@@ -200,6 +201,9 @@ class Translation:
         for name in self._resolved:
             with self._collecting(name):
                 self._add(name)
+        for name, part in self._given.items():
+            if part and name not in self._containers:
+                self._add_further(name, part)
         if left_out := [name for name in self._containers if name not in self._resolved]:
             self.deployment.remarks.append(f"These services are left out: {', '.join(left_out)}.")
 
@@ -421,7 +425,11 @@ class Translation:
 
     def _container(self, resolved: Resolved, command: Service, *, is_own: bool) -> Container:
         name, deployment = resolved.name, self.deployment
-        if ignored := [*ignored_keys(self._project.keys[name], has_image=bool(resolved.image))]:
+        ignored = [*ignored_keys(self._project.keys[name], has_image=bool(resolved.image))]
+        check = resolved.container.healthcheck
+        if check.test and not (check.disable or resolved.image or resolved.health()[0]):
+            ignored.append("healthcheck")
+        if ignored:
             deployment.remarks.append(f"gong cannot honour {', '.join(ignored)} of {name}.")
         if resolved.image:
             return self._mounting.in_image(resolved, is_trusted=isinstance(command, Server))
