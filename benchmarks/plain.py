@@ -31,6 +31,8 @@ OPERATIONS: Final = 2_000
 LOADS: Final = ((5, 0.01), (20, 0.0))
 """The number of clients, and the share of unknown outcomes."""
 
+MEMORY_MB: Final = 2_000
+
 UNDECIDED: Final = "undecided"
 
 
@@ -77,9 +79,8 @@ def write(history: Sequence[Operation], path: Path) -> None:
 def by_gong(gong: Sequence[str], path: Path, model: str, limit_s: float) -> str:
     """Return the verdict of a `gong check`."""
     options = "--model", f"{plain_models.__file__}:{model}", "--time-limit", str(limit_s), "--json"
-    done = subprocess.run(  # noqa: S603 - the command that the user named
-        [*gong, "check", path, *options], stdout=subprocess.PIPE, check=False
-    )
+    command: list[str | Path] = [*gong, "check", path, *options, "--memory-limit", str(MEMORY_MB)]
+    done = subprocess.run(command, stdout=subprocess.PIPE, check=False)  # noqa: S603 - a given gong
     return str(json.loads(done.stdout)["verdict"])
 
 

@@ -12,6 +12,7 @@ from gong.checker import (
     MODELS,
     UNKNOWN,
     Action,
+    Budget,
     Model,
     ModelError,
     NotLinearizable,
@@ -21,6 +22,7 @@ from gong.checker import (
     check,
     find_model,
 )
+from gong.checker.columnar import IS_NATIVE
 from gong.history import Operation
 from tests.support.generators import KINDS, legal_history
 from tests.support.strategies import operation, timeline
@@ -211,8 +213,19 @@ def example(name: str) -> Model:
 
 
 def test_the_models_of_the_page_are_short() -> None:
-    assert len(examples()) == 3
-    assert all(len(block.splitlines()) < 20 for block in examples().values())
+    plain = [block for block in examples().values() if "only_in" not in block]
+    assert len(plain) == 3
+    assert all(len(block.splitlines()) < 20 for block in plain)
+
+
+@pytest.mark.skipif(not IS_NATIVE, reason="only the native search uses growth")
+def test_the_declarations_of_the_page_prove_a_violation_among_forty_concurrent_adds() -> None:
+    history = [operation(n, "add", n, None, call=n, return_=200 + n) for n in range(40)]
+    history.append(operation(40, "read", None, list(range(0, 40, 2)), call=100, return_=101))
+    history.append(operation(41, "read", None, list(range(2, 40)), call=102, return_=300))
+    budget = Budget(time_limit_s=60, memory_limit_mb=2_000)
+    assert check(history[:41], example("Tags"), budget=budget)
+    assert not check(history, example("Tags"), budget=budget, shrink=False)
 
 
 @pytest.mark.parametrize(
