@@ -31,7 +31,7 @@ def test_a_model_that_a_program_has_added_is_found(monkeypatch: pytest.MonkeyPat
     monkeypatch.setitem(MODELS, "own", Own())
     assert find_model("own") is MODELS["own"]
     with pytest.raises(ModelError, match=r"expected one of .*append-list, own, .*FILE"):
-        find_model("other")
+        find_model("zzz")
 
 
 def test_a_read_must_return_what_is_there() -> None:
@@ -160,7 +160,8 @@ def test_a_users_own_model_is_found_by_module_and_name() -> None:
 @pytest.mark.parametrize(
     ("name", "message"),
     [
-        ("regster", "expected one of register, cas-register, kv, .*, or package.module:NAME"),
+        ("regster", "did you mean register"),
+        ("zzz", "expected one of register, cas-register, kv, .*, or package.module:NAME"),
         ("nowhere:MODEL", "cannot import nowhere"),
         ("checker:NOTHING", "checker has no NOTHING"),
         ("checker:ILLEGAL", "expected a gong.Model, found ILLEGAL"),
