@@ -33,8 +33,9 @@ _CONSOLES: Final = (
 )
 _PROXIES: Final = r"nginx(-unprivileged)?|traefik|caddy|haproxy"
 _SERVERS: Final = re.compile(
-    r"(^|[\s/])(postgres|mysqld|mariadbd|(redis|valkey|keydb|rabbitmq|nats)-server|dragonfly|etcd"
-    r"|minio|server|weed)(\s|$)|^-|\.conf$"
+    r"^-|^\S+\.conf\b|(^|[;&\n]\s*|\bexec |-\w*c |\.sh |\bgosu \S+ )(\S*/)?"
+    r"(postgres|mysqld|mariadbd|(redis|valkey|keydb|rabbitmq|nats)-server|dragonfly|etcd|minio"
+    r"|server|weed)(\s|$)"
 )
 """A command that matches this starts the image's server, and not one of its clients."""
 _RUNTIMES: Final = (

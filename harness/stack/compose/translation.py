@@ -356,8 +356,8 @@ class Translation:
         own, words = resolved.container, [*map(FromFile, resolved.words)]
         if not words:
             raise InputError("neither the file nor the image has a command")
-        is_replaced = own.entrypoint is not None or own.command is not None
-        if kind is None or kind is Mail or (is_replaced and not starts_server(words)):
+        replaced = own.command if own.entrypoint is None else words
+        if kind is None or kind is Mail or (replaced and not starts_server(replaced)):
             others = {str(each): each for each in resolved.declared_ports() if each != port}
             return Service(words, port=port or False, ports=others)
         env = resolved.env_with_secrets()

@@ -203,6 +203,22 @@ def test_containers_start_together_unless_one_waits_for_the_health_of_another(re
 
 
 @pytest.mark.parametrize(
+    ("keys", "is_server"),
+    [
+        ("command: -c fsync=on", True),
+        ("command: postgres -c fsync=on", True),
+        ("entrypoint: sh -c 'chmod 600 /key && exec entry.sh postgres'", True),
+        ("command: pg_receivewal -U postgres -D /wal", False),
+        ("entrypoint: /backup.sh", False),
+    ],
+)
+def test_a_client_that_uses_the_image_of_a_server_is_not_trusted(read_with_images, keys, is_server):
+    text = f"  api: {{image: app, command: x}}\n  db: {{image: postgres, {keys}}}"
+    stack = read_with_images(text, postgres={"Entrypoint": ["entry.sh"]})
+    assert ("db" in stack.layout.dependencies) == is_server
+
+
+@pytest.mark.parametrize(
     ("keys", "message"),
     [
         ("", "has a command"),
