@@ -87,7 +87,7 @@ def wire(
     for role, service in services.items():
         inherited = [each for each in shared.items() if each[0] not in service.env]
         called = [*own[role], *called_by("env", _texts(inherited) if role not in trusted else [])]
-        called += (each for each in deployment.depends_on.get(role, ()) if fields[each])
+        called += (each for each in _probably_called(role, deployment) if fields[each])
         calls[role] = [each for each in dict.fromkeys(called) if each != role]
     used = {role for called in calls.values() for role in called}
     for role in (each for each in calls if each not in trusted):
@@ -104,6 +104,15 @@ def wire(
     layout = _layout(parts, calls, groups, deployment, learns_links=bool(fixed))
     first, migrated = (layout.roles[each[0][0]][0] for each in (groups[1] or groups[2], groups[2]))
     return Wiring(layout, shared, addresses, first, migrated, _schedule(jobs, layout, migrated))
+
+
+def _probably_called(role: str, deployment: Deployment) -> Sequence[str]:
+    """Return the roles on which one depends. An image may be a proxy, which calls only the nearest."""
+    needed = deployment.depends_on.get(role, ())
+    if role not in deployment.with_image:
+        return needed
+    indirect = {each for other in needed for each in deployment.depends_on[other]}
+    return [each for each in needed if each not in indirect]
 
 
 def _groups(
