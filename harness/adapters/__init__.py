@@ -4,6 +4,7 @@ The included adapters reach the rest of the harness only through the names below
 adapters may import too.
 """
 
+from gong.harness.cluster.in_image import ContainerImage as ContainerImage
 from gong.harness.cluster.interface import (
     DEFECTS as DEFECTS,
     Node as Node,

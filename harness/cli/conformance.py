@@ -47,6 +47,8 @@ def check_conformance(
     prepared = run.system
     if not isinstance(prepared, Adapted) or run.options.system.startswith(MAELSTROM_TEST + ":"):
         raise InputError("--conformance: name the adapter with --system")
+    if prepared.needs_sandbox:
+        raise InputError("--conformance cannot start containers; try the system with a short run")
     out: Path = options["out"] or OPTIONS["out"].default
     try:
         out.mkdir(parents=True, exist_ok=True)

@@ -26,6 +26,7 @@ from gong.harness.cluster.calling import ask
 from gong.harness.cluster.hooks import HookedNetwork, HookedServer, Hooks, missing_hooks
 from gong.harness.cluster.hosts.network import HostNetwork
 from gong.harness.cluster.hosts.server import RemoteServer
+from gong.harness.cluster.in_image import NodeContainers, open_containers
 from gong.harness.cluster.interface import DEFECTS, MAIN, Node, System, listens
 from gong.harness.cluster.leadership import Leadership, wait_leaders
 from gong.harness.cluster.listening import wrong_address
@@ -44,6 +45,7 @@ from gong.harness.cluster.servers import Launch, LocalServer, Server, launch_of,
 from gong.harness.cluster.session import Session
 from gong.harness.cluster.supervisor import ChangeRefused, Member, Supervisor
 from gong.harness.cluster.terms import terms_of
+from gong.harness.containers.images import Image
 from gong.harness.errors import StartError
 from gong.harness.virtual.supervisor import is_supervised
 from gong.harness.waiting import note_disturbance, notify
@@ -79,6 +81,8 @@ class SystemCluster(Supervisor):
         self.logs = logs
         self.ports: Mapping[tuple[int, str], int] = {}
         """The ports allocated so far, by node number and port name."""
+        self.containers: NodeContainers | None = None
+        """The containers of an adapter that has an image."""
         self._nursery, self._restarting = nursery, trio.CancelScope()
         self._upgraded: set[int] = set()
         self._hooks: list[Hooks] = []
@@ -226,7 +230,9 @@ class SystemCluster(Supervisor):
 
     async def _describe(self, node: Node, *, is_first: bool) -> Launch:
         joins = self._members[node.number].is_joining
-        return await launch_of(self.system, node, is_first=is_first, joins=joins)
+        return await launch_of(
+            self.system, node, is_first=is_first, joins=joins, containers=self.containers
+        )
 
     async def _launch_all(self, nodes: Sequence[int]) -> None:
         async with trio.open_nursery() as starting:
@@ -516,6 +522,7 @@ async def open_system(
     random: Random,
     network: Network | None = None,
     names: Sequence[str] | None = None,
+    images: Mapping[str, Image] = {},
 ) -> AsyncIterator[SystemCluster]:
     """Create a cluster whose `data` and `logs` are under `directory`, without starting it.
 
@@ -563,10 +570,10 @@ async def open_system(
                 group=lambda: places,
             )
         )
-    with bare_errors():
+    with bare_errors(), open_containers(system, images, places, directory) as containers:
         async with trio.open_nursery() as nursery:
             cluster = SystemCluster(system, places, logs, network, nursery)
-            cluster.ports = ports
+            cluster.ports, cluster.containers = ports, containers
             try:
                 yield cluster
             finally:

@@ -14,7 +14,7 @@ import shutil
 import subprocess
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from signal import SIGCONT, SIGKILL, SIGSTOP, SIGTERM
 from typing import Any, Final, Protocol
@@ -24,6 +24,7 @@ import trio
 from gong.harness.cluster import assertions, keeper
 from gong.harness.cluster.calling import ask
 from gong.harness.cluster.clocks import Clock
+from gong.harness.cluster.in_image import NodeContainers
 from gong.harness.cluster.interface import DEFECTS, Node, System, search_path
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interception import interception_prefix
@@ -141,14 +142,25 @@ def container_of(system: System, node: Node) -> Instance | None:
     return container
 
 
-async def launch_of(system: System, node: Node, *, is_first: bool, joins: bool = False) -> Launch:
+async def launch_of(
+    system: System,
+    node: Node,
+    *,
+    is_first: bool,
+    joins: bool = False,
+    containers: NodeContainers | None = None,
+) -> Launch:
     """Ask the adapter how to start the node's server; raises StartError."""
     command = await command_of(system, node, is_first=is_first, joins=joins)
     given = await prepare(system, system.environment, node)
-    container = container_of(system, node)
+    container, shutdown = container_of(system, node), shutdown_of(system, node)
+    if containers is not None:
+        container = containers.instance_for(node)
+        assert container.container.image is not None
+        shutdown = replace(shutdown, signal=container.container.image.config.stop_signal)
     environment = environment_in(container) | {str(k): str(v) for k, v in given.items()}
     streams = await ask(system.streams, node) or ()
-    return Launch(command, environment, node.data, streams, shutdown_of(system, node), container)
+    return Launch(command, environment, node.data, streams, shutdown, container)
 
 
 def under_keeper(

@@ -100,6 +100,7 @@ class Instance:
                 return mount
             case File():
                 file = self._private / f"file{mount.target.replace('/', '%')}"
+                file.unlink(missing_ok=True)  # that of an earlier launch is read-only
                 file.write_bytes(mount.contents)
                 file.chmod(mount.mode)
                 return Bind(mount.target, file, read_only=True)
@@ -151,10 +152,7 @@ class Instance:
         if account is None or image is None:
             return
         if not image.has_owners:  # the run has only one user ID, and all files belong to it
-            uid, gid = (0, 0) if is_supervised() else (account.uid, account.gid)
-            yield "map", f"{uid} {os.geteuid()} 1", f"{gid} {os.getegid()} 1"
-            if not is_supervised():
-                return
+            yield "map", f"0 {os.geteuid()} 1", f"0 {os.getegid()} 1"
             yield "pretend-root", "", ""
         yield "user", account.uid, account.gid
         yield from (("group", group, "") for group in account.groups)

@@ -14,6 +14,7 @@ from gong.harness.cluster.hooks import NO_NETWORK, missing_hooks
 from gong.harness.cluster.hosts.network import open_hosts
 from gong.harness.cluster.hosts.shell import HostError
 from gong.harness.cluster.hosts.transport import find_transport, parse_hosts
+from gong.harness.cluster.in_image import image_of
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.opening import Kind, open_network
@@ -35,6 +36,7 @@ from gong.harness.run.host_requirements import count_nodes, lacks_of_hosts
 from gong.harness.run.options import RunOptions, validate
 from gong.harness.run.system_under_test import RunContext, SystemFactory
 from gong.harness.streams import stream
+from gong.harness.virtual.supervisor import why_no_sandbox
 
 _NOT_IN_MAELSTROM: Final = frozenset({Need.KILL, Need.DISK, Need.CLOCK, Ability.DUPLICATE})
 """Correct Maelstrom nodes need not survive faults with these needs."""
@@ -57,6 +59,15 @@ def _has_failed(run: EndedRun) -> bool:
     return bool(run.observed.stuck or run.observed.unexpected_ends)
 
 
+def _require_containers(adapter: System, given: Mapping[str, Any]) -> None:
+    if not adapter.implements("command"):
+        raise InputError("an adapter with an image needs a `command`")
+    if given.get("hosts"):
+        raise InputError("--hosts: an adapter with an image runs on this machine")
+    if problem := why_no_sandbox():
+        raise InputError(f"containers need namespaces of their own, but {problem}")
+
+
 class Adapted(SystemFactory):
     """The system of a test that has an adapter."""
 
@@ -71,6 +82,8 @@ class Adapted(SystemFactory):
         self.topology, self.run_class, _ = assembly_for(self.adapter)
         self.operation_timeout_s = self.adapter.operation_timeout_s
         self.cluster_sizes = self.adapter.cluster_sizes
+        if image := image_of(adapter):
+            self.images, self.needs_sandbox = image.find(adapter.versions), True
         if isinstance(self.adapter, Program):
             beyond = [name for name, kind in KINDS.items() if _NOT_IN_MAELSTROM & {*kind.needs}]
             self.varied_faults = (SWARM, *(f"-{name}" for name in beyond))
@@ -79,6 +92,8 @@ class Adapted(SystemFactory):
         """Use the adapter's recommendations, and as many nodes as there are hosts."""
         adapter = self.adapter
         recommended = {"replicas": adapter.nodes, **self.recommended}
+        if image_of(adapter):
+            _require_containers(adapter, given)
         if given.get("hosts") not in (None, ()):
             if "network" in given:
                 raise InputError("--network: with --hosts, the nodes use the network between them")
@@ -126,6 +141,8 @@ class Adapted(SystemFactory):
                     lacks_of_hosts(hosts, transport, wants_cuts=Ability.CUT in needs)
                 )
         lacks |= self._lacks_here(options, wanted)
+        if self.needs_sandbox and not options.virtual_time:
+            lacks[Need.CLOCK] = "gong can set the clocks of containers only in virtual time"
         return lacks if isinstance(adapter, Program) else lacks | {Need.MESSAGES: NO_MESSAGES}
 
     def _lacks_here(self, options: RunOptions, wanted: Kind | None) -> Lacks:
@@ -184,6 +201,7 @@ class Adapted(SystemFactory):
                 directory=context.directory.path,
                 nodes=nodes,
                 names=self.node_names(options),
+                images=self.images,
                 # Ports are not generated from the seed, because runs with one seed must not share
                 # them. In a private network they are always the same, as migrated data needs.
                 random=Random(0) if options.virtual_time else SystemRandom(),

@@ -49,8 +49,7 @@ _NOT_IN_STACKS: Final[Lacks] = {
     Need.VERSIONS: "a stack has only one version",
 }
 _NOT_WITH_CONTAINERS_IN_REAL_TIME: Final[Lacks] = {
-    Need.CLOCK: "gong can set the clocks of containers only in virtual time",
-    **{each: f"the links between containers cannot {each.value}" for each in OF_PACKETS},
+    each: f"the links between containers cannot {each.value}" for each in OF_PACKETS
 }
 
 

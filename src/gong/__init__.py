@@ -44,7 +44,11 @@ if TYPE_CHECKING:
         Rejected as Rejected,
         open_client as open_client,
     )
-    from gong.harness.adapters import Node as Node, System as System
+    from gong.harness.adapters import (
+        ContainerImage as ContainerImage,
+        Node as Node,
+        System as System,
+    )
     from gong.harness.adapters.database import Database as Database
     from gong.harness.adapters.embedded import Embedded as Embedded
     from gong.harness.adapters.program_client import ProgramClient as ProgramClient
@@ -97,7 +101,7 @@ else:
             "VerdictKind assert_consistent assert_linearizable check find_model",
             "clients": "Client ClientError Indeterminate Rejected open_client",
             "harness.simulation.programs": "Simulation simulate",
-            "harness.adapters": "Node System",
+            "harness.adapters": "ContainerImage Node System",
             "harness.adapters.database": "Database",
             "harness.run.definition": "Test",
             "harness.run.launch": "run FinishedRun",

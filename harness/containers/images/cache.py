@@ -31,7 +31,7 @@ from gong.harness.containers.images.streams import require_within_limit
 from gong.harness.errors import InputError
 from gong.harness.interrupts import Termination
 from gong.harness.stored_json import read_json
-from gong.harness.virtual.supervised import is_supervised
+from gong.harness.virtual.supervised import is_sandboxed
 
 _HOME_VARIABLE: Final = "XDG_CACHE_HOME"
 _ENTRY: Final = "entry.json"
@@ -94,7 +94,7 @@ def entries() -> list[Entry]:
 def load(image_id: str, name: str) -> Image | None:
     """Return an image if the cache has it, and keep `remove` from deleting it. Raises InputError."""
     place = _place_of(image_id)
-    if not (is_supervised() or _mark_as_used(place)) or not (place / _ENTRY).exists():
+    if not (is_sandboxed() or _mark_as_used(place)) or not (place / _ENTRY).exists():
         return None
     entry = _read_entry(place / _ENTRY)
     return Image(

@@ -24,7 +24,7 @@ from gong.harness.containers.images.suppliers import (
     installed_engines,
 )
 from gong.harness.errors import InputError
-from gong.harness.virtual.supervised import is_supervised
+from gong.harness.virtual.supervised import is_sandboxed
 
 
 @dataclass(frozen=True)
@@ -91,7 +91,7 @@ def find_images(wanted: Iterable[Wanted], source: ImageSource) -> dict[str, Imag
         if each.sources or each.name not in by_name:
             by_name[each.name] = each
     ids = choice.ids if (choice := _choice.get()) else {}
-    if is_supervised():
+    if is_sandboxed():
         found = {name: _unpacked_earlier(name, ids.get(name), source) for name in by_name}
     else:
         found = _unpack_all([*by_name.values()], ids, source)
