@@ -2,7 +2,7 @@
 
 `zones` decides registers whose written values are distinct, `search` other registers, and `sweeps` looks
 for an easy order for any built-in model. An engine declines a history with values that column words cannot
-compare. `docs/internals/columns.md` and `sweeps.md` explain the algorithms.
+compare. `docs/internals/engines.md` explains the algorithms.
 
 Start with `operations`, which defines the input and output of these engines.
 """

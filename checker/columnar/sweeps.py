@@ -1,7 +1,7 @@
 """The native sweeps on columns, which find an order for each key that has an easy one.
 
 A sweep never proves a violation. Its orders are replayed in C++ by code that shares nothing with it, and
-where it finds no order it leaves a hint for `gong.checker.localize`. `docs/internals/sweeps.md` explains
+where it finds no order it leaves a hint for `gong.checker.localize`. `docs/internals/engines.md` explains
 the algorithms.
 """
 

@@ -23,8 +23,8 @@ def test_the_toy_protocol_passes_and_its_bug_is_found(page):
 
 
 @follows(
-    "internals/columns.md",
-    Step("--write", replace={"1000000": "1000"}),
+    "measurements.md",
+    Step("--write valid", replace={"1000000": "1000"}),
     Step("gong check", prints='"linearizable"'),
 )
 def test_the_benchmark_writes_a_linearizable_history(page):

@@ -8,7 +8,7 @@ namespace gong::orders {
 namespace {
 
 // How far beyond its front each chain must get in the deadlock check. A larger distance detects wrong choices earlier,
-// but makes each check slower. See docs/internals/orders.md.
+// but makes each check slower. A distance of 30 decides no more histories.
 constexpr Place FAR = 8;
 
 }  // namespace

@@ -12,7 +12,7 @@ class Lowering {
     object_.indices.reserve(size);
   }
 
-  // Returns false if the operation is not plain (see docs/internals/sweeps.md).
+  // Returns false if the operation is not plain (see docs/internals/engines.md).
   bool take(Id index) {
     index_ = index;
     verb_ = history_.verb(index);

@@ -2,7 +2,7 @@
 //
 // A sweep proves nothing. Its order is replayed (`common/replay.cpp`), and if it finds none, it only suggests
 // operations for the Python engines to check. A sweep may therefore guess, and may give up. See
-// `docs/internals/sweeps.md`.
+// `docs/internals/engines.md`.
 #pragma once
 
 #include <map>

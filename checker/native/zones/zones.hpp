@@ -2,7 +2,7 @@
 //
 // Works on the columns of a history (history/columns.py explains the words). The algorithm is that of
 // zones, after Gibbons and Korach, "Testing shared memories" (1997), with chains for compare-and-set:
-// docs/internals/columns.md has the argument, zones/blocks.cpp the steps.
+// docs/internals/engines.md has the argument, zones/blocks.cpp the steps.
 #pragma once
 
 #include <chrono>
