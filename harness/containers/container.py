@@ -40,7 +40,7 @@ class Tmpfs:
 
 @dataclass(frozen=True, slots=True)
 class File:
-    """A file that cannot be changed, such as a secret."""
+    """A file with given contents, such as a secret."""
 
     target: str
     contents: bytes = field(repr=False)

@@ -47,6 +47,8 @@ _LINKS: Final = {
     "stderr": "/proc/self/fd/2",
     "ptmx": "pts/ptmx",
 }
+_EDITABLE: Final = ("/etc/hostname", "/etc/hosts", "/etc/resolv.conf")
+"""Docker gives each container its own copies of these files, and some entry points add to them."""
 _SETTINGS_OF_THE_KERNEL: Final = ("bus", "fs", "irq", "sys", "sysrq-trigger")
 """Docker makes these entries of /proc read-only too."""
 
@@ -88,7 +90,8 @@ class Instance:
     ) -> None:
         """Create the volumes at their places, and the files. `further` has gong's own mounts."""
         container = self.container
-        mounts = [File("/etc/hostname", f"{self.hostname}\n".encode()), *further, *container.mounts]
+        hostname = File("/etc/hostname", f"{self.hostname}\n".encode())
+        mounts = [*map(_own_if_editable, (hostname, *further)), *container.mounts]
         if isinstance(container.files, Machine):
             mounts += machine.uncovering(container, container.files, self.root)
         by_target = {Path(mount.target): mount for mount in mounts}
@@ -103,7 +106,10 @@ class Instance:
                 file.unlink(missing_ok=True)  # that of an earlier launch is read-only
                 file.write_bytes(mount.contents)
                 file.chmod(mount.mode)
-                return Bind(mount.target, file, read_only=True)
+                image, account = self.container.image, self._account
+                if image and image.has_owners and account and not mount.mode & stat.S_IROTH:
+                    os.chown(file, account.uid, account.gid)
+                return Bind(mount.target, file, read_only=mount.target not in _EDITABLE)
             case Volume():
                 place = place_of(mount) / mount.subpath
                 if not place.exists():
@@ -175,13 +181,10 @@ class Instance:
                 yield "tmpfs", f"mode={mount.mode:o}", mount.target
             else:
                 yield "bind", mount.source, mount.target
-                if mount.read_only:
-                    yield (
-                        "read-only-tree" if self._is_leaf(mount) else "read-only",
-                        "",
-                        mount.target,
-                    )
         yield "directory", self.container.directory, ""
+        # This comes last, because later mounts may have needed new directories inside earlier ones.
+        for bind in (each for each in self._mounts if isinstance(each, Bind) and each.read_only):
+            yield "read-only-tree" if self._is_leaf(bind) else "read-only", "", bind.target
         if self.container.read_only:
             yield "read-only", "", "/"
 
@@ -228,6 +231,13 @@ class Instance:
         """End the health check of the last launch."""
         if self._health is not None:
             self._health.close()
+
+
+def _own_if_editable(mount: Mount) -> Mount:
+    if mount.target not in _EDITABLE or isinstance(mount, Volume | Tmpfs):
+        return mount
+    contents = mount.contents if isinstance(mount, File) else mount.source.read_bytes()
+    return File(mount.target, contents, 0o644)
 
 
 def _copy_tree(source: Path, target: Path) -> None:

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from gong.harness.virtual.supervisor import why_not
-from tests.support.images import entry, write_image
+from tests.support.images import entry, symlink, write_image
 
 pytestmark = pytest.mark.process
 
@@ -30,7 +30,7 @@ services:
     image: app
     hostname: vault
     tmpfs: /scratch
-    volumes: ["shared:/shared", ".:/project"]
+    volumes: ["shared:/shared", ".:/project", "../outside:/opt:ro", /opt/inner]
     secrets: [token]
     healthcheck: {test: cat /scratch/ready}
   prepare:
@@ -135,17 +135,23 @@ def test_a_container_of_an_image_behaves_as_under_compose(project):
         "app:latest",
         programs=["sh", "cat", "chown", "id", "setpriv", "sleep", "stat", "true"],
         files={"/entry": ENTRY},
-        entries=[entry("var/lib/app/seed", "from the image", uid=999)],
+        entries=[
+            entry("var/lib/app/seed", "from the image", uid=999),
+            symlink("etc/resolv.conf", "/a/b"),
+        ],
         Entrypoint=["/entry"],
         Volumes={"/var/lib/app": {}},
         StopSignal="SIGINT",
     )
+    (outside := project.path.with_name("outside")).mkdir()
     scripts = [
         ("store", "cat /proc/sys/kernel/hostname /etc/hostname", "vault\nvault"),
         ("store", "cat /var/lib/app/seed", "from the image"),
         ("store", "stat -c %u /scratch/ready", "999"),
         ("store", "[ $(cat /run/secrets/token) = $(cat /project/mine) ]", ""),
         ("store", "echo changed > /project/mine && echo new:x:5: >> /etc/group", ""),
+        ("store", "echo 192.0.2.1 extra >> /etc/hosts && [ -s /etc/resolv.conf ]", ""),
+        ("worker", "echo from a command > /proc/1/fd/1", ""),
         ("store", "echo name > /proc/sys/kernel/domainname", None),
         (
             "worker",
@@ -166,6 +172,8 @@ def test_a_container_of_an_image_behaves_as_under_compose(project):
     assert outputs["stops"][0].split() == ["stopped"] * result["faults"]["terminate:store"]
     log = (project.path / "runs/latest/logs/store.log").read_text()
     assert log.count("started") > 2
+    assert "from a command" in (project.path / "runs/latest/logs/worker.log").read_text()
+    assert not [*outside.iterdir()]
     groups = [path.read_text() for path in project.path.parent.glob("cache/**/etc/group")]
     assert groups == ["root:x:0:\napp:x:999:\n"]
     assert project.gong("run", "--replay=runs/latest")["replay"] == "identical"

@@ -148,11 +148,18 @@ int execute(char** command) {
   return error;
 }
 
-// Starts a command with further variables, and returns its process ID.
+// Scripts in images take process 1 for their main process. They log to its output, and read its variables.
+void show_as_first_process() {
+  mount("/proc/self/fd", "/proc/1/fd", nullptr, MS_BIND, nullptr);
+  mount("/proc/self/environ", "/proc/1/environ", nullptr, MS_BIND, nullptr);
+}
+
+// Starts a command with further variables, or else the server, and returns its process ID.
 pid_t start(const int (&streams)[3], char** command, char** variables = nullptr) {
   if (const pid_t child = check(fork(), "start a process")) return child;
   setsid();
   for (int number = 0; number < 3; ++number) check(dup2(streams[number], number), "pass on the standard streams");
+  if (container && container->follows_main_process() && variables == nullptr) show_as_first_process();
   if (container) container->prepare_process();
   while (variables != nullptr && *variables != nullptr) putenv(*variables++);
   prctl(PR_SET_PDEATHSIG, SIGKILL);                                    // a change of the user would have cleared this

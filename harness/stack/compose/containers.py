@@ -60,7 +60,8 @@ class Resolved:
             self.stage = _stage_of(image, base=self.stage.base)
         stage = self.stage
         if container.entrypoint is not None:
-            stage.entrypoint, stage.command, stage.exposed = container.entrypoint, [], []
+            stage.entrypoint = [] if container.entrypoint == [""] else container.entrypoint
+            stage.command, stage.exposed = [], []
         if container.command is not None:
             stage.command, stage.exposed = container.command, []
         stage.directory = stage.inside(container.working_dir)

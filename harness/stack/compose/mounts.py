@@ -131,6 +131,7 @@ class Mounting:
         own = {stage.inside(each.target) for each in given.volumes}
         volumes += (each for each in borrowed if each.target not in own)
         self._mounts[service.name] = volumes
+        self.protect(each.source for each in service.files if isinstance(each, Bind))
         return [*volumes, *(_tmpfs(text) for text in given.tmpfs), *service.files]
 
     def _borrowed(self, volumes_from: Sequence[str]) -> Iterator[Mount]:
@@ -155,7 +156,8 @@ class Mounting:
         elif self._is_only_storage(service, source, is_data=is_data):
             yield Volume(target=target, name=mount.source, read_only=mount.read_only)
         else:
-            if not mount.read_only or not source.exists():
+            # Even a read-only directory may get the mount points of other volumes.
+            if not (mount.read_only and source.is_file()):
                 self.protect([source])
                 self._deployment.volumes.append(source)
             yield Bind(target, source, mount.read_only)

@@ -49,6 +49,8 @@ _ONE_SHOT: Final = re.compile(
     r"|create.?buckets?)($|[-_.])"
 )
 _CLIENT: Final = re.compile(r"\b(psql|createdb|pg_restore|mysql|mariadb|redis-cli|mc) ")
+_STAYS: Final = re.compile(r"\bsleep inf|\btail -[fF] ")
+"""A service that prepares something often keeps running in this way."""
 _POLICIES: Final = {"none": "no", "any": "always", "unless-stopped": "always"}
 """Other names of the restart policies "no" and "always"."""
 
@@ -273,6 +275,8 @@ class Translation:
             return False
         if self._resolved[name].image and (own.healthcheck.test or self._called_ports(name)):
             return False  # such as the seed node of a cluster
+        if _STAYS.search(" ".join(words)):
+            return False
         return bool(_ONE_SHOT.search(name)) or words[-1:] in (["migrate"], ["db:migrate"])
 
     def _restart_policy(self, name: str) -> str:
