@@ -2,6 +2,7 @@
 
 from collections.abc import Collection
 from functools import cached_property
+from math import inf
 
 from gong.harness.timeline.access import Access, Accesses
 from gong.harness.timeline.bands import Leader, read_faults
@@ -74,6 +75,12 @@ class Timeline:
         return coverage_of(
             self.faults, self.leaders, reads=self.reads, writes=self.possible_writes, origin=origin
         )
+
+    @cached_property
+    def repeated_outages_at(self) -> float:
+        """When gong began to repeat outages after healing, which are no `faults`, or infinity."""
+        marks = (event.time for event in self.history.annotations if event.f == "repeat-outages")
+        return min((time for time in marks if time is not None), default=inf)
 
     @cached_property
     def unread_clocks(self) -> set[str]:

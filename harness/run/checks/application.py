@@ -110,7 +110,10 @@ def why_suspect(suspect: Suspect, faults: Sequence[Fault]) -> tuple[Level, str] 
     )
     if len(crashes) > 1 and not has_stayed_up:
         return Level.INCONCLUSIVE, f"{name} never stayed up, and {exited}: {words}"
-    return Level.WARNING, f"{name} exited with an error although no fault was active: {words}"
+    # A later crash may be an after-effect, such as that of a database which is still recovering.
+    if all(crashes[0].ended < fault.start for fault in faults):
+        return Level.WARNING, f"{name} exited with an error before any fault: {words}"
+    return None
 
 
 def check_calls(run: EndedRun) -> Iterator[Finding]:

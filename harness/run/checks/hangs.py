@@ -35,7 +35,9 @@ def check_hangs(run: EndedRun) -> Iterator[Finding]:
     workload = run.test.own_workload
     has_model = workload is None or workload.model is not None
     must_respond = not (has_model or run.topology.spare_nodes(len(run.nodes)))
-    for f, hung in hung_requests(run.history.operations, faults).items():
+    until = run.timeline.repeated_outages_at
+    operations = [each for each in run.history.operations if each.call_time < until]
+    for f, hung in hung_requests(operations, faults).items():
         if len(hung) < _IN_REAL_TIME_MIN and not is_virtual:
             continue
         first = hung[0]

@@ -26,6 +26,7 @@ def fault(start_s, end_s):
         ([], 60, True, Level.WARNING),
         ([(1, 0, 2), (1, 3, 5)], 1, False, Level.INCONCLUSIVE),
         ([(1, 0, 2), (1, 3, 5)], 40, False, Level.WARNING),  # it waited for another service
+        ([(1, 61, 62)], 50, False, None),  # its database was still recovering
         ([(0, 0, 2), (0, 3, 5)], 1, False, None),  # it exits after each batch
         ([(1, 0, 51), (1, 52, 53), (1, 54, 55)], 1, False, None),  # its database was down
     ],
