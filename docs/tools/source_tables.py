@@ -124,7 +124,8 @@ def fields(reference: str, *omitted: str) -> str:
         if f"-{field.name}" not in omitted:
             names.append(f"`{field.encode_name}`")
             if field.name in documented:
-                rows.append([", ".join(names), documented[field.name].docstring])
+                meaning = re.sub(r"\bNone\b", "null", documented[field.name].docstring)
+                rows.append([", ".join(names), meaning])
                 names = []
     if names:
         raise ValueError(f"{reference} has no docstring for {', '.join(names)}")

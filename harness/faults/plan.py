@@ -43,6 +43,8 @@ class Moment(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True
     """The next event from a source. See `gong.harness.faults.moments`."""
 
     source: Source
+    """The kind of event: "log", "leader", "sent", "received", "file", "request", "response", "election"
+    for a new leader, or "role" for any change of a node's state in the protocol."""
     point: str = ""
     """The name of the event, as `result.json` lists it. By default, any event will do."""
     pattern: str = ""
@@ -143,7 +145,7 @@ class PlannedFault(Step, frozen=True, kw_only=True, omit_defaults=False):
     start_s: Seconds
     length_s: Seconds
     awaits_failover: bool = False
-    """Whether the fault is lengthened if the system does not fail over in time. See `schedule`."""
+    """Whether the fault is lengthened if the system does not fail over in time."""
     wait_s: Annotated[float, Meta(gt=0)] | UnsetType = UNSET
     """How long the fault may wait for its moment, if other kinds of fault need the time too."""
     awaits_recovery: bool | UnsetType = UNSET

@@ -59,11 +59,13 @@ class Found(Struct, frozen=True, kw_only=True):
     """A finding as a result stores it. Programs decide by its kind and subject, never by its text."""
 
     level: str
+    """How serious the finding is."""
     kind: str
-    """A `FindingKind`, or one that a later version has added."""
+    """What the finding is about: a `FindingKind`, or one that a later version has added."""
     subject: str = ""
     """What distinguishes findings of one kind. It is the same in all runs that show the same bug."""
     text: str = ""
+    """The message."""
     quotes: dict[str, str] | UnsetType = UNSET
     """The parts of the text that are from a log, by the name of that log."""
 
@@ -163,11 +165,14 @@ class Searched(Struct, frozen=True, kw_only=True):
     """The extent of a search."""
 
     runs: int
-    """The runs that have finished. Their seeds count up from `first_seed`."""
+    """The number of runs that have finished."""
     undecided: int
+    """How many of them were undecided."""
     first_seed: int
+    """The seeds of the runs count up from this one, which `--seed` sets."""
     seconds: float
     virtual_seconds: float
+    """The real length of the search, and the virtual length of all its runs."""
     points_tried: int
     """The number of distinct names that the runs have listed under `tried`."""
     saw_leader: bool = False
@@ -176,39 +181,54 @@ class Searched(Struct, frozen=True, kw_only=True):
     faults: int = 0
     """The totals of all runs."""
     cpu_s: dict[str, float] = {}
-    """The sums of `VirtualTime.cpu_s`."""
+    """In virtual time, the real CPU time of the "system", the "clients" and "gong"."""
     failures: list[DistinctFailure] = []
+    """The `anomaly`, the `subject`, the number of `runs`, the kept `run` and the stored `file` of each
+    kind of failure."""
     reached: int | None = None
     """In the check of a fix, how many runs passed and reached the step that was reached least."""
 
 
 class RunResult(Struct, frozen=True, kw_only=True):
-    """`docs/running/json.md` describes the fields. Results of earlier versions lack some of them."""
+    """The docstrings of the fields become `docs/running/json.md`. Older results lack some fields."""
 
     outcome: Outcome
+    """The outcome of the run: "passed", "failed" or "undecided"."""
     verdict: str = "undecided"
+    """The verdict on the history alone, which can be "linearizable" in a run that failed."""
     consistency: str = "linearizable"
+    """The guarantee that was checked."""
     run: str | None = None
     """The run directory, or None if the run broke before it had a result of its own."""
     program: str | None = None
+    """The server's program, if it is known."""
     images: dict[str, str] = {}
     """The ID of each container image, by its name."""
     operations: int = 0
     ok: int = 0
     fail: int = 0
     info: int = 0
+    """The number of operations, and how many succeeded, failed, or have an unknown outcome."""
     retries: int = 0
+    """How often gong's own clients sent a request again."""
     seconds: float = 0.0
     throughput: float = 0.0
+    """The length of the load, and its successful operations per second."""
     latency_ms: Latency | None = None
+    """The `p50`, `p99` and `max` of the latencies of successful operations."""
     leader_changes: int = 0
+    """How often gong saw the leader change."""
     faults: dict[str, int] = {}
+    """The number of injections of each kind of fault."""
     fault_times: list[FaultTimes] = []
+    """The planned and the actual times of each fault."""
     effects: dict[str, int] = msgspec.field(default_factory=dict, name="bites")
     affects: dict[str, str] = {}
+    """How often each kind of fault took effect, and what that number counts."""
     crash_points: Any = None
     events: Any = None
     calls: Any = None
+    """The crash points, events and calls that the run saw and tried."""
     tried: list[str] = []
     """The points at which the run aimed a fault, by names that are the same in other runs."""
     reached: list[str] | None = None
@@ -221,28 +241,42 @@ class RunResult(Struct, frozen=True, kw_only=True):
     and did not satisfy."""
     kills: list[Kill] = []
     slowest_election_s: float | None = None
+    """The kills of leaders, and the longest time until a successor was seen."""
     served_share: float = 0.0
     unavailable_s: float = 0.0
     longest_unavailable_s: float = 0.0
+    """The share of the load in which the system served, and its total and its longest outage."""
     system_figures: dict[str, str] = {}
     """The further lines that the system adds to the summary, by their labels."""
     coverage: list[Coverage] = []
+    """What each fault covered."""
     faults_in_place: list[str] = []
     fail_fast: FailFast | None = None
+    """With `--fail-fast`, the faults at the stop, and an object with the `alarm`, whether it was
+    `confirmed`, the nodes' `data` directory, the number of `operations` read, and `notes`."""
     healing_s: float = 0.0
     checking_s: float = 0.0
+    """The lengths of healing with the final reads, and of the check."""
     findings: list[Found] = []
     """All that the result shows, with the most serious first. That one has decided the outcome."""
     failures: list[str] = []
+    """Every reason for `FAILED` that applies, with log lines."""
     faults_skipped: dict[str, str] = {}
+    """The kinds of fault that were left out, each with the reason and the remedy."""
     warnings: list[str] = []
     notes: list[str] = []
+    """Signs of crashes and gaps in the test, and facts that help to interpret the verdict."""
     errors: list[ErrorGroup] = []
     tracebacks: str | None = None
+    """Up to 100 groups of similar client errors, each with a `label` and its first `message`, and the
+    file that has their tracebacks."""
     reason: str | None = None
+    """Why the run failed or is undecided."""
     answer: str | None = None
     """What a replay or a search shows about the fix of an earlier failure."""
     counterexample: Violation | None = None
+    """The violation, as `gong check --json` prints it. For a surplus effect, `surplus` has the first 50
+    IDs that match no request."""
     summary: list[str] = []
     """What the model or the invariants found in addition to the verdict."""
     violated: str | None = None
@@ -251,6 +285,7 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """The command that repeats the run. For a run in virtual time, JSON has it as "replay_command",
     because "replay" there may be the result of a comparison."""
     virtual_time: VirtualTime | None = None
+    """Set if the run was in virtual time."""
     search: Searched | None = None
     """Set if this is the result of a search. If no run decided it, the counts are of all runs."""
     details: dict[str, Any] = {}

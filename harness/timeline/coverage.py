@@ -26,19 +26,23 @@ class Coverage:
     """What one fault covered. Times are seconds since the first call."""
 
     fault: str
+    """The kind of fault."""
     nodes: tuple[str, ...]
+    """The nodes at which it was aimed. There are none for a fault of the whole cluster."""
     start_s: float
     seconds: float | None
-    """None if nothing ended the fault."""
+    """Its start and its length, which is None if nothing ended the fault."""
     hit_leader: bool | None
     leader_changed: bool | None
-    """Both are None if the history does not say which node was the leader."""
+    """Whether it hit the leader, and whether another node led during it or soon afterwards. Both are
+    None if the history does not say which node was the leader."""
     reads: int
     writes: int
     """The numbers of operations that started and succeeded while the fault lasted."""
     moment: str = ""
+    """The crash points, the event or the call at which it struck, if any."""
     action: str = ""
-    """Both are those of `Fault`."""
+    """For `calls`, the action that was chosen, such as `kill-caller`."""
 
 
 def coverage_of(
