@@ -11,7 +11,7 @@ from gong.harness.containers.images import HealthCheck
 
 _WAIT_S: Final = 2.0
 """A slower check goes on in the background, because gong waits only 3 s for an answer."""
-_FIRST_PAUSE_S: Final = 0.25
+_FIRST_PAUSE_S: Final = 1.0
 """The pause after a failure doubles from this to the check's interval, which is often 30 s."""
 _QUOTED_MAX: Final = 200
 
