@@ -135,6 +135,13 @@ Handler on_list_directory;
 // file_watches.cpp
 std::vector<CallType> watch_calls();
 
+// containers.cpp
+// Sends a signal to the target 1 or -1, as these would be in the container's own PID namespace.
+long kill_in_container(const World& world, const Thread& thread, pid_t target, int signal);
+// Returns whether a process of a container lists /proc.
+bool lists_processes(const World& world, const Thread& thread, const FileStatus& directory);
+Handler list_processes_of_container;
+
 // mounts.cpp
 std::vector<CallType> mount_calls();
 

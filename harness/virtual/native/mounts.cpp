@@ -101,7 +101,11 @@ Action on_fsmount(World& world, Thread& thread) {
   });
 }
 
-Action on_new_root(World& world, Thread&) {
+Action on_new_root(World& world, Thread& thread) {
+  Process& process = *thread.process;
+  if (thread.call.type->number == SYS_pivot_root && !process.container) {
+    process.container = std::make_shared<ContainerProcesses>(ContainerProcesses{process.id});
+  }
   world.files.may_have_other_root = true;
   return proceed();
 }

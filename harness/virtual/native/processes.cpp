@@ -146,6 +146,8 @@ Thread& add_thread(World& world, pid_t id, const Thread* parent) {
     thread.process->fault_action = parent->process->fault_action;
     thread.process->clock = parent->process->clock;
     thread.process->routes = parent->process->routes;
+    const auto& container = thread.process->container = parent->process->container;
+    if (container && container->main == 0) container->main = id;
     thread.process->is_setting_up = parent->process->is_setting_up;
     thread.process->has_signal_driven_io = parent->process->has_signal_driven_io;
   }
@@ -253,14 +255,20 @@ Action on_kill(World& world, Thread& thread) {
   const Call& call = thread.call;
   const bool has_two_ids = call.type->number == SYS_tgkill || call.type->number == SYS_rt_tgsigqueueinfo;
   const int signal = call.integer(has_two_ids ? 2 : 1);
-  if (signal == 0) return proceed();
+  const pid_t target = call.integer(0);
+  const bool is_emulated = thread.process->container && call.type->number == SYS_kill && (target == 1 || target == -1);
+  if (signal == 0 && !is_emulated) return proceed();
   const pid_t only = has_two_ids && signal != SIGCONT ? call.integer(1) : 0;
-  return attempt({}, [&world, signal, only](long result) {
-    if (signal == SIGKILL) reap_dying(world);
-    if (signal == SIGCONT) notice_children(world);
-    notice_signals(world, only);
-    return result;
-  });
+  Registers skipped = call.registers;
+  skipped.set_number(kSkippedCall);
+  return attempt(is_emulated ? std::optional(skipped) : std::nullopt,
+                 [&world, &thread, is_emulated, target, signal, only](long result) {
+                   if (is_emulated) result = kill_in_container(world, thread, target, signal);
+                   if (signal == SIGKILL) reap_dying(world);
+                   if (signal == SIGCONT) notice_children(world);
+                   notice_signals(world, only);
+                   return result;
+                 });
 }
 
 }  // namespace gong

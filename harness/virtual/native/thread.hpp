@@ -29,6 +29,11 @@ struct NodeClock {
   int64_t stalls;        // how many have begun
 };
 
+// The process that has called `pivot_root`, and its first child.
+struct ContainerProcesses {
+  pid_t keeper, main = 0;
+};
+
 struct Process {
   pid_t id = 0;
   Descriptor handle;           // a pidfd
@@ -41,6 +46,7 @@ struct Process {
   std::string node;            // the name of the node to which it belongs, if any
   uint64_t vdso_code = 0;      // where it has mapped `vdso_code()`
   SignalAction fault_action;   // of SIGSEGV
+  std::shared_ptr<ContainerProcesses> container;
   bool has_spun = false;
   bool is_setting_up = false;         // its calls on files depend on the machine, and must not change the schedule
   bool has_signal_driven_io = false;  // its node has asked a descriptor to send signals
