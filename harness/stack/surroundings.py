@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from random import Random
 from ssl import PROTOCOL_TLS_SERVER, SSLContext
+from typing import Final
 
 import trio
 
@@ -22,6 +23,8 @@ from gong.harness.stack.stand_ins import certificates
 from gong.harness.stack.wiring import Wiring
 from gong.harness.virtual.supervised import is_supervised
 from gong.node.runtime.nursery import bare_errors
+
+_DEVICES: Final = Path("/sys/class/net")
 
 
 class Surroundings:
@@ -60,6 +63,8 @@ class Surroundings:
         """
         if node not in self._files_of:
             self._files_of[node] = self.resolver.create_files(node, self.files)
+            if self.network.hub and _DEVICES.exists():
+                self._files_of[node][_DEVICES] = self.network.hub.create_device_list(node)
         trusted = certificates.files_for(root) if self._has_authority else {}
         return self._files_of[node] | trusted
 

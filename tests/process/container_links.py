@@ -238,6 +238,10 @@ class Checks:
         program = "print(socket.if_nameindex(), open('/proc/net/route').read())"
         assert "'eth0'" in (printed := self.run_inside(DB, program))
         assert "eth0\t00000000\t0114140A" in printed, printed
+        address = self.around.files_for(DB, None)[Path("/sys/class/net")] / "eth0/address"
+        bound = "s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); import fcntl"
+        program = f"{bound}; print(fcntl.ioctl(s, 0x8927, b'eth0' + bytes(36))[18:24].hex(':'))"
+        assert self.run_inside(DB, program) == address.read_text()  # by SIOCGIFHWADDR
 
 
 async def check_all():

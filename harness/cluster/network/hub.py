@@ -79,6 +79,20 @@ class Hub:
         place = self.plan.place_of(node)
         return () if place == CLIENTS else (self._nsenter, f"--net={self._directory}/{place}", "--")
 
+    def create_device_list(self, node: int) -> Path:
+        """Return a directory that replaces /sys/class/net, from which programs derive their IDs."""
+        place = self.plan.place_of(node)
+        devices = {"lo": (bytes(6), 1, 65_536, "unknown")}
+        if self.plan.addresses[place]:
+            devices["eth0"] = hardware_address(place), 100, 65_535, "up"
+        directory = self._directory / f"devices-{node}"
+        for name, (address, index, mtu, state) in devices.items():
+            (device := directory / name).mkdir(parents=True)
+            values = {"address": address.hex(":"), "ifindex": index, "mtu": mtu, "operstate": state}
+            for attribute, value in values.items():
+                (device / attribute).write_text(f"{value}\n")
+        return directory
+
     def open_socket(
         self, end: int | None, family: int, kind: int, protocol: int = 0
     ) -> socket.socket:
@@ -92,6 +106,11 @@ class Hub:
                 return socket.socket(family, kind, protocol)
             finally:
                 _enter(home.fileno())
+
+
+def hardware_address(end: int) -> bytes:
+    """Return the Ethernet address of an end, as in `network_setup.cpp`."""
+    return bytes((0x02, 0x42, 0, 0, 0, end))
 
 
 def fixed_ports_of(network: object) -> Mapping[tuple[int, str], int]:

@@ -22,7 +22,7 @@ import trio
 from gong.harness.cluster.network.addressed import AddressedProxies
 from gong.harness.cluster.network.bypasses import ANY_NODE
 from gong.harness.cluster.network.direct import LOOPBACK
-from gong.harness.cluster.network.hub import Hub
+from gong.harness.cluster.network.hub import Hub, hardware_address
 from gong.harness.cluster.network.interface import CLIENTS, Ability, CannotIsolate
 from gong.harness.cluster.network.listeners import TABLE, listening_ports
 from gong.harness.cluster.network.relay import Link, Port, RelayedConnection, connect, reset_now
@@ -212,9 +212,8 @@ class HubProxies(AddressedProxies):
         if link.is_cut:
             link.affected[Ability.CUT] += 1
             return
-        hardware_address = bytes((0x02, 0x42, 0, 0, 0, end))  # as in network_setup.cpp
         with suppress(BlockingIOError):  # the packet is lost, as in a router
-            self._packets.sendto(packet, (f"{_DEVICE}{end}", _IPV4, 0, 0, hardware_address))
+            self._packets.sendto(packet, (f"{_DEVICE}{end}", _IPV4, 0, 0, hardware_address(end)))
 
     async def _serve_request(self, syn: _Syn, packet: bytes) -> None:
         source = syn.place
