@@ -23,6 +23,7 @@ from gong.harness.cluster.network.bypasses import ANY_NODE
 from gong.harness.cluster.network.direct import LOOPBACK
 from gong.harness.cluster.network.hub import Plan
 from gong.harness.cluster.network.interface import CLIENTS
+from gong.harness.cluster.network.routed import RoutedProxies
 from gong.harness.cluster.roles import Layout
 from gong.harness.errors import InputError
 from gong.harness.stack import names
@@ -45,7 +46,7 @@ class Addresses:
     published: Mapping[int, tuple[str, int]]
     """For each port of localhost, a role and its fixed port."""
     assignment: Assignment | None = None
-    """The addresses of the nodes, if any of them is a container."""
+    """The addresses of the nodes, if they belong to the networks of a Compose file."""
     services: Collection[str] = ()
     """The roles that bind their fixed ports. gong tells a dependency which port to bind."""
 
@@ -104,7 +105,7 @@ def addresses_of(parts: Mapping[str, Part], deployment: Deployment) -> Addresses
         for port in (each for each in fixed if users[each] == 1):
             published.setdefault(port, (role, port))
     assignment, attachments = None, deployment.attachments
-    if any(role in parts and each.is_container for role, each in attachments.items()):
+    if any(role in parts for role in attachments):
         counts = {role: part.count for role, part in parts.items()}
         assignment = assign_addresses(counts, attachments, deployment.subnets)
     services = [role for role, part in parts.items() if isinstance(part, Service)]
@@ -163,6 +164,10 @@ class Resolver:
                     network.move_port(number, fixed, nodes[number - 1].port(name))
         for port, (role, fixed) in self._addresses.published.items():
             network.publish_port(port, self._numbers[role], fixed)
+        if (assignment := self._addresses.assignment) and isinstance(network, RoutedProxies):
+            for node, place in self._containers.items():
+                if assignment.attachments[layout.role_of(node)].shares_localhost:
+                    network.share_localhost(place)
         for path, replacement in self.create_files(CLIENTS, files).items():
             if path.exists():
                 files.cover(path, replacement)

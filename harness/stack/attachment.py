@@ -32,6 +32,9 @@ class Attachment:
     """Further entries of `/etc/hosts`: each a name, and an address or `HOST_GATEWAY`."""
     shares: str = ""
     """The role whose network namespace it uses, as with `network_mode: service:NAME`."""
+    shares_localhost: bool = False
+    """Whether, in virtual time, the ports of its localhost that it does not use lead to the published
+    ports. Services from source are often configured for a developer's machine."""
     is_container: bool = True
     """If this is False, the role has its addresses, but runs in gong's own network namespace."""
 

@@ -34,7 +34,7 @@ _LEVEL: Final = int.from_bytes(b"gong")
 _Order = IntEnum(
     "_Order",
     "OPEN CLOSE ALIAS WATCH CUT SLOW BREAK HEAL NAME MOVE PUBLISH DECRYPT FLUSH PASS HAND_OVER "
-    "CREATE_HUB OWN",
+    "CREATE_HUB OWN SHARE_LOCALHOST",
     start=0,
 )
 _Notice = IntEnum(
@@ -115,6 +115,10 @@ class RoutedProxies(AddressedProxies):
         self._channel.setsockopt(_LEVEL, _Order.CREATE_HUB, hub.order.encode())
         for address, end in hub.plan.owners.items():
             self._order(_Order.OWN, int.from_bytes(socket.inet_aton(address)), end)
+
+    def share_localhost(self, node: int) -> None:
+        """Let a container reach the ports of gong's localhost as those of its own."""
+        self._order(_Order.SHARE_LOCALHOST, node)
 
     def name_host(self, source: int, host: int, target: int) -> None:
         """Lead the connections of `source` to the address 127.0.1.`host` to a node."""

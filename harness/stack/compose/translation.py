@@ -319,14 +319,14 @@ class Translation:
             deployment.images[role] = resolved.stage.base
             if port and (part.listens if isinstance(part, Service) else not kind):
                 deployment.ports[role] = port
-        self._attach(name, is_container=resolved.image is not None)
+        self._attach(name, is_container=role in deployment.containers and name not in self._given)
         deployment.published |= {at: (role, own) for at, own in resolved.published().items()}
         before = map(_role_of, self._all_before(name))
         deployment.depends_on[role] = [each for each in before if each in deployment.roles]
         deployment.awaits[role] = [*map(_role_of, self._awaited_by(name))]
 
     def _attach(self, name: str, *, is_container: bool) -> None:
-        """Give a role its networks. A service from source may expect the localhost of this machine."""
+        """Give a role its networks. A command of the test may bind localhost, so it stays outside."""
         attachments = self.deployment.attachments
         if (attachment := attachment_of(name, self._project)) is None:
             return
@@ -335,7 +335,9 @@ class Translation:
             if not (is_container and other and other.is_container):
                 return
             attachment = replace(attachment, shares=other.shares or shares)
-        attachments[_role_of(name)] = replace(attachment, is_container=is_container)
+        attachments[_role_of(name)] = replace(
+            attachment, is_container=is_container, shares_localhost=not self._resolved[name].image
+        )
 
     def _awaited_by(self, name: str) -> Iterator[str]:
         """Yield the services that must be healthy before one starts, or before its jobs do."""

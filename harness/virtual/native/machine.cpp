@@ -99,6 +99,7 @@ std::optional<std::string> steady_contents(const World& world, const Thread& thr
     return steady_table(all.substr(0, all.find("\n\n"))) + "\n";
   }
   if (name == "stat") return steady_process_status(read_all(file));
+  if (name == "mountinfo" && thread.process->is_setting_up) return std::nullopt;  // it must see all mounts
   if (name == "mountinfo" || name == "mounts") return steady_mounts(read_all(file), name == "mountinfo");
   if (name == "schedstat" && path != "/proc/schedstat") return "0 0 0\n";
   if (name == "statm") return "65536 " + std::to_string(kResidentPages) + " 0 0 0 0 0\n";

@@ -54,6 +54,21 @@ Destination port_of_gateway(const Relay& relay, int source, const Address& wante
   return port_of_node(relay, node, address_of_container(relay, node, local).value_or(local).with_port(port));
 }
 
+// Returns the address at the gateway that a container's connection to its own localhost stands for, if any.
+std::optional<Address> shared_localhost(const World& world, const Relay& relay, int container, const Address& address) {
+  const Address plain = address.unmapped();
+  const int port = plain.port();
+  if (!relay.sharing_localhost.contains(container) || plain.any.sa_family != AF_INET || !plain.is_loopback() ||
+      world.network.listeners.contains({container, port})) {
+    return std::nullopt;
+  }
+  if (!relay.published_ports.contains(port) && !relay.owners.contains({IPPROTO_TCP, port})) return std::nullopt;
+  for (const SubnetAddress& gateway : relay.hub->interfaces.at(kClients)) {
+    if (relay.hub->source_for(container, gateway.host)) return in_family_of(address, gateway.host, port);
+  }
+  return std::nullopt;
+}
+
 void send_packet(World& world, Relay& relay, int source, int target, const std::string& packet) {
   Link* link = relay.link(source, target);
   if (link == nullptr || !relay.hub->interfaces.contains(target)) return;
@@ -134,6 +149,9 @@ long route_through_hub(World& world, Relay& relay, const Thread& thread, const D
                        const Address& address) {
   const Hub& hub = *relay.hub;
   const int container = container_of(world, socket);
+  if (const auto shared = shared_localhost(world, relay, container, address)) {
+    return route_through_hub(world, relay, thread, socket, *shared);
+  }
   const int source = container == kClients ? relay.end_of(*thread.process) : container;
   Address wanted = address.unmapped(), caller = Address::of(socket).unmapped();
   const in_addr_t host = wanted.v4.sin_addr.s_addr;

@@ -26,7 +26,8 @@ enum class Order {
   kPass,
   kHandOver,
   kCreateHub,
-  kOwn
+  kOwn,
+  kShareLocalhost
 };
 
 constexpr size_t kNotedMax = 1000;
@@ -184,6 +185,7 @@ Action on_order(World& world, Thread& thread) {
     case Order::kHandOver: hand_over(relay, first); break;
     case Order::kCreateHub: open_hub(relay, thread.read_bytes(thread.call[3], thread.call.integer(4))); break;
     case Order::kOwn: relay.hub.value().owners[htonl(first)] = second; break;
+    case Order::kShareLocalhost: relay.sharing_localhost.insert(first); break;
     default:
       if (first == second && order != Order::kHeal) return respond(-EINVAL);
       change_links(relay, order, relay.link(first, second), third, fourth);

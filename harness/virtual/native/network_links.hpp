@@ -116,7 +116,8 @@ struct Relay {
   std::map<int, std::pair<int, int>> published_ports;  // for a port of localhost, a host and its fixed port
   std::map<int, int> first_binders;                    // the node that keeps each undeclared port
 
-  std::optional<Hub> hub;  // if there are containers
+  std::optional<Hub> hub;           // if there are containers
+  std::set<int> sharing_localhost;  // the containers whose unused ports of localhost lead to those of the run
 
   Descriptor entrance, dead_end;  // listeners, of which the second drops all packets
   Descriptor events;

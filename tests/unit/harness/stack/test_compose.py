@@ -86,7 +86,7 @@ def test_all_needs_are_listed_at_once_and_arguments_meet_them(read):
     stack = read(text, my_api=gong.Service("serve"), b=None, env={"SHOP_KEY": 1})
     api = stack.deployment.roles["my-api"]
     assert (api.port, api.env) == (80, {"K": "1"})
-    with pytest.raises(gong.InputError, match="only in the private network"):
+    with pytest.raises(gong.InputError, match="only in the private namespaces"):
         stack.network(1, None)
 
 
