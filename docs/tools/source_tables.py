@@ -88,17 +88,20 @@ def _members(owner: type) -> dict[str, Member]:
     return {name: each for name, each in found.items() if each.docstring and name[0] != "_"}
 
 
+def _default(value: object) -> str:
+    """Return a default for a table if it is a number, a Boolean or an enumeration, and else ""."""
+    if isinstance(value, bool | Enum):
+        return f"`{value}`"
+    return f"{value:,}".removesuffix(".0") if isinstance(value, int | float) else ""
+
+
 def _defaults(owner: type) -> dict[str, str]:
-    """Return the defaults of the attributes of a class, except those that are empty."""
+    """Return the simple defaults of the attributes of a class."""
     if issubclass(owner, msgspec.Struct):
         values = {field.name: field.default for field in msgspec.structs.fields(owner)}
     else:
         values = dict(inspect.getmembers_static(owner))
-    return {
-        name: f"{value:,}".removesuffix(".0") if type(value) in (int, float) else f"`{value}`"
-        for name, value in values.items()
-        if isinstance(value, int | float | Enum)
-    }
+    return {name: shown for name, value in values.items() if (shown := _default(value))}
 
 
 def members(reference: str, *names: str) -> str:
@@ -130,6 +133,21 @@ def fields(reference: str, *omitted: str) -> str:
     if names:
         raise ValueError(f"{reference} has no docstring for {', '.join(names)}")
     return _table(["Field", "Meaning"], rows)
+
+
+def arguments(reference: str) -> str:
+    """List the arguments in the `Args:` section of a docstring, with their simple defaults."""
+    owner = resolve_name(reference)
+    section = (inspect.getdoc(owner) or "").partition("Args:\n")[2].partition("\n\n")[0]
+    described = re.findall(r"(?m)^    (\w+): (.+(?:\n     .+)*)", section)
+    if not described:
+        raise ValueError(f"the docstring of {reference} has no arguments")
+    parameters = inspect.signature(owner).parameters
+    rows = []
+    for name, text in described:
+        meaning = _summary(text[0].upper() + text[1:])
+        rows.append([f"`{name}`", _default(parameters[name].default), meaning])
+    return _table(["Argument", "Default", "Meaning"], rows)
 
 
 def faults() -> str:
@@ -168,6 +186,7 @@ def functions(package: str, *modules: str) -> str:
 TABLES: Final[dict[str, Callable[..., str]]] = {
     "members": members,
     "fields": fields,
+    "arguments": arguments,
     "functions": functions,
     "faults": faults,
     "workloads": built_in_workloads,
@@ -178,8 +197,8 @@ def with_current_tables(page: str) -> str:
     """Return the text of a page with its tables generated again."""
 
     def generated(match: re.Match[str]) -> str:
-        kind, *arguments = match[2].split()
-        return f"{match[1]}\n\n{TABLES[kind](*arguments)}\n"
+        kind, *words = match[2].split()
+        return f"{match[1]}\n\n{TABLES[kind](*words)}\n"
 
     return _TABLE.sub(generated, page)
 

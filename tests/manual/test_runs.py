@@ -23,7 +23,6 @@ NOT_RUN = {
     ("README.md", "make "): "It installs gong. `.ci/run` runs both targets.",
     ("README.md", "activate"): "It prepares the installation.",
     **{(page, ""): "It needs a particular release of a third-party system." for page in FINDINGS},
-    ("applications/stacks.md", "shop_test.py"): "The application is the reader's own.",
     ("applications/call-faults.md", "shop_test.py"): "The application is the reader's own.",
     ("running/ci.md", "docker run"): "It needs Docker and an image.",
     (
