@@ -25,7 +25,7 @@ STORE = frozenset(
 VIRTUAL = frozenset(
     f"process/test_{name}.py"
     for name in (
-        *("compose", "fixes", "maelstrom_progress", "stacks", "varied_runs"),
+        *("compose", "containers_in_real_time", "fixes", "maelstrom_progress", "stacks", "varied_runs"),
         *("virtual_changes", "virtual_embedded", "virtual_pytest"),
     )
 )
