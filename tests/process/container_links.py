@@ -6,6 +6,7 @@ This program runs in the namespaces of a run. It acts for a container with a soc
 import socket
 import subprocess
 import sys
+import threading  # noqa: TID251 - the checks block, so they already run outside Trio
 import time
 from pathlib import Path
 from random import Random
@@ -47,6 +48,7 @@ DEPLOYMENT = Deployment(
     },
 )
 API_HOST, DB_HOST, GATEWAY = "10.20.20.7", "10.20.20.2", "10.20.20.1"
+STREAM_BYTES = 6_000_000
 PATIENCE_S, SILENCE_S = 60, 0.2
 
 
@@ -123,6 +125,24 @@ class Checks:
             assert callee.makefile("rb").read() == data
             assert self.pair(API, (API_HOST, 2380), own)[2][0] == API_HOST
             assert self.pair(SIDECAR, ("127.0.0.1", 2380), own)[2][0] == "127.0.0.1"
+
+    def check_streams_that_fill_all_buffers_arrive_whole(self):
+        """How much a full buffer takes must not depend on real time, or replays would diverge."""
+
+        def send(caller):
+            with caller:
+                caller.sendall(bytes(STREAM_BYTES))
+
+        with self.open(DB, at=("", 2382)) as server:
+            for _ in range(15):
+                caller, callee, _ = self.pair(API, (DB_HOST, 2382), server)
+                (sender := threading.Thread(target=send, args=(caller,))).start()
+                size = 0
+                while data := callee.recv(30_000):
+                    size += len(data)
+                    time.sleep(0.0003)
+                sender.join()
+                assert size == STREAM_BYTES
 
     def check_a_socket_for_ipv6_calls_and_accepts(self):
         with self.open(DB, at=("::", 2381), family=socket.AF_INET6) as server:

@@ -25,7 +25,14 @@ STORE = frozenset(
 VIRTUAL = frozenset(
     f"process/test_{name}.py"
     for name in (
-        *("compose", "containers_in_real_time", "fixes", "maelstrom_progress", "stacks", "varied_runs"),
+        *(
+            "compose",
+            "containers_in_real_time",
+            "fixes",
+            "maelstrom_progress",
+            "stacks",
+            "varied_runs",
+        ),
         *("virtual_changes", "virtual_embedded", "virtual_pytest"),
     )
 )

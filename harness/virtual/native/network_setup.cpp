@@ -19,6 +19,7 @@ constexpr std::pair<const char*, const char*> kTcpSettings[] = {
     {"tcp_autocorking", "0"},     {"tcp_slow_start_after_idle", "0"},   {"tcp_early_retrans", "0"},
     {"tcp_no_metrics_save", "1"}, {"tcp_max_tw_buckets", "0"},          {"tcp_syn_retries", "127"},
     {"tcp_moderate_rcvbuf", "0"}, {"tcp_rmem", "4096 1048576 1048576"}, {"tcp_wmem", "4096 1048576 1048576"},
+    {"tcp_timestamps", "0"},  // the kernel merges queued segments only if their timestamps are equal
 };
 
 std::string attribute(unsigned short type, const std::string& value) {
