@@ -116,6 +116,14 @@ def test_a_cold_page_cache_gives_the_same_run_with_gongs_disk(supervised, tmp_pa
         assert supervised(*command, program.name) == warm
 
 
+def test_gongs_disk_does_not_show_the_free_space_of_the_machine(supervised, tmp_path):
+    if problem := mount.why_not(tmp_path):
+        is_missing(problem)
+    command = (sys.executable, "-c", WITH_DISK, INSIDE, INSIDE, "stat", "-fc", "%b %a", ".")
+    blocks, free = map(int, supervised(*command)[0].split())
+    assert free == blocks // 2
+
+
 def test_a_watcher_sees_the_runs_own_changes_outside_its_directory(supervised, tmp_path):
     supervised(*PROGRAMS, "watches", cwd=tmp_path)
 

@@ -158,10 +158,12 @@ Action on_sysinfo(World& world, Thread& thread) {
 Action on_statfs(World&, Thread& thread) {
   return attempt({}, [&thread](long result) {
     auto system = thread.read<struct statfs>(thread.call[1]);
-    if (result != 0 || !system || system->f_type == kFuseMagic) return result;
-    system->f_bfree = system->f_bavail = system->f_blocks / 2;
+    if (result != 0 || !system) return result;
+    // gong's disk counts its own files, and has the free space of the machine unless a fault has filled it.
+    const bool is_disk = system->f_type == kFuseMagic;
+    if (!is_disk || system->f_bavail > 0) system->f_bfree = system->f_bavail = system->f_blocks / 2;
+    if (!is_disk) system->f_ffree = system->f_files / 2;
     system->f_fsid = {};
-    system->f_ffree = system->f_files / 2;
     return thread.write(thread.call[1], *system);
   });
 }
