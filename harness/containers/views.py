@@ -22,6 +22,11 @@ from gong.harness.virtual.supervisor import MOUNT_POINT
 STORAGE: Final = MOUNT_POINT.with_name("gong-files")
 WRITTEN: Final = STORAGE / "written"
 """Holds the shared volumes, and all changes in views."""
+VIEWS: Final = WRITTEN / "views"
+"""Its entries depend on the mounts of the machine, so only a process with `UNCOUNTED` may walk it."""
+UNCOUNTED: Final = {"GONG_SETTING_UP": "1"}
+"""With these variables, the calls that a process makes on files do not change a run's schedule."""
+_WORK: Final = STORAGE / "work"
 _DETACH: Final = 2
 
 
@@ -36,7 +41,7 @@ class View:
     @property
     def root(self) -> Path:
         """Where the tree is while it is mounted."""
-        return WRITTEN / "views" / self.name / "root"
+        return VIEWS / self.name / "root"
 
 
 @contextmanager
@@ -45,7 +50,7 @@ def mounted(views: Sequence[View]) -> Iterator[None]:
     orders = [
         {
             "root": str(view.root),
-            "work": str(STORAGE / "work" / view.name),
+            "work": str(_WORK / view.name),
             "layers": [(target, str(source)) for target, source in view.layers],
         }
         for view in views
@@ -57,8 +62,7 @@ def mounted(views: Sequence[View]) -> Iterator[None]:
             done = subprocess.run(  # noqa: S603
                 [sys.executable, "-ISB", Path(__file__).with_name("view_program.py")],
                 stdin=file,
-                # The supervisor does not count its calls, which depend on the mounts of the machine.
-                env={"GONG_SETTING_UP": "1"},
+                env=UNCOUNTED,
                 capture_output=True,
                 text=True,
                 check=False,
@@ -68,11 +72,19 @@ def mounted(views: Sequence[View]) -> Iterator[None]:
         yield
     finally:
         _unmount(view.root for view in views)
+        places = [each / view.name for view in views for each in (VIEWS, _WORK)]
+        # What it cannot remove is in the run's own memory, and goes away with the run.
+        subprocess.run(  # noqa: S603
+            ["rm", "-rf", "--", *places],  # noqa: S607
+            env=os.environ | UNCOUNTED,
+            stderr=subprocess.DEVNULL,
+            check=False,
+        )
 
 
 def unmount_all() -> None:
-    """Unmount the views early, which leaves only their changes in `WRITTEN`."""
-    _unmount(sorted(WRITTEN.glob("views/*/root")))
+    """Unmount the views early, which leaves only their changes in `VIEWS`."""
+    _unmount(sorted(VIEWS.glob("*/root")))
 
 
 def _unmount(roots: Iterable[Path]) -> None:

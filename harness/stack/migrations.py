@@ -3,17 +3,18 @@
 `gong.harness.run.migrated_data` decides when a run gets the result of an earlier migration.
 """
 
+import os
 import subprocess
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Final
+from typing import BinaryIO, Final
 
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.network.interception import interception_prefix
 from gong.harness.cluster.servers import environment_in, under_keeper
 from gong.harness.containers.instance import Instance
-from gong.harness.containers.views import WRITTEN, unmount_all
+from gong.harness.containers.views import UNCOUNTED, VIEWS, WRITTEN, unmount_all
 from gong.harness.errors import StartError
 from gong.harness.virtual.supervisor import MOUNT_POINT
 
@@ -58,29 +59,41 @@ def run_once(
 
 
 def store(temporary_files: Sequence[Path]) -> None:
-    """Create the archive, once the dependencies have stopped."""
+    """Create the archive, once the dependencies have stopped.
+
+    The views follow as a second archive in the same file, which tar reads only with --ignore-zeros.
+    """
     _ENDED.write_text(str(time.monotonic()))
     logs = sorted((MOUNT_POINT / LOG.parent).glob(LOG.name))
     unmount_all()
-    _tar("--create", "--sort=name", _DATA, *logs, WRITTEN, *temporary_files)
+    VIEWS.mkdir(exist_ok=True)
+    create = "--create", "--sort=name", "--file=-"
+    with ARCHIVE.open("wb") as file:
+        _tar(*create, f"--exclude={VIEWS}", _DATA, *logs, WRITTEN, *temporary_files, output=file)
+        _tar(*create, VIEWS, output=file)
 
 
 def restore() -> float:
     """Unpack and remove the archive. Return the time at which the migrations had ended."""
-    _tar("--extract", "--touch", "--preserve-permissions")
+    extract = "--extract", "--touch", "--preserve-permissions", f"--file={ARCHIVE}"
+    _tar(*extract)
+    _tar(*extract, "--ignore-zeros", VIEWS, env=os.environ | UNCOUNTED)
     ARCHIVE.unlink()
     return float(_ENDED.read_text())
 
 
-def _tar(*arguments: object) -> None:
+def _tar(
+    *arguments: object, output: BinaryIO | None = None, env: Mapping[str, str] | None = None
+) -> None:
     options = (
-        f"--file={ARCHIVE}",
         "--absolute-names",
         "--record-size=256K",  # each read and each write stops at the supervisor
         "--xattrs",
         "--xattrs-include=*.overlay.opaque",
     )
     command = ["tar", "--numeric-owner", *options, *map(str, arguments)]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
+    done = subprocess.run(  # noqa: S603
+        command, stdout=output, stderr=subprocess.PIPE, env=env, text=True, check=False
+    )
     if done.returncode:
         raise StartError(f"gong cannot reuse the migrated data: {done.stderr.strip()}")

@@ -120,8 +120,8 @@ class Project:
         assert (self.path / "mine").read_text() == "sesame"
         return result, outputs
 
-    def gong(self, *words):
-        command = (sys.executable, "-m", "gong", *words, "--json")
+    def gong(self, *words, prefix=()):
+        command = (*prefix, sys.executable, "-m", "gong", *words, "--json")
         done = subprocess.run(
             command, cwd=self.path, capture_output=True, check=False, **self._user
         )
@@ -195,3 +195,30 @@ def test_a_service_from_source_has_its_own_view_of_this_machine(project):
     project.run(FROM_SOURCE, scripts, "--faults=none", "--time-limit=1")
     assert outside.exists()
     assert not Path("/var/shop").exists()
+
+
+MIGRATED = """
+import gong
+
+class Client(gong.StackClient):
+    def notes(self):
+        return stack.containers["store"].execute(["cat", "note"]).output.decode()
+
+stack = gong.Stack.from_compose(
+    ".", client=Client, migrate="echo migrated > note", pay=gong.Provider("http://pay.example")
+)
+test = gong.Test(stack, gong.Workload(lambda _: gong.Request("notes"), invariants=[lambda _: ()]))
+"""
+
+
+def test_other_mounts_of_the_machine_do_not_change_a_replay(tmp_path):
+    if problem := why_not() or ("only root can mount" if os.geteuid() else ""):
+        pytest.skip(problem)
+    project = Project(tmp_path / "shop", {})
+    (project.path / "Dockerfile").write_text("FROM debian\nWORKDIR /app\nCOPY . .\nCMD sleep 999")
+    (project.path / "compose.yaml").write_text("services: {store: {build: .}}")
+    (project.path / "shop.py").write_text(MIGRATED)
+    project.gong("run", "shop.py", "--faults=none", "--time-limit=1")
+    assert "migrated" in (project.path / "runs/latest/history.jsonl").read_text()
+    prefix = "unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /var/cache && exec "$@"', "-"
+    assert project.gong("run", "--replay=runs/latest", prefix=prefix)["replay"] == "identical"
