@@ -15,7 +15,6 @@ from gong.harness.containers.images.finding import (
     choosing_images as choosing_images,
     find_images as find_images,
     has_moved as has_moved,
-    image_by_id as image_by_id,
     source_of as source_of,
 )
 from gong.harness.containers.images.image import (

@@ -116,12 +116,6 @@ def _suppliers_of(source: ImageSource) -> Sequence[Engine | Directory]:
     return installed_engines() if source is True else [Directory(source)]
 
 
-def image_by_id(image_id: str, name: str, source: ImageSource = True) -> Image:
-    """Return an image whatever its name stands for now. Raises InputError."""
-    with choosing_images(directory=None, ids={name: image_id}):
-        return find_images([Wanted(name)], source)[name]
-
-
 def _unpacked_earlier(name: str, image_id: str | None, source: ImageSource) -> Image:
     """A pytest test has no stored IDs, and gets what its name stood for when it was collected."""
     image_id = image_id or cache.recall(("name", name, str(source)), str)

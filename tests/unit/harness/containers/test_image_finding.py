@@ -18,7 +18,6 @@ from gong.harness.containers.images import (
     cache,
     choosing_images,
     find_images,
-    image_by_id,
     layers,
     signal_number,
     source_of,
@@ -36,6 +35,11 @@ REF_NAME = "org.opencontainers.image.ref.name"
 
 def find(name, source, **more):
     return find_images([Wanted(name, **more)], source)[name]
+
+
+def image_by_id(image_id, name, source=True):
+    with choosing_images(directory=None, ids={name: image_id}):
+        return find(name, source)
 
 
 def add_blob(layout, contents):
