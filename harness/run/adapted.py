@@ -23,15 +23,16 @@ from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.selection import SWARM
+from gong.harness.planning.declarations import Declared, declared_by
+from gong.harness.planning.faults import NO_CALLS, NO_MESSAGES, best_network, lacks_of_network
+from gong.harness.planning.recipes.repertoires import FOR_DATABASES
 from gong.harness.run.adapter_run import AdapterRun, concurrency_of
 from gong.harness.run.assembly import assembly_for
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import long_value_hints
 from gong.harness.run.checks.leftovers import leftover_hint
-from gong.harness.run.choices import Declared, declared_by
 from gong.harness.run.configuration import checked_as, complete_options
 from gong.harness.run.definition import Test
-from gong.harness.run.fault_selection import NO_CALLS, NO_MESSAGES, best_network, lacks_of_network
 from gong.harness.run.host_requirements import count_nodes, lacks_of_hosts
 from gong.harness.run.options import RunOptions, validate
 from gong.harness.run.system_under_test import RunContext, SystemFactory
@@ -87,6 +88,8 @@ class Adapted(SystemFactory):
         if isinstance(self.adapter, Program):
             beyond = [name for name, kind in KINDS.items() if _NOT_IN_MAELSTROM & {*kind.needs}]
             self.varied_faults = (SWARM, *(f"-{name}" for name in beyond))
+        else:
+            self.repertoire = FOR_DATABASES
 
     def configure(self, given: Mapping[str, Any]) -> RunOptions:
         """Use the adapter's recommendations, and as many nodes as there are hosts."""

@@ -13,8 +13,8 @@ from gong.harness.cluster.terms import terms_of
 from gong.harness.faults.aimed import kinds_of_stack
 from gong.harness.faults.fault import Kind
 from gong.harness.faults.plan import Plan
-from gong.harness.faults.strategies.planning import Settings
-from gong.harness.faults.strategies.stack_planning import LEASE_S, plan_for_stack
+from gong.harness.planning.episodes.plans import Settings
+from gong.harness.planning.episodes.stacks import LEASE_S, plan_for_stack
 from gong.harness.run.adapter_run import HEAL_TIMEOUT_S, AdapterRun
 from gong.harness.run.options import RunOptions
 from gong.harness.run.topology import Topology

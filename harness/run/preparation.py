@@ -1,7 +1,7 @@
 """Turn a `Test` and the options that override it into a run that can start.
 
 Names become objects here, once. The system then chooses the options that were not given, and
-`gong.harness.run.fault_selection` chooses the faults.
+`gong.harness.planning.faults` chooses the faults.
 """
 
 from collections.abc import Callable, Mapping
@@ -18,19 +18,19 @@ from gong.harness.adapters.maelstrom.workloads import WORKLOADS as MAELSTROM_WOR
 from gong.harness.errors import InputError, UserCodeError, as_input_error
 from gong.harness.faults.fault import Fault, Kind
 from gong.harness.faults.plan import Plan
+from gong.harness.planning.faults import select_faults
+from gong.harness.planning.variation import varied
 from gong.harness.run import secret_settings
 from gong.harness.run.assembly import assembly_for
 from gong.harness.run.changes import CHANGES, Changes, read_changes
 from gong.harness.run.configuration import fault_names
 from gong.harness.run.definition import Test, adapter_of
 from gong.harness.run.directory import RunDirectory
-from gong.harness.run.fault_selection import select_faults
 from gong.harness.run.images import images_chosen_by, with_image_ids
 from gong.harness.run.options import OWN_OPTIONS, RunOptions
 from gong.harness.run.references import PYTEST, UNNAMED, is_reference, load_reference
 from gong.harness.run.replay import replayed_options, replayed_plan
 from gong.harness.run.system_under_test import SystemFactory
-from gong.harness.run.variation import varied
 from gong.harness.secret_values import Secrets
 from gong.harness.virtual.supervisor import why_not as why_no_virtual_time
 from gong.harness.workloads import Workload

@@ -1,18 +1,15 @@
 """A stack as the system of a run: its default options, its network and the faults that it allows."""
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
-from random import Random
 from typing import Any, Final
 
 from gong.harness.cluster.network.opening import Kind
 from gong.harness.containers.images import are_chosen
 from gong.harness.errors import InputError, StartError, as_input_error
-from gong.harness.faults import fault
 from gong.harness.faults.fault import Lacks, Need
-from gong.harness.faults.selection import ALL
-from gong.harness.faults.strategies.planning import is_basic
+from gong.harness.planning.faults import OF_PACKETS
+from gong.harness.planning.recipes.repertoires import FOR_STACKS
 from gong.harness.run.adapted import Adapted
 from gong.harness.run.checks.application import (
     check_calls,
@@ -21,24 +18,16 @@ from gong.harness.run.checks.application import (
     check_roles,
 )
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
-from gong.harness.run.choices import FAULT, FOCUS, Choices
 from gong.harness.run.definition import Test
-from gong.harness.run.fault_selection import OF_PACKETS
-from gong.harness.run.focus import LONG_OUTAGE
 from gong.harness.run.options import RunOptions
 from gong.harness.run.result import FindingKind
 from gong.harness.run.stack_run import StackRun
-from gong.harness.run.variation import between, leaves_room, pool_of, rare_focus
 from gong.harness.secret_values import Variable
 from gong.harness.stack.given_values import variables_of
 from gong.harness.stack.stack import Stack
 from gong.harness.virtual import supervisor
 from gong.harness.workloads.effects import Effects
 
-_RATES: Final = (2.5, 3.5, 5.0)
-"""Requests take much of a run's CPU time, and a fault at a call needs only one of them."""
-_CLIENTS: Final = (4, 6, 10)
-_OUTAGE: Final = replace(LONG_OUTAGE, weight=0.25, after_runs=3)
 _REFUSED: Final = {
     "hosts": "--hosts: a stack runs on this machine",
     "progress_within_s": "--progress-within: a stack has no majority; use --max-unavailable",
@@ -64,6 +53,7 @@ class Stacked(Adapted):
         self.stack, self.images = adapter, adapter.images
         self.needs_sandbox = adapter.has_containers
         self.run_class = StackRun
+        self.repertoire = FOR_STACKS
         self.checks = (
             check_recovery,
             check_refusals,
@@ -73,32 +63,6 @@ class Stacked(Adapted):
             _remark_on_disks,
             self._remark_on_images,
         )
-
-    def draw_run(
-        self, given: Mapping[str, Any], random: Random, choices: Choices
-    ) -> dict[str, Any]:
-        """Draw the load, and keep all faults in most runs, because a stack takes long to start."""
-        load = {"rate": random.choice(_RATES), "clients": random.choice(_CLIENTS)}
-        chosen = {**load, **given, "drawn_faults": ()}
-        options = self.configure(chosen)
-        pool = pool_of(options, self, given.get("network"), choices, ALL)
-        names = [name for name in self._long_outages(pool) if f"-{name}" not in options.nemesis]
-        foci = [_OUTAGE] if names and leaves_room(options, given) else []
-        if rare_focus(foci, pool, choices) is None:
-            choices.note(FOCUS, ["all faults"], "all faults")
-            return chosen
-        choices.note(FOCUS, [_OUTAGE.name], _OUTAGE.name)
-        length_s = between(_OUTAGE.length_s, random)
-        return chosen | {"drawn_faults": (choices.pick(FAULT, names),), "time_limit_s": length_s}
-
-    def _long_outages(self, pool: Sequence[fault.Kind]) -> list[str]:
-        """Return the names of the long outages of the dependencies that the run may kill."""
-        layout = self.stack.layout
-        kills = [kind for kind in pool if is_basic(kind) and Need.KILL in kind.needs]
-        killed = [layout.role_of(kind.among[0]) for kind in kills if kind.among]
-        # A service may promise to be back before its work expires, but must outlast what it calls.
-        roles = [role for role in killed if role in layout.dependencies]
-        return [f"{kind.name}:{role}" for kind in filter(_OUTAGE.has, pool) for role in roles]
 
     def configure(self, given: Mapping[str, Any]) -> RunOptions:
         """Refuse the options of replicated systems."""

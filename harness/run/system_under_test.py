@@ -19,8 +19,10 @@ from gong.harness.faults.fault import Kind, Lacks
 from gong.harness.faults.interface import ClientBarrier, Cluster
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import SWARM
+from gong.harness.planning.declarations import Declared
+from gong.harness.planning.recipe import Repertoire
+from gong.harness.planning.recipes.repertoires import FOR_PROTOCOLS
 from gong.harness.run.checks.findings import Check, EndedRun
-from gong.harness.run.choices import Choices, Declared
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed, Progress
@@ -118,6 +120,8 @@ class SystemFactory(ABC):
     shares_servers: bool = False
     """Whether the servers or their hosts exist apart from the run, so that no other run may use
     them meanwhile."""
+    repertoire: Repertoire = FOR_PROTOCOLS
+    """How a search varies the runs."""
     cluster_sizes: Sequence[int] = (3, 3, 5)
     """The numbers of nodes from which a varied run draws one. If there are none, it draws nothing."""
     varied_faults: tuple[str, ...] = (SWARM,)
@@ -137,19 +141,6 @@ class SystemFactory(ABC):
 
     def declared(self) -> Declared | None:
         """Return what the adapter lets a search vary, or None if the system has its own load."""
-        return None
-
-    def varied(self, given: Mapping[str, Any], random: Random) -> dict[str, Any]:
-        """Return `given` with the options of a varied run that depend on the kind of system."""
-        if self.cluster_sizes and not given.get("hosts"):
-            return {"replicas": random.choice(self.cluster_sizes), **given}
-        return dict(given)
-
-    def draw_run(
-        self, given: Mapping[str, Any], random: Random, choices: Choices
-    ) -> dict[str, Any] | None:
-        """Return all options of a varied run, or None to let gong draw a focus and its load."""
-        del given, random, choices
         return None
 
     @abstractmethod

@@ -11,7 +11,8 @@ from gong.harness.cluster.terms import Terms
 from gong.harness.faults.aimed import refuse_aimed
 from gong.harness.faults.fault import Kind
 from gong.harness.faults.plan import Plan
-from gong.harness.faults.strategies.planning import Settings, make_plan
+from gong.harness.planning.episodes.plans import Settings
+from gong.harness.planning.episodes.replicas import make_plan
 from gong.harness.run.options import RunOptions
 from gong.harness.workloads import Workload
 from gong.harness.workloads.effects import Effects

@@ -15,6 +15,7 @@ from gong.checker import Invalid, NotLinearizable, Verdict
 from gong.harness.client_errors import error_groups, write_tracebacks
 from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
+from gong.harness.planning.memory import with_injected
 from gong.harness.report.sequence import request_story
 from gong.harness.run.checks import CHECKS
 from gong.harness.run.checks.assertions import satisfaction
@@ -22,7 +23,6 @@ from gong.harness.run.checks.coverage import do_nodes_talk
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.checks.history import check_run
 from gong.harness.run.checks.invariants import SurplusExample
-from gong.harness.run.choices import with_injected
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.images import check_images
 from gong.harness.run.observations import Observed

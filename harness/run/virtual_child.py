@@ -22,11 +22,11 @@ from gong.harness.errors import InputError
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.traits import Traits
 from gong.harness.full_disk import full_disk_error
+from gong.harness.planning.faults import registry_for
 from gong.harness.quick_exit import quick_exit
 from gong.harness.run.checks.mistakes import ClientOutline
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
-from gong.harness.run.fault_selection import registry_for
 from gong.harness.run.migration_child import migrate_if_wanted
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.options import RunOptions

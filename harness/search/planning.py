@@ -10,9 +10,9 @@ from msgspec.structs import replace
 from gong.harness.adapters.catalogue import MAELSTROM
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.selection import needs_virtual_time, requested
+from gong.harness.planning.faults import registry_for
 from gong.harness.run.configuration import fault_names, settings_of
 from gong.harness.run.definition import Test
-from gong.harness.run.fault_selection import registry_for
 from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE
 from gong.harness.run.options import OPTIONS, RunOptions, as_arguments, flags_of
 from gong.harness.run.preparation import PreparedRun, named_test, prepare

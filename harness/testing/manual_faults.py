@@ -30,7 +30,7 @@ from gong.harness.faults.execution.injection import Injection
 from gong.harness.faults.fault import Kind, variant
 from gong.harness.faults.interface import ActiveFault
 from gong.harness.faults.record import FaultRecord
-from gong.harness.run.fault_selection import select_faults
+from gong.harness.planning.faults import select_faults
 from gong.harness.streams import stream
 from gong.harness.testing.errors import Misuse, NotJudged
 from gong.harness.testing.recording import SharedRecording

@@ -6,7 +6,6 @@ from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
-from random import Random
 from typing import Any, Final
 
 import click
@@ -27,6 +26,7 @@ from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import SWARM
 from gong.harness.faults.when import standing_plan
 from gong.harness.file_watch import watching_files
+from gong.harness.planning.episodes.maelstrom import BASIC, PARTITIONS, left_out, plan_faults
 from gong.harness.plurals import count_of
 from gong.harness.run.adapted import Adapted
 from gong.harness.run.adapter_run import AdapterRun
@@ -41,8 +41,8 @@ from gong.harness.run.configuration import (
 from gong.harness.run.definition import Test
 from gong.harness.run.maelstrom.clients import Reactions
 from gong.harness.run.maelstrom.diagram import write_message_diagram
-from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE, as_options, as_settings
-from gong.harness.run.maelstrom.planning import BASIC, PARTITIONS, left_out, plan_faults
+from gong.harness.run.maelstrom.options import as_options, as_settings
+from gong.harness.run.maelstrom.repertoire import FOR_MAELSTROM
 from gong.harness.run.maelstrom.running import Running
 from gong.harness.run.options import RunOptions, validate
 from gong.harness.run.result import FindingKind, RunResult
@@ -59,9 +59,6 @@ _TRACEBACK: Final = re.compile(
     rb"Traceback \(most recent|Exception in thread|panicked at|terminated with exception"
 )
 """How Python, Java, Rust and Ruby report an exception that ends only one thread or task."""
-_LATENCIES_MS: Final = ("1", "3", "10")
-"""The mean latencies of varied runs. They are far below the timeouts that nodes commonly have."""
-_CHAINS_SHARE: Final = 0.75
 _SEARCHED_BYTES: Final = 1 << 20
 _BATCH_S: Final = 0.1
 """The lines that a node logs within this time are shown together."""
@@ -83,24 +80,11 @@ class Exercise(Adapted):
         super().__init__(test, Program(self._command))
         self.checks = (self._implements_workload, self._requirements, self._warnings)
         self.varied_faults = (SWARM,)  # `configure` leaves out the rest, and says why
+        self.repertoire = FOR_MAELSTROM
         self._reactions = Reactions()
         self._availability: float | None = None
         """The share of operations that must succeed."""
         self._overflows = 0
-
-    def varied(self, given: Mapping[str, Any], random: Random) -> dict[str, Any]:
-        """Draw the number of nodes unless they are named, the latency, and the form of the writes."""
-        named = settings_of(RunOptions(settings=given.get("settings", ())))
-        chosen = dict(given) if "nodes" in named else super().varied(given, random)
-        if per_node := named.pop(CLIENTS_PER_NODE, None):
-            nodes = chosen.get("replicas") or len(named["nodes"].split(","))
-            with as_input_error(ValueError, where=f"--setting {CLIENTS_PER_NODE}"):
-                chosen.setdefault("clients", int(per_node) * nodes)
-        if "latency" not in named:
-            drawn = {"latency": random.choice(_LATENCIES_MS), "latency-dist": "exponential"}
-            named = drawn | named
-        named.setdefault("cas-chains", str(random.random() < _CHAINS_SHARE).lower())
-        return chosen | {"settings": tuple(f"{name}={text}" for name, text in named.items())}
 
     def configure(self, given: Mapping[str, Any]) -> RunOptions:
         """Derive Maelstrom's settings from the options."""

@@ -204,7 +204,7 @@ def test_a_seed_is_generated_and_stored_if_none_is_given(
 def test_namespaces_that_the_machine_does_not_allow_are_refused_before_the_run(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr("gong.harness.run.fault_selection.why_not", lambda: "set the sysctl")
+    monkeypatch.setattr("gong.harness.planning.faults.why_not", lambda: "set the sysctl")
     with pytest.raises(InputError, match="--network namespaces: set the sysctl"):
         run(monkeypatch, FakeRun(), "--network", "namespaces", "--out", tmp_path)
     assert list(tmp_path.iterdir()) == []

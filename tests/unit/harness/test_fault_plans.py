@@ -10,7 +10,8 @@ from gong.harness.faults import Need
 from gong.harness.faults.actions.links import LAG_MAX_S
 from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.selection import requested, unavailable
-from gong.harness.faults.strategies.planning import FAILOVER_S, Settings, make_plan
+from gong.harness.planning.episodes.plans import FAILOVER_S, Settings
+from gong.harness.planning.episodes.replicas import make_plan
 
 
 def all_kinds(lacks, nodes):

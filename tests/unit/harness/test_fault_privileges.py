@@ -17,8 +17,9 @@ from gong.harness.faults.interface import FaultStats, Target
 from gong.harness.faults.plan import ACTIONS as CALL_ACTIONS
 from gong.harness.faults.record import _RECORDED
 from gong.harness.faults.selection import requested
-from gong.harness.faults.strategies.planning import Settings, make_plan
 from gong.harness.faults.traits import Family, Traits
+from gong.harness.planning.episodes.plans import Settings
+from gong.harness.planning.episodes.replicas import make_plan
 from gong.harness.timeline.bands import read_faults
 from gong.harness.timeline.declared import FAMILIES, declared_by, is_crash, is_pause
 from gong.harness.timeline.faults import faults_of
@@ -38,7 +39,7 @@ MAY_NAME_FAULTS = (
     "faults/actions/crashes.py",
     "faults/strategies/old_plans.py",  # it converts stored plans
     "report/declared.py",  # it interprets histories that have only names
-    "run/maelstrom/planning.py",  # Maelstrom's options have names of their own
+    "planning/episodes/maelstrom.py",  # Maelstrom's options have names of their own
     "testing/manual_faults.py",  # its methods are recorded as the faults that they resemble
 )
 OBEY_DECLARATIONS = {"Declared", "declared_by", "is_crash", "is_pause"}
@@ -128,7 +129,7 @@ def test_built_in_faults_use_only_what_the_manual_names(module):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "folder", ["faults", "run", "report", "search", "shrink", "suite", "testing"]
+    "folder", ["faults", "planning", "run", "report", "search", "shrink", "suite", "testing"]
 )
 def test_nothing_outside_a_fault_knows_its_name_or_its_class(folder):
     modules, found = {module.__name__ for module in OF_FAULTS}, []

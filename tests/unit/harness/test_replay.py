@@ -16,7 +16,7 @@ GIVEN = {"nemesis": "kill,partition-one", "replicas": 3, "clients": 7, "time_lim
 
 @pytest.fixture(autouse=True)
 def no_namespaces(monkeypatch):
-    monkeypatch.setattr("gong.harness.run.fault_selection.why_not", lambda: "not allowed")
+    monkeypatch.setattr("gong.harness.planning.faults.why_not", lambda: "not allowed")
 
 
 @pytest.fixture

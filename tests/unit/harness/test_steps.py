@@ -9,7 +9,8 @@ import gong
 from gong.harness.faults import KINDS, Choice, Moment, Need, Step, Strategy
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import with_needs_of
-from gong.harness.faults.strategies.planning import Settings, make_plan
+from gong.harness.planning.episodes.plans import Settings
+from gong.harness.planning.episodes.replicas import make_plan
 from gong.harness.run.changes import Changes
 from gong.harness.shrink.candidates import Candidate, smaller
 from gong.harness.shrink.removals import Parts

@@ -5,15 +5,15 @@ import trio
 
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import Crash
-from gong.harness.run import fault_selection
+from gong.harness.planning import faults
 from gong.harness.run.preparation import prepare
 from tests.support.fault_schedule import Cluster, Run, fault
 
 
 @pytest.fixture(autouse=True)
 def _plain_machine(monkeypatch):
-    monkeypatch.setattr(fault_selection, "why_no_disks", lambda _: "no FUSE")
-    monkeypatch.setattr(fault_selection, "why_not", lambda: "no namespaces")
+    monkeypatch.setattr(faults, "why_no_disks", lambda _: "no FUSE")
+    monkeypatch.setattr(faults, "why_not", lambda: "no namespaces")
 
 
 def test_a_swarm_has_a_few_kinds_from_its_seed_and_lists_the_others_as_untested():
@@ -38,7 +38,7 @@ def test_all_says_why_it_has_no_crash_points():
 
 @pytest.mark.parametrize("name", ["all", "crash-points"])
 def test_leaving_out_power_cuts_also_removes_them_from_crash_points(name, monkeypatch):
-    monkeypatch.setattr(fault_selection, "why_no_disks", lambda _: "")
+    monkeypatch.setattr(faults, "why_no_disks", lambda _: "")
     assert prepare({"nemesis": name}).kinds["crash-points"].cuts_power
     assert not prepare({"nemesis": f"{name},-power-cut"}).kinds["crash-points"].cuts_power
 

@@ -13,9 +13,10 @@ from gong.harness.errors import InputError
 from gong.harness.faults.fault import Need
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.kinds import KINDS
-from gong.harness.run import fault_selection, preparation
+from gong.harness.planning import faults
+from gong.harness.planning.memory import with_injected
+from gong.harness.run import preparation
 from gong.harness.run.checks.coverage import do_nodes_talk
-from gong.harness.run.choices import with_injected
 from gong.harness.run.options import RunOptions
 from gong.harness.run.preparation import prepare
 from gong.harness.run.replay import restated
@@ -39,7 +40,7 @@ class Server(gong.System):
 @pytest.fixture(autouse=True)
 def capable_machine(monkeypatch):
     for name in ("why_no_disks", "why_no_clocks", "why_not"):
-        monkeypatch.setattr(fault_selection, name, lambda *_: None)
+        monkeypatch.setattr(faults, name, lambda *_: None)
     monkeypatch.setattr(preparation, "why_no_virtual_time", lambda: None)
 
 
@@ -64,6 +65,10 @@ def maelstrom_runs(monkeypatch, *words):
 
 def values(prepared, name):
     return {getattr(run.options, name) for run in prepared}
+
+
+def following(recipe, prepared):
+    return [run for run in prepared if (f"focus: {recipe}", True) in run.options.choices]
 
 
 def needs(run):
@@ -110,12 +115,11 @@ def test_a_named_partition_is_also_aimed_but_a_named_kill_spares_the_majority():
     assert values(runs(nemesis="partition,kill"), "drawn_faults") == {("partition-new-leaders",)}
 
 
-def test_a_promise_of_progress_gets_runs_in_which_a_node_falls_far_behind():
-    def has_long_absences(prepared):
-        return any(o.rate >= 40 and o.time_limit_s > 25 for o in (r.options for r in prepared))
-
-    assert has_long_absences(runs(progress_within_s=10.0))
-    assert not has_long_absences(runs())
+def test_a_promise_of_progress_gets_runs_that_leave_a_majority_alone():
+    aimed = following("progress", runs(progress_within_s=10.0))
+    assert aimed
+    assert all(kind.is_confined for run in aimed for kind in run.kinds.values())
+    assert not following("progress", runs())
 
 
 def test_the_recommended_faults_get_some_runs_and_the_recommended_keys_all():
@@ -184,13 +188,11 @@ def test_a_search_tries_what_an_adapter_declares_and_names_the_rest():
 
 
 @pytest.mark.slow
-def test_a_search_rotates_through_its_foci_and_their_faults():
-    prepared, _ = searched(Server, 40, progress_within_s=10.0, time_limit_s=20.0)
-    for count in range(5, 41, 5):
-        made = Counter(name for run in prepared[:count] for name, was in run.options.choices if was)
-        for focus in "storage", "others", "progress":
-            assert abs(made[f"focus: {focus}"] - count / 5) <= 1
-        assert abs(made["drawn: kill-new-leaders"] - made["drawn: partition-new-leaders"]) <= 2
+def test_a_search_takes_the_faults_of_a_recipe_in_turn():
+    prepared, _ = searched(Server, 40, time_limit_s=20.0)
+    made = Counter(name for run in prepared for name, was in run.options.choices if was)
+    assert made["drawn: kill-new-leaders"] > 5
+    assert abs(made["drawn: kill-new-leaders"] - made["drawn: partition-new-leaders"]) <= 2
 
 
 def test_a_search_that_knows_no_leader_aims_at_storage_more_than_at_elections():
@@ -208,26 +210,23 @@ def test_a_search_tries_crash_points_at_its_next_turn_of_storage():
     assert all("crash-points" in run.kinds for run in prepared)
 
 
-def test_a_rare_focus_comes_up_when_it_is_overdue():
-    for run in runs(already_tried=("focus: basics",) * 12 + ("focus: kills during stalls",)):
-        assert ("focus: contention", True) in run.options.choices
-
-
 def test_some_runs_crash_the_nodes_during_all_of_the_maintenance():
-    aimed = [run for run in runs(Declaring) if ("focus: maintenance", True) in run.options.choices]
+    aimed = following("maintenance", runs(Declaring))
     assert {(*run.kinds, *run.options.maintenance) for run in aimed} == {("crash-points", "leads")}
     assert max(values(aimed, "maintenance_interval_s")) < 1
 
 
 def test_later_runs_kill_all_nodes_during_stalls_and_after_maintenance():
-    later = {"already_tried": ("focus: basics",) * 10, "virtual_time": True, "replicas": 3}
+    usual = ("elections", "storage", "others", "maintenance", "contention", "starvation")
+    tried = [f"focus: {name}" for name in (*usual, "long outage")] * 10 + ["focus: basics"]
+    later = {"already_tried": tuple(tried), "virtual_time": True, "replicas": 3}
     by_kinds = {run.options.drawn_faults: run for run in runs(Declaring, **later)}
     plan = by_kinds["stall-threads", "kill-all"].plan
     for stall, kill in zip(plan[::2], plan[1::2], strict=True):
         assert stall.start_s < kill.start_s < stall.end_s < kill.end_s
     assert by_kinds["kill-after-maintenance",].options.settings
     weighted = type("Weighted", (Declaring,), {"varied_workloads": ("kv", "set", "set")})
-    assert values(runs(weighted, **later), "workload") == {"set"}
+    assert values(following("kills during stalls", runs(weighted, **later)), "workload") == {"set"}
     spared = runs(Declaring, nemesis="all,-kill-all", **later)
     assert not {"kill-all", "kill-after-maintenance"} & kinds_of(spared)
 

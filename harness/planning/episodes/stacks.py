@@ -15,7 +15,8 @@ from msgspec.structs import replace
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.faults.plan import WAIT_S, Plan, PlannedFault
-from gong.harness.faults.strategies.planning import (
+from gong.harness.planning.episodes.plans import (
+    MOMENT_S,
     Settings,
     is_basic,
     log_uniform,
@@ -32,8 +33,8 @@ _SHORT_S: Final = (0.5, 6.0)
 _GAP_S: Final = (0.5, 2.0)
 _FREQUENT_GAP_S: Final = (0.2, 0.8)
 """A fault at a call then waits for its call, which shows that the application works again."""
-_MOMENT_S: Final = 0.1
 _LONG_SHARE: Final = 0.25
+_LONG_SHARE_OF_NAMED: Final = 0.5
 _LONG_SHARE_WITH_CALLS: Final = 0.05
 """A long fault takes the time of twenty faults at calls, and those have long pauses of their own."""
 _LONG_MAX: Final = 0.6
@@ -72,11 +73,9 @@ def _episodes(
         if kind.role is Role.NODE and (nodes := kind.among or range(1, settings.nodes + 1))
     }
     long_s = min(1.2 * lease_s, _LONG_MAX * settings.time_limit_s)
-    has_calls = any(Need.CALLS in kind.needs for kind in kinds)
-    long_share = (
-        (_LONG_SHARE_WITH_CALLS if has_calls else _LONG_SHARE) if settings.shuffles else 0.5
-    )
-    at, paid_off = _FIRST_S if interval_s is None else interval_s / 2, 0.0
+    long_share = _long_share(kinds, settings)
+    at = _FIRST_S if interval_s is None else interval_s / 2
+    paid_off = 0.0
     for number, kind in enumerate(turns):
         length_s = _length(kind, random, interval_s)
         # Short faults follow a long one for as long again, and each named kind comes up first.
@@ -106,6 +105,15 @@ def _episodes(
         at = end_s + _between(gap_s, random) if interval_s is None else at + interval_s
 
 
+def _long_share(kinds: Sequence[Kind], settings: Settings) -> float:
+    """Return the share of the pauses and partitions that outlast a lease."""
+    if not settings.shuffles:
+        return _LONG_SHARE_OF_NAMED
+    if any(Need.CALLS in kind.needs for kind in kinds):
+        return _LONG_SHARE_WITH_CALLS
+    return _LONG_SHARE
+
+
 def _mixed(kinds: Sequence[Kind], random: Random, tried: frozenset[str] | None) -> Iterator[Kind]:
     """Yield the kinds in a new order each round. Those of `EVERY_ROUND` get most of the turns."""
     frequent = [kind for kind in kinds if Placement.EVERY_ROUND in kind.placement]
@@ -125,7 +133,7 @@ def _stalls(kind: Kind) -> bool:
 
 def _length(kind: Kind, random: Random, interval_s: float | None) -> float:
     if kind.is_momentary or Ability.BREAK in kind.needs:
-        return _MOMENT_S
+        return MOMENT_S
     length_s = _between(_DOWN_S if Need.KILL in kind.needs else _SHORT_S, random)
     if interval_s is None:
         return length_s

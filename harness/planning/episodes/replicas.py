@@ -1,17 +1,12 @@
-"""Generate a plan of faults from a seed.
-
-A plan is a series of episodes with quiet gaps between them. An episode is one fault, or several
-that overlap. The kinds of fault take turns.
+"""Generate a plan of faults for a group of replicas. The kinds of fault take turns.
 
 Most replication bugs need a failover, so the plan is built around faults that take out the leader
 for long enough. If the system does not say which node leads, they take out every node in turn.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from itertools import chain, count, cycle, islice, pairwise, takewhile
-from random import Random
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain, count, cycle, islice, pairwise
 from typing import Final, TypeVar
 
 from msgspec.structs import replace
@@ -20,12 +15,17 @@ from gong.harness.cluster.network.interface import Ability
 from gong.harness.faults.actions.process import DOWN_MIN_S
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.faults.plan import WAIT_S, Aim, Plan, PlannedFault
+from gong.harness.planning.episodes.plans import (
+    FAILOVER_S,
+    LONG,
+    MOMENT_S,
+    Settings,
+    log_uniform,
+    plan_of,
+    shuffled,
+)
 from gong.harness.streams import stream
 
-FAILOVER_S: Final = 2.0
-"""The failover time that a plan assumes. The run lengthens the plan for a slower system."""
-_LONG: Final = (1.5, 2.25)
-"""The length of a long fault in failover times. A new leader serves for a while before it ends."""
 _SHORT: Final = (0.1, 1.0)
 """The length of a short fault in failover times. It ends before or during the election."""
 _ABSENCE: Final = 2.5
@@ -39,44 +39,12 @@ _BUILD_UP: Final = (1.6, 1.8)
 """The time in failover times for which a fault with `Placement.LONG_BEFORE` is in place before
 another starts. A follower resends a request only after its own timeout, so a shorter lag would cause
 few resends."""
-_MOMENT_S: Final = 0.1
-_BLINK_S: Final = 0.005
-"""The length of a few kills and pauses in a search. The node is back before the others notice."""
-_TURN_S: Final = 0.5
-"""The time after which a continuous fault is injected again, with new choices."""
 _CLUSTER_WAIT_S: Final = 7.0
 """How long a fault may wait for its moment in a cluster, which needs most of the run for failovers."""
 _TIMEOUT_MAX_S: Final = 10.0
 """No fault is planned to outlast a longer client timeout, which would use up the run."""
 
 _Item = TypeVar("_Item")
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Settings:
-    """Everything that a plan depends on, apart from the kinds of fault."""
-
-    seed: int
-    nodes: int
-    time_limit_s: float
-    timeout_s: float
-    """The time after which a client gives up a request."""
-    interval_s: float | None = None
-    """The time between the starts of episodes, or None to vary their lengths and the gaps."""
-    shuffles: bool = False
-    """Whether the plan chooses the order of the kinds. Otherwise each comes up in the given order,
-    and at least once unless there is an interval."""
-    named: tuple[str, ...] = ()
-    """The kinds that come first if the plan chooses the order."""
-    overlaps: bool = False
-    is_dense: bool = False
-    """Whether all kinds get equal turns with short gaps, as in a swarm."""
-    is_paced: bool = False
-    """Whether a fault starts as soon as the system has recovered from the last, as in a search."""
-    may_end_early: bool = False
-    """Whether most faults of a paced plan also end soon after their failovers."""
-    tried: frozenset[str] | None = None
-    """In a search, the kinds that earlier runs have injected."""
 
 
 def make_plan(kinds: Sequence[str], settings: Settings, registry: Mapping[str, Kind]) -> Plan:
@@ -86,83 +54,9 @@ def make_plan(kinds: Sequence[str], settings: Settings, registry: Mapping[str, K
     )
 
 
-def plan_of(
-    episodes: Callable[[], Iterator[list[PlannedFault]]],
-    kinds: Sequence[str],
-    settings: Settings,
-    registry: Mapping[str, Kind],
-) -> Plan:
-    """Return as much of a strategy's endless episodes as a run has time for."""
-    if not kinds:
-        return ()
-    if settings.interval_s is None and all(
-        Placement.CONTINUOUS in registry[name].placement for name in kinds
-    ):
-        return _continuous(kinds, settings)
-    limit_s, scale = settings.time_limit_s, 1.0
-    if settings.interval_s is None:
-        # Squeeze the plan if the time limit leaves no room for the faults that must be injected.
-        *_, last = islice(episodes(), 1 if settings.shuffles else len(kinds))
-        scale = min(1.0, limit_s / last[-1].end_s)
-    if settings.is_paced:
-        limit_s *= 2  # the run will probably be ahead of its plan
-    plan: list[PlannedFault] = []
-    for episode in takewhile(lambda each: each[0].start_s * scale <= limit_s, episodes()):
-        if settings.is_paced:
-            _pace(episode, plan[-1] if plan else None, settings, registry)
-        plan += (
-            replace(f, start_s=round(f.start_s * scale, 3), length_s=round(f.length_s * scale, 3))
-            for f in episode
-        )
-    return tuple(plan)
-
-
-def _continuous(kinds: Sequence[str], settings: Settings) -> Plan:
-    random = stream(settings.seed, "plan")
-    starts = takewhile(lambda at: at < settings.time_limit_s, count(_MOMENT_S, _TURN_S))
-    return tuple(
-        PlannedFault(
-            kind=name, start_s=round(at, 3), length_s=_TURN_S, seed=random.randrange(1_000_000)
-        )
-        for at, name in zip(starts, cycle(kinds))
-    )
-
-
-def is_basic(kind: Kind) -> bool:
-    """Return whether the fault just kills a node or cuts links. A search tries those first."""
-    is_plain = tuple(kind.needs) in {(Need.KILL,), (Ability.CUT,)} and not kind.is_momentary
-    return is_plain and kind.role in {Role.NODE, Role.SPLIT}
-
-
-def _pace(
-    episode: list[PlannedFault],
-    previous: PlannedFault | None,
-    settings: Settings,
-    registry: Mapping[str, Kind],
-) -> None:
-    # A fault that waits for a point of its own thereby waits for the recovery, or wants to hit it.
-    if previous and Placement.DURING_RECOVERY not in registry[episode[0].kind].placement:
-        episode[0] = replace(episode[0], awaits_recovery=True)
-    # The longest faults and a third of the others keep their lengths, so that a node falls far behind.
-    last, kind = episode[-1], registry[episode[-1].kind]
-    is_usual = FAILOVER_S < last.length_s <= _LONG[1] * FAILOVER_S and kind.is_confined
-    if settings.may_end_early and is_usual and last.seed % 3:
-        episode[-1] = replace(last, ends_early=True)
-    is_outage = kind.role is Role.NODE and tuple(kind.needs) in {(Need.KILL,), (Need.PAUSE,)}
-    if is_outage and len(episode) == 1 and last.length_s < FAILOVER_S and last.seed % 6 == 0:
-        episode[-1] = replace(last, length_s=_BLINK_S)
-
-
-def shuffled(items: Sequence[_Item], random: Random) -> Iterator[_Item]:
-    """Yield all items in a random order, again and again."""
-    while items:
-        yield from random.sample(items, len(items))
-
-
-def log_uniform(bounds: tuple[float, float], random: Random) -> float:
-    """Return a number that is uniform on a logarithmic scale."""
-    low, high = bounds
-    return float(low * (high / low) ** random.random())
+def _next_of(names: Iterator[str]) -> list[str]:
+    """Return a list with the next name, which is empty if the run has no such kinds."""
+    return list(islice(names, 1))
 
 
 class _Planner:
@@ -209,7 +103,7 @@ class _Planner:
             if following == name or following not in self._placed(Placement.DURING_RECOVERY):
                 at += self._seconds(_DENSE_GAP if settings.is_dense else _GAP)
             else:
-                at += _MOMENT_S  # rounding must not make the two overlap
+                at += MOMENT_S  # rounding must not make the two overlap
 
     def _swarm(self) -> Iterator[tuple[str, bool]]:
         """Yield the kinds in a new order each round. The first round measures the failover time."""
@@ -247,8 +141,9 @@ class _Planner:
         for number, name in enumerate(cycle(main)):
             yield name, True
             yield from ((other, other in main) for other in named)
-            absence = [*islice(absences, number % 3 == 0)]
-            first, second = absence or [*islice(others, 1)], [*islice(next(seconds), 1)]
+            absence = _next_of(absences) if number % 3 == 0 else []
+            first = absence or _next_of(others)
+            second = _next_of(next(seconds))
             if self._settings.nodes == 1:  # without replication, the bugs are in the storage
                 between = [*frequent * 3, *first, *frequent * 2, *second]
             elif elections and number == 0:  # they often miss their moment, so a minute needs three
@@ -300,9 +195,17 @@ class _Planner:
             fault = replace(fault, awaits_failover=self._measured[series] <= tries)
         if not settings.overlaps or kind.role in {Role.BACKGROUND, Role.ELECTION}:
             return [fault]
-        if during := [kind.during] if kind.during in settings.named else self._preceding:
-            return self._after(during[0], fault)
-        if not (is_long and takes_out_a_node):
+        return self._overlapped(kind, fault, may_fail_over=is_long and takes_out_a_node)
+
+    def _overlapped(
+        self, kind: Kind, fault: PlannedFault, *, may_fail_over: bool
+    ) -> list[PlannedFault]:
+        """Return the fault with those that are in place when it begins or ends."""
+        if kind.during in self._settings.named:
+            return self._after(kind.during, fault)
+        if self._preceding:
+            return self._after(self._preceding[0], fault)
+        if not may_fail_over:
             return self._after(self._background_before_short(), fault)
         episode = self._after(self._delay_before(fault), fault)
         return episode + self._before_healing(episode[-1]) if Ability.CUT in kind.needs else episode
@@ -330,7 +233,7 @@ class _Planner:
     def _length(self, name: str, *, is_long: bool) -> float:
         kind, settings = self._registry[name], self._settings
         if kind.is_momentary:
-            return _MOMENT_S
+            return MOMENT_S
         if kind.role is Role.ELECTION:
             interval_s = settings.interval_s
             return _TWO_ELECTIONS * FAILOVER_S if interval_s is None else interval_s / 2
@@ -343,9 +246,8 @@ class _Planner:
                 is_long = False  # nothing happens while all nodes are down
         if not is_long:
             return self._seconds(_SHORT)
-        length_s = self._seconds(
-            _LONG if settings.nodes > 1 else _SHORT
-        )  # one node has no failover
+        has_failover = settings.nodes > 1
+        length_s = self._seconds(LONG if has_failover else _SHORT)
         if next(self._long_faults) % 4 == 3 and settings.timeout_s <= _TIMEOUT_MAX_S:
             # Clients give up their requests, which may still take effect after the fault.
             return max(length_s, settings.timeout_s + self._seconds(_GAP))

@@ -83,7 +83,9 @@ def _in_turn(kinds: Sequence[str], random: Random) -> Iterator[str]:
 
 def kinds_of(name: str, settings: Settings, registry: Mapping[str, Kind] = KINDS) -> list[str]:
     """Return the kinds of fault that a name stands for and that can affect this many nodes."""
-    kinds = PARTITIONS if name == PARTITION else [name] * (name in registry)
+    if name != PARTITION and name not in registry:
+        return []
+    kinds = PARTITIONS if name == PARTITION else (name,)
     return [
         kind
         for kind in kinds

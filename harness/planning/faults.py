@@ -1,6 +1,6 @@
 """Find out which faults a system and its machines support, and choose a run's plan and network."""
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -16,13 +16,13 @@ from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import ALL, SWARM
 from gong.harness.faults.strategies.old_plans import upgraded
-from gong.harness.faults.strategies.planning import Settings
 from gong.harness.faults.traits import why_not as why_not_kind
 from gong.harness.faults.when import standing_plan, with_moments, with_parsed
-from gong.harness.run.choices import FAULT, tries_of
+from gong.harness.planning.episodes.plans import Settings
+from gong.harness.planning.episodes.replicas import make_plan
+from gong.harness.planning.memory import FAULT, Memory
+from gong.harness.planning.system import PlannedSystem, PlannedTopology
 from gong.harness.run.options import RunOptions
-from gong.harness.run.system_under_test import SystemFactory
-from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.virtual.supervised import is_sandboxed
 
 NO_MESSAGES: Final = "gong sees the messages only of Maelstrom nodes"
@@ -45,7 +45,7 @@ class Selection:
 
 def select_faults(
     options: RunOptions,
-    system: SystemFactory,
+    system: PlannedSystem,
     *,
     network: Kind | None = None,
     plan: Plan | None = None,
@@ -89,17 +89,10 @@ def select_faults(
             names,
             timeout_s=system.operation_timeout_s,
             registry=registry,
-            topology=system.topology,
+            planner=system.topology.plan,
         )
-    needs = _needs(names, registry)
     if not options.hosts:
-        has_links = any(isinstance(need, Ability) for need in needs)
-        # Proxies also record the calls, and show which of the declared links are used.
-        has_links |= bool(system.topology.layout(options.replicas).calls)
-        network = "proxies" if Need.CALLS in needs else network
-        chosen = network or (system.network(needs) if has_links else "direct")
-        if options.virtual_time and chosen == "namespaces":
-            chosen = "proxies"  # the supervisor routes the nodes' connections through them
+        chosen = _network_for(options, system, network, _needs(names, registry))
         options = replace(options, network=chosen)
     return Selection(
         options=options,
@@ -109,8 +102,23 @@ def select_faults(
     )
 
 
+def _network_for(
+    options: RunOptions, system: PlannedSystem, wanted: Kind | None, needs: Collection[object]
+) -> Kind:
+    """Return the network that the user wants, or else the cheapest one that meets the needs."""
+    if Need.CALLS in needs:
+        return "proxies"
+    has_link_faults = any(isinstance(need, Ability) for need in needs)
+    # Proxies also record the calls, and show which of the declared links are used.
+    has_calls = bool(system.topology.layout(options.replicas).calls)
+    network = wanted or (system.network(needs) if has_link_faults or has_calls else "direct")
+    if options.virtual_time and network == "namespaces":
+        return "proxies"  # the supervisor routes the nodes' connections through them
+    return network
+
+
 def available_kinds(
-    kinds: Sequence[fault.Kind], options: RunOptions, system: SystemFactory, network: Kind | None
+    kinds: Sequence[fault.Kind], options: RunOptions, system: PlannedSystem, network: Kind | None
 ) -> list[fault.Kind]:
     """Return those of the kinds that the run can inject. Raises InputError."""
     lacks = _lacks(options, system, network, {need for kind in kinds for need in kind.needs})
@@ -118,7 +126,7 @@ def available_kinds(
 
 
 def registry_for(
-    options: RunOptions, custom: Sequence[fault.Kind], topology: Topology
+    options: RunOptions, custom: Sequence[fault.Kind], topology: PlannedTopology
 ) -> dict[str, fault.Kind]:
     """Return every kind of fault that the options can name. Raises InputError."""
     registry = selection.registry_with(with_parsed(custom, options.nemesis), options.nemesis)
@@ -132,7 +140,7 @@ def plan_for(
     *,
     timeout_s: float = 5.0,
     registry: Mapping[str, fault.Kind] = KINDS,
-    topology: Topology = REPLICAS,
+    planner: Callable[[Sequence[str], Settings, Mapping[str, fault.Kind]], Plan] = make_plan,
 ) -> Plan:
     """Generate the plan for these options and kinds of fault, and for this client timeout."""
     standing = standing_plan([registry[name] for name in kinds], options.seed)
@@ -149,9 +157,9 @@ def plan_for(
         overlaps=options.mixes_faults if options.overlap is None else options.overlap,
         is_paced=options.vary and options.nemesis_interval_s is None,
         may_end_early=not options.progress_within_s,
-        tried=frozenset(tries_of(FAULT, options.already_tried)) if options.vary else None,
+        tried=frozenset(Memory(options.already_tried).tries(FAULT)) if options.vary else None,
     )
-    return (*standing, *with_moments(topology.plan(kinds, settings, registry), registry))
+    return (*standing, *with_moments(planner(kinds, settings, registry), registry))
 
 
 def _names_for(planned: Sequence[str], names: Sequence[str], *, has_all: bool) -> tuple[str, ...]:
@@ -169,7 +177,7 @@ def _needs(names: Iterable[str], registry: Mapping[str, fault.Kind]) -> set[Need
 
 
 def _lacks(
-    options: RunOptions, system: SystemFactory, wanted: Kind | None, needs: Collection[object]
+    options: RunOptions, system: PlannedSystem, wanted: Kind | None, needs: Collection[object]
 ) -> Lacks:
     """Return what the system and this machine cannot provide for faults, with the reasons."""
     lacks = dict(system.lacks(options, wanted, needs))

@@ -1,0 +1,111 @@
+"""The options that a varied run draws before it has a recipe, such as its size and its workload.
+
+Each kind of system lists its steps. A step sees what the earlier ones have drawn, and returns further
+options. It never overrules the user.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final, TypeAlias
+
+from gong.harness.planning.declarations import Declared
+from gong.harness.planning.memory import Choices
+from gong.harness.planning.system import PlannedSystem
+
+_SETTING_SHARES: Final = (0.0, 0.5, 0.5)
+"""The shares of the declared settings that a run may change. A setting that reveals one bug can hide
+another, so a third of the runs keep all defaults, and the others keep half of them."""
+_RECOMMENDED_SHARE: Final = 0.25
+"""The share of the runs that inject the faults which the adapter recommends, if it names some."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Draft:
+    """A varied run whose options are not yet complete."""
+
+    system: PlannedSystem
+    given: Mapping[str, Any]
+    """The options of the user and of the test."""
+    chosen: Mapping[str, Any]
+    """The given options, and those that have been drawn so far."""
+    recommended: Mapping[str, Any]
+    declared: Declared | None
+    """The declarations from before any draw. Afterwards, the adapter takes drawn settings for fixed."""
+    choices: Choices
+
+    @property
+    def workloads(self) -> Sequence[str]:
+        """The workloads among which the run may choose."""
+        # A guarantee or a number of keys was chosen with one workload in mind.
+        if self.declared is None or self.given.keys() & {"workload", "consistency", "keys"}:
+            return ()
+        return self.declared.workloads
+
+    def unless_chosen(self, **options: object) -> dict[str, Any]:
+        """Return those of the options that have no value yet."""
+        return {name: value for name, value in options.items() if name not in self.chosen}
+
+    def settings_with(self, share: float) -> tuple[str, ...] | None:
+        """Draw this share of the declared settings. Return all settings, or None if none was drawn."""
+        if self.declared is None:
+            return None
+        fixed = self.given.get("settings", self.recommended.get("settings", ()))
+        fixed_names = {setting.partition("=")[0] for setting in fixed}
+        groups = [
+            [f"{name}={value}" for value in values]
+            for name, values in self.declared.settings.items()
+            if name not in fixed_names
+        ]
+        drawn = self.choices.some("setting", groups, share)
+        return (*drawn, *fixed) if drawn else None
+
+
+Step: TypeAlias = Callable[[Draft], Mapping[str, Any]]
+
+
+def draw_size(draft: Draft) -> Mapping[str, Any]:
+    """Draw the number of nodes, if the system has several sizes and the hosts do not decide it."""
+    sizes = draft.system.cluster_sizes
+    if not sizes or draft.given.get("hosts"):
+        return {}
+    return draft.unless_chosen(replicas=draft.choices.random.choice(sizes))
+
+
+def draw_mix(draft: Draft) -> Mapping[str, Any]:
+    """Decide between the faults that the adapter recommends and all that the system should survive."""
+    if "nemesis" in draft.given:
+        return {}
+    if "nemesis" in draft.recommended:
+        # An adapter that recommends a mix thereby says what the system survives.
+        is_mix = draft.system.configure(draft.chosen).mixes_faults
+        if is_mix or draft.choices.random.random() < _RECOMMENDED_SHARE:
+            if "time_limit_s" in draft.recommended:  # it was chosen for these faults
+                return draft.unless_chosen(time_limit_s=draft.recommended["time_limit_s"])
+            return {}
+    return {"nemesis": draft.system.varied_faults}
+
+
+def draw_workload(draft: Draft) -> Mapping[str, Any]:
+    """Take the declared workloads in turn."""
+    if not draft.workloads:
+        return {}
+    return {"workload": draft.choices.pick("workload", draft.workloads)}
+
+
+def draw_settings(draft: Draft) -> Mapping[str, Any]:
+    """Change some of the declared settings."""
+    settings = draft.settings_with(draft.choices.random.choice(_SETTING_SHARES))
+    return {"settings": settings} if settings else {}
+
+
+def fit_size(draft: Draft) -> Mapping[str, Any]:
+    """Replace a drawn size of one node if the test presumes that other nodes take over."""
+    if "replicas" in draft.given or "replicas" not in draft.chosen:
+        return {}
+    options = draft.system.configure(draft.chosen)
+    sizes = draft.system.cluster_sizes
+    if options.named_faults or options.max_unavailable_s or "network" in draft.given:
+        sizes = [size for size in sizes if size > 1] or sizes
+    size = options.replicas if options.replicas in sizes else min(sizes)
+    draft.choices.note("nodes", sizes, size)
+    return {"replicas": size}

@@ -1,0 +1,143 @@
+"""What all planners share: their settings, and the way from endless episodes to a plan.
+
+A plan is a series of episodes with quiet gaps between them. An episode is one fault, or several
+that overlap.
+"""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import count, cycle, islice, takewhile
+from random import Random
+from typing import Final, TypeVar
+
+from msgspec.structs import replace
+
+from gong.harness.cluster.network.interface import Ability
+from gong.harness.faults.fault import Kind, Need, Placement, Role
+from gong.harness.faults.plan import Plan, PlannedFault
+from gong.harness.streams import stream
+
+FAILOVER_S: Final = 2.0
+"""The failover time that a plan assumes. The run lengthens the plan for a slower system."""
+LONG: Final = (1.5, 2.25)
+"""The length of a long fault in failover times. A new leader serves for a while before it ends."""
+MOMENT_S: Final = 0.1
+"""The length of a fault that is over at once."""
+_BLINK_S: Final = 0.005
+"""The length of a few kills and pauses in a search. The node is back before the others notice."""
+_TURN_S: Final = 0.5
+"""The time after which a continuous fault is injected again, with new choices."""
+
+_Item = TypeVar("_Item")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Settings:
+    """Everything that a plan depends on, apart from the kinds of fault."""
+
+    seed: int
+    nodes: int
+    time_limit_s: float
+    timeout_s: float
+    """The time after which a client gives up a request."""
+    interval_s: float | None = None
+    """The time between the starts of episodes, or None to vary their lengths and the gaps."""
+    shuffles: bool = False
+    """Whether the plan chooses the order of the kinds. Otherwise each comes up in the given order,
+    and at least once unless there is an interval."""
+    named: tuple[str, ...] = ()
+    """The kinds that come first if the plan chooses the order."""
+    overlaps: bool = False
+    is_dense: bool = False
+    """Whether all kinds get equal turns with short gaps, as in a swarm."""
+    is_paced: bool = False
+    """Whether a fault starts as soon as the system has recovered from the last, as in a search."""
+    may_end_early: bool = False
+    """Whether most faults of a paced plan also end soon after their failovers."""
+    tried: frozenset[str] | None = None
+    """In a search, the kinds that earlier runs have injected."""
+
+
+def plan_of(
+    episodes: Callable[[], Iterator[list[PlannedFault]]],
+    kinds: Sequence[str],
+    settings: Settings,
+    registry: Mapping[str, Kind],
+) -> Plan:
+    """Return as much of a strategy's endless episodes as a run has time for."""
+    if not kinds:
+        return ()
+    if settings.interval_s is None and all(
+        Placement.CONTINUOUS in registry[name].placement for name in kinds
+    ):
+        return _continuous(kinds, settings)
+    limit_s, scale = settings.time_limit_s, 1.0
+    if settings.interval_s is None:
+        # Squeeze the plan if the time limit leaves no room for the faults that must be injected.
+        required = 1 if settings.shuffles else len(kinds)
+        *_, last = islice(episodes(), required)
+        scale = min(1.0, limit_s / last[-1].end_s)
+    if settings.is_paced:
+        limit_s *= 2  # the run will probably be ahead of its plan
+    plan: list[PlannedFault] = []
+    for episode in takewhile(lambda each: each[0].start_s * scale <= limit_s, episodes()):
+        if settings.is_paced:
+            _pace(episode, plan[-1] if plan else None, settings, registry)
+        plan += (
+            replace(f, start_s=round(f.start_s * scale, 3), length_s=round(f.length_s * scale, 3))
+            for f in episode
+        )
+    return tuple(plan)
+
+
+def _continuous(kinds: Sequence[str], settings: Settings) -> Plan:
+    """Keep faults in place from the start of the run to its end."""
+    random = stream(settings.seed, "plan")
+    starts = takewhile(lambda at: at < settings.time_limit_s, count(MOMENT_S, _TURN_S))
+    return tuple(
+        PlannedFault(
+            kind=name, start_s=round(at, 3), length_s=_TURN_S, seed=random.randrange(1_000_000)
+        )
+        for at, name in zip(starts, cycle(kinds))
+    )
+
+
+def is_basic(kind: Kind) -> bool:
+    """Return whether the fault just kills a node or cuts links. A search tries those first."""
+    is_plain = tuple(kind.needs) in {(Need.KILL,), (Ability.CUT,)} and not kind.is_momentary
+    return is_plain and kind.role in {Role.NODE, Role.SPLIT}
+
+
+def _pace(
+    episode: list[PlannedFault],
+    previous: PlannedFault | None,
+    settings: Settings,
+    registry: Mapping[str, Kind],
+) -> None:
+    """Let an episode start and end as early as the system allows.
+
+    A fault's own seed decides the rare cases, so that pacing changes no other draw of the plan.
+    """
+    # A fault that waits for a point of its own thereby waits for the recovery, or wants to hit it.
+    if previous and Placement.DURING_RECOVERY not in registry[episode[0].kind].placement:
+        episode[0] = replace(episode[0], awaits_recovery=True)
+    # The longest faults and a third of the others keep their lengths, so that a node falls far behind.
+    last, kind = episode[-1], registry[episode[-1].kind]
+    is_usual = FAILOVER_S < last.length_s <= LONG[1] * FAILOVER_S and kind.is_confined
+    if settings.may_end_early and is_usual and last.seed % 3 != 0:
+        episode[-1] = replace(last, ends_early=True)
+    is_outage = kind.role is Role.NODE and tuple(kind.needs) in {(Need.KILL,), (Need.PAUSE,)}
+    if is_outage and len(episode) == 1 and last.length_s < FAILOVER_S and last.seed % 6 == 0:
+        episode[-1] = replace(last, length_s=_BLINK_S)
+
+
+def shuffled(items: Sequence[_Item], random: Random) -> Iterator[_Item]:
+    """Yield all items in a random order, again and again."""
+    while items:
+        yield from random.sample(items, len(items))
+
+
+def log_uniform(bounds: tuple[float, float], random: Random) -> float:
+    """Return a number that is uniform on a logarithmic scale."""
+    low, high = bounds
+    return float(low * (high / low) ** random.random())

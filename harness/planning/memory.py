@@ -1,0 +1,119 @@
+"""What the earlier runs of a search have tried, and the choices that a run makes in view of that.
+
+Options and results store a choice as the string `SUBJECT: VALUE`. Only this module builds and parses
+these strings.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from random import Random
+from typing import Final
+
+FAULT: Final = "fault"
+"""The subject for the kinds of fault that a run has injected."""
+DRAWN: Final = "drawn"
+"""The kinds of fault that a run has drawn. One that never finds its moment has still had its turn."""
+RECIPE: Final = "focus"
+"""The subject for recipes, under the name that stored runs and the JSON output have for it."""
+_LINKS: Final = "links between nodes"
+FATIGUE: Final = 1 / 30
+"""The factor by which a value becomes less likely for each round that it is ahead. A strict rotation
+would give the same value to all runs that start at the same time."""
+_ROUNDS_MAX: Final = 10
+"""A value that is further ahead loses no more weight, so that no weight underflows to zero."""
+
+
+class Memory:
+    """How many of the earlier runs of a search have made each choice."""
+
+    def __init__(self, already_tried: Iterable[str] = ()) -> None:
+        self._tries = defaultdict[str, Counter[str]](Counter)
+        for choice, runs in Counter(already_tried).items():
+            subject, _, value = choice.partition(": ")
+            self._tries[subject][value] = runs
+
+    def tries(self, subject: str) -> Counter[str]:
+        """Return the number of runs with each value of a subject, such as `fault` or `workload`."""
+        return self._tries[subject]
+
+    @property
+    def runs(self) -> int:
+        """The number of varied runs that have finished."""
+        return self.tries(RECIPE).total()
+
+    @property
+    def has_idle_links(self) -> bool:
+        """Whether several runs have had partitions between nodes, and none has met traffic."""
+        links = self.tries(_LINKS)
+        return links["idle"] > 1 and not links["used"]
+
+    def in_rotation(self, subject: str, weights: Mapping[str, float]) -> dict[str, float]:
+        """Lower the weights of the values that have had more than their shares of the runs."""
+        tries = self.tries(subject)
+        rounds = {value: tries[value] / weight for value, weight in weights.items()}
+        least = min(rounds.values())
+        return {
+            value: weight * FATIGUE ** min(rounds[value] - least, _ROUNDS_MAX)
+            for value, weight in weights.items()
+        }
+
+
+@dataclass(slots=True)
+class Choices:
+    """The choices of one run, and their source of randomness."""
+
+    random: Random
+    memory: Memory
+    made: dict[str, bool] = field(default_factory=dict)
+    """Each possible choice, with whether this run has made it."""
+
+    def note(self, subject: str, possible: Iterable[object], *chosen: object) -> None:
+        """Record the possible values of a subject, and the chosen ones."""
+        self.made |= {f"{subject}: {value}": value in chosen for value in possible}
+
+    def pick(self, subject: str, values: Sequence[str]) -> str:
+        """Choose a value that no run has tried, or else one whose turn has come.
+
+        A value that is listed twice gets twice as many turns.
+        """
+        tries = self.memory.tries(subject)
+        untried = [value for value in values if not tries[value]]
+        weights = self.memory.in_rotation(subject, Counter(untried or values))
+        (chosen,) = self.random.choices(list(weights), list(weights.values()))
+        self.note(subject, values, chosen)
+        return chosen
+
+    def some(self, subject: str, groups: Iterable[Sequence[str]], share: float) -> list[str]:
+        """Choose one value from each of about this share of the groups."""
+        chosen = []
+        for values in groups:
+            self.note(subject, values)
+            if self.random.random() < share:
+                chosen.append(self.pick(subject, values))
+        return chosen
+
+
+def with_injected(
+    made: Mapping[str, bool], faults: Iterable[str], *, nodes_talk: bool | None = None
+) -> dict[str, bool]:
+    """Add the kinds of fault that a varied run has injected, and what its partitions have shown."""
+    if not made:
+        return {}
+    learned = [f"{FAULT}: {name}" for name in faults]
+    if nodes_talk is not None:
+        learned.append(f"{_LINKS}: {'used' if nodes_talk else 'idle'}")
+    return {**made, **dict.fromkeys(learned, True)}
+
+
+def untried_note(made: Mapping[str, bool]) -> str | None:
+    """Name the choices that no run of a search has made."""
+    untried: dict[str, list[str]] = {}
+    for choice, was_made in made.items():
+        if not was_made:
+            subject, _, value = choice.partition(": ")
+            untried.setdefault(subject, []).append(value)
+    if not untried:
+        return None
+    lines = [f"{subject}: {', '.join(values)}" for subject, values in untried.items()]
+    return "\n    ".join(("The search has not yet tried:", *lines))

@@ -1,0 +1,9 @@
+"""The kinds of run among which a search chooses.
+
+No single configuration suits all bugs. A bug in an election needs few requests, because each one
+repairs the logs. A bug in a store needs many, so that it rolls its log and compacts. A run therefore
+follows one *recipe*, which decides its faults, its rate and its length. It then also pays for
+proxies or for gong's file system only if its own faults need them.
+
+To add a kind of run, derive a class from `Recipe`, and list it in `repertoires`.
+"""

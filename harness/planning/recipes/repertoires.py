@@ -1,0 +1,34 @@
+"""The recipes that each kind of system gets."""
+
+from typing import Final
+
+from gong.harness.faults.selection import ALL
+from gong.harness.planning.draft import draw_mix, draw_settings, draw_size, draw_workload, fit_size
+from gong.harness.planning.recipe import Repertoire
+from gong.harness.planning.recipes import crashes, races, stacks, swarms
+
+FOR_PROTOCOLS: Final = Repertoire(
+    steps=(draw_size, draw_mix, fit_size),
+    recipes=(swarms.Elections(), swarms.Storage(), swarms.Others(), swarms.Progress()),
+)
+"""For systems that bring their own load and declare nothing: gong's store and Maelstrom nodes."""
+
+FOR_DATABASES: Final = Repertoire(
+    steps=(draw_size, draw_mix, draw_workload, draw_settings, fit_size),
+    recipes=(
+        *FOR_PROTOCOLS.recipes,
+        swarms.CrashesInMaintenance(),
+        swarms.Basics(),
+        races.Contention(),
+        races.Starvation(),
+        crashes.LongOutage(),
+        crashes.KillsDuringStalls(),
+        crashes.KillsAfterMaintenance(),
+    ),
+)
+
+FOR_STACKS: Final = Repertoire(
+    steps=(stacks.draw_stack_load,),
+    recipes=(stacks.AllFaults(), stacks.DependencyOutage()),
+    mix=ALL,
+)

@@ -1,0 +1,70 @@
+"""The load and the recipes of a stack."""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from gong.harness.faults.fault import Need
+from gong.harness.planning.draft import Draft
+from gong.harness.planning.episodes.plans import is_basic
+from gong.harness.planning.memory import FAULT
+from gong.harness.planning.recipe import Drawn, Fixed, OfTheRest, Recipe
+from gong.harness.planning.recipes.crashes import outlasts_the_load
+from gong.harness.planning.situation import Situation
+
+_RATES: Final = (2.5, 3.5, 5.0)
+"""Requests take much of a run's CPU time, and a fault at a call needs only one of them."""
+_CLIENTS: Final = (4, 6, 10)
+
+
+def draw_stack_load(draft: Draft) -> Mapping[str, Any]:
+    """Draw the rate and the clients, which are the same for all recipes of a stack."""
+    random = draft.choices.random
+    return draft.unless_chosen(rate=random.choice(_RATES), clients=random.choice(_CLIENTS))
+
+
+class AllFaults(Recipe):
+    """For work that is lost or done twice. A stack takes long to start, so a run has every fault."""
+
+    name = "all faults"
+
+    def suits(self, situation: Situation) -> bool:
+        """Require nothing."""
+        return True
+
+    def share(self, situation: Situation) -> OfTheRest:
+        """Take all other runs."""
+        return OfTheRest(1)
+
+    def draw(self, situation: Situation) -> Drawn:
+        """Keep the faults and the length of the test."""
+        return Drawn(drawn_faults=())
+
+
+class DependencyOutage(Recipe):
+    """For a service that gives up on its database or its queue, and never connects again."""
+
+    name = "long outage"
+    after_runs = 3
+
+    def suits(self, situation: Situation) -> bool:
+        """Require a dependency that the run may kill."""
+        return situation.is_open and bool(self._outages(situation))
+
+    def share(self, situation: Situation) -> Fixed:
+        """Take a quarter of the runs."""
+        return Fixed(0.25)
+
+    def draw(self, situation: Situation) -> Drawn:
+        """Take the dependencies in turn. The load is short, because the outage goes on after it."""
+        outage = situation.choices.pick(FAULT, self._outages(situation))
+        return Drawn(drawn_faults=(outage,), time_limit_s=8.0)
+
+    def _outages(self, situation: Situation) -> list[str]:
+        layout = situation.draft.system.topology.layout(situation.options.replicas)
+        kills = [kind for kind in situation.allowed if is_basic(kind) and Need.KILL in kind.needs]
+        killed = [layout.role_of(kind.among[0]) for kind in kills if kind.among]
+        # A service may promise to be back before its work expires, but must outlast what it calls.
+        roles = [role for role in killed if role in layout.dependencies]
+        outages = filter(outlasts_the_load, situation.allowed)
+        names = [f"{kind.name}:{role}" for kind in outages for role in roles]
+        return [name for name in names if f"-{name}" not in situation.options.nemesis]

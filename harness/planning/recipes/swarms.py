@@ -1,0 +1,238 @@
+"""The recipes that get most runs. Each injects a few kinds from one group of faults, densely.
+
+If the user has named all faults, exactly one of these recipes suits, and it adds a fitting load.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from gong.harness.faults.fault import Kind, Need, Placement, Role
+from gong.harness.planning.episodes.plans import is_basic
+from gong.harness.planning.memory import DRAWN, FAULT, RECIPE, Choices
+from gong.harness.planning.recipe import Drawn, Fixed, OfTheRest, Recipe
+from gong.harness.planning.recipes.profile import Profile, share_of_methods
+from gong.harness.planning.situation import Situation
+
+_FREQUENT_TURNS: Final = 5
+"""How much more often a kind is drawn if it gets several turns in each round of `all`."""
+
+
+class Elections(Recipe):
+    """For bugs in elections, such as a forgotten vote. Few requests are sent, as each repairs logs."""
+
+    name = "elections"
+    profile = Profile(rate=(1, 6), length_s=(25, 45), clients_per_node=(12, 24), keys=(1, 2, 3))
+
+    def suits(self, situation: Situation) -> bool:
+        """Require a fault that follows the changes of leader."""
+        return bool(situation.in_mix(_hits_elections)) or _names_elections(situation)
+
+    def share(self, situation: Situation) -> OfTheRest:
+        """Take half of the runs, but fewer if the system may have no elections at all."""
+        if not situation.in_mix(_hits_disks):
+            return OfTheRest(3)
+        return OfTheRest(2 if _knows_leader(situation) else 1)
+
+    def draw(self, situation: Situation) -> Drawn:
+        """Draw one kind, or aim the named kinds at the elections."""
+        if situation.options.mixes_faults:
+            faults = _a_few(situation.in_mix(_hits_elections), situation.choices, most=1)
+        else:
+            faults = [kind.name for kind in _aimed_at_elections(situation)]
+        return self.profile.draw(faults, situation)
+
+
+class Storage(Recipe):
+    """For bugs in recovery, such as a missing sync. The load makes a store roll its log."""
+
+    name = "storage"
+    profile = Profile(rate=(30, 100), length_s=(10, 25))
+
+    def suits(self, situation: Situation) -> bool:
+        """Require a fault of disks."""
+        return bool(situation.in_mix(_hits_disks)) or _names_disks(situation)
+
+    def share(self, situation: Situation) -> OfTheRest:
+        """Take more runs the less there is to test about elections."""
+        if not situation.in_mix(_hits_elections):
+            return OfTheRest(3)
+        return OfTheRest(1 if _knows_leader(situation) else 2)
+
+    def draw(self, situation: Situation) -> Drawn:
+        """Draw one or two faults of disks."""
+        faults = _a_few(situation.in_mix(_hits_disks), situation.choices, most=2)
+        return self.profile.draw(faults, situation)
+
+
+class Others(Recipe):
+    """For bugs that ordinary kills, pauses and network faults reveal, such as stale reads."""
+
+    name = "others"
+    profile = Profile(rate=(10, 40), length_s=(15, 30), adapts_to_transactions=True)
+
+    def suits(self, situation: Situation) -> bool:
+        """Also take the runs for which there is no more specific group."""
+        if situation.mix:
+            return bool(situation.in_mix(_is_ordinary))
+        return not (_names_elections(situation) or _names_disks(situation))
+
+    def share(self, situation: Situation) -> OfTheRest:
+        """Take one part."""
+        return OfTheRest(1)
+
+    def draw(self, situation: Situation) -> Drawn:
+        """Draw up to four kinds."""
+        faults = _a_few(situation.in_mix(_is_ordinary), situation.choices, most=4)
+        return self.profile.draw(faults, situation)
+
+
+class Progress(Recipe):
+    """For a node that never catches up. It falls far behind, and there is time to confirm a stall."""
+
+    name = "progress"
+    profile = Profile(rate=(40, 80), length_s=(25, 30))
+
+    def suits(self, situation: Situation) -> bool:
+        """Require a guarantee of progress, and a majority that can serve without one node."""
+        options = situation.options
+        if not options.progress_within_s or options.replicas < 3:
+            return False
+        return bool(situation.in_mix(_hits_one_node))
+
+    def share(self, situation: Situation) -> OfTheRest:
+        """Take one part."""
+        return OfTheRest(1)
+
+    def draw(self, situation: Situation) -> Drawn:
+        """Draw one or two kinds that leave the majority alone."""
+        faults = _a_few(situation.in_mix(_hits_one_node), situation.choices, most=2)
+        return self.profile.draw(faults, situation)
+
+
+class CrashesInMaintenance(Recipe):
+    """For a compaction or a checkpoint that is not atomic. The nodes crash in the middle of it."""
+
+    name = "maintenance"
+    profile = Profile(
+        rate=(30, 100),
+        length_s=(10, 25),
+        adapts_to_transactions=True,
+        maintenance=share_of_methods(1.0),
+        # A crash waits only a few seconds for a rare point, and then takes an ordinary write.
+        maintenance_interval_s=0.3,
+    )
+
+    def suits(self, situation: Situation) -> bool:
+        """Require declared maintenance, and a fault that crashes nodes at their file operations."""
+        return bool(situation.maintenance and situation.in_mix(_hits_crash_points))
+
+    def share(self, situation: Situation) -> OfTheRest:
+        """Take a larger part, because maintenance has many steps."""
+        return OfTheRest(1.5)
+
+    def draw(self, situation: Situation) -> Drawn:
+        """Call all of the maintenance, and draw the crashes."""
+        faults = _a_few(situation.in_mix(_hits_crash_points), situation.choices, most=2)
+        return self.profile.draw(faults, situation)
+
+
+class Basics(Recipe):
+    """For bugs that any kill or partition reveals, if the first runs happened to have none."""
+
+    name = "basics"
+    after_runs = 3
+    profile = replace(Others.profile, length_s=(10, 15))
+
+    def suits(self, situation: Situation) -> bool:
+        """Require that the search has yet to kill a node or to cut a link. One attempt suffices."""
+        if not situation.is_open or situation.choices.memory.tries(RECIPE)[self.name]:
+            return False
+        return situation.choices.memory.runs >= self.after_runs and bool(self._missed(situation))
+
+    def share(self, situation: Situation) -> Fixed:
+        """Take the very next run."""
+        return Fixed(1.0)
+
+    def draw(self, situation: Situation) -> Drawn:
+        """Inject what the search has missed."""
+        return self.profile.draw(self._missed(situation), situation)
+
+    def _missed(self, situation: Situation) -> list[str]:
+        """Return the first basic kind for each need that no injected fault has had."""
+        injected = situation.choices.memory.tries(FAULT)
+        met = {need for kind in situation.allowed if injected[kind.name] for need in kind.needs}
+        missed = {
+            kind.needs[0]: kind.name
+            for kind in reversed(situation.allowed)
+            if is_basic(kind) and kind.needs[0] not in met
+        }
+        return list(missed.values())
+
+
+def _hits_elections(kind: Kind) -> bool:
+    return Placement.AT_ROLE_CHANGES in kind.placement
+
+
+def _hits_disks(kind: Kind) -> bool:
+    return Need.DISK in kind.needs
+
+
+def _hits_crash_points(kind: Kind) -> bool:
+    return _hits_disks(kind) and Placement.EVERY_ROUND in kind.placement
+
+
+def _is_ordinary(kind: Kind) -> bool:
+    return not (_hits_elections(kind) or _hits_disks(kind))
+
+
+def _hits_one_node(kind: Kind) -> bool:
+    return _is_ordinary(kind) and kind.role is Role.NODE and kind.is_confined
+
+
+def _knows_leader(situation: Situation) -> bool:
+    return any(kind.role is Role.LEADER for kind in situation.mix)
+
+
+def _aimed_at_elections(situation: Situation) -> list[Kind]:
+    """Return the variants of the named kinds that follow the changes of leader."""
+    named = situation.options.named_faults
+    variants = [
+        kind
+        for kind in situation.registry.values()
+        if _hits_elections(kind) and kind.variant_of in named and kind not in situation.named
+        # A system that survives `kill` need not survive the kill of a majority.
+        if Need.KILL not in kind.needs
+    ]
+    return situation.available(variants)
+
+
+def _names_elections(situation: Situation) -> bool:
+    """Return whether the user has named all faults, and they can be aimed at elections."""
+    if situation.options.mixes_faults or not situation.named:
+        return False
+    return all(map(_hits_elections, situation.named)) or bool(_aimed_at_elections(situation))
+
+
+def _names_disks(situation: Situation) -> bool:
+    """Return whether the user has named all faults, and they concern disks more than elections."""
+    if situation.options.mixes_faults or _names_elections(situation):
+        return False
+    return any(map(_hits_disks, situation.named))
+
+
+def _a_few(kinds: Sequence[Kind], choices: Choices, *, most: int) -> list[str]:
+    """Draw between half of `most` and `most` kinds, preferably those whose turn has come."""
+    if not kinds:
+        return []
+    random, tries = choices.random, choices.memory.tries(DRAWN)
+    frequent = [kind.name for kind in kinds if Placement.EVERY_ROUND in kind.placement]
+    turns = {kind.name: _FREQUENT_TURNS if kind.name in frequent else 1 for kind in kinds}
+    weights = choices.memory.in_rotation(DRAWN, turns)
+    # Sorting by exponential variates is a weighted draw without replacement.
+    ranked = sorted(weights, key=lambda name: random.expovariate(weights[name]))
+    if tries:  # a short search must not miss the frequent kinds
+        ranked.sort(key=lambda name: name in frequent and name not in tries, reverse=True)
+    drawn = ranked[: random.randint((most + 1) // 2, most)]
+    choices.note(DRAWN, drawn, *drawn)
+    return drawn

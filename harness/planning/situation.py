@@ -1,0 +1,117 @@
+"""What a recipe knows about a run: its options so far, and the faults that it may inject."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+
+from gong.harness.faults.fault import Kind, Need
+from gong.harness.faults.selection import requested
+from gong.harness.faults.traits import separates_nodes
+from gong.harness.planning.draft import Draft
+from gong.harness.planning.faults import available_kinds, registry_for
+from gong.harness.planning.memory import FAULT, Choices, Memory
+from gong.harness.run.options import RunOptions
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Situation:
+    """A varied run that is about to get its recipe."""
+
+    draft: Draft
+    options: RunOptions
+    """The options of the draft, with defaults for everything else."""
+    registry: Mapping[str, Kind]
+    named: Sequence[Kind]
+    """The kinds that the run injects in any case."""
+    mix: Sequence[Kind]
+    """The further kinds that `all` or `swarm` would inject on this machine."""
+    allowed: Sequence[Kind]
+    """The same with the named kinds, and with those that only a search injects unasked."""
+
+    @property
+    def choices(self) -> Choices:
+        """The choices of the run."""
+        return self.draft.choices
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the test leaves room for a run with unusual faults and another length."""
+        options = self.options
+        if options.named_faults or options.nemesis_interval_s or options.max_unavailable_s:
+            return False
+        return "time_limit_s" not in self.draft.chosen
+
+    @property
+    def has_transactions(self) -> bool:
+        """Whether the workload consists of transactions."""
+        return is_transactional(self.options.workload)
+
+    @property
+    def maintenance(self) -> Sequence[str]:
+        """The adapter's methods of maintenance, unless a limit on outages rules them out."""
+        if self.draft.declared is None or self.options.max_unavailable_s:
+            return ()
+        return self.draft.declared.maintenance
+
+    def in_mix(self, belongs: Callable[[Kind], bool]) -> list[Kind]:
+        """Return the kinds of the mix that belong to a group."""
+        return [kind for kind in self.mix if belongs(kind)]
+
+    def first_allowed(self, belongs: Callable[[Kind], bool]) -> list[str]:
+        """Return the name of the first allowed kind that belongs to a group, or an empty list."""
+        return [kind.name for kind in self.allowed if belongs(kind)][:1]
+
+    def available(self, kinds: Sequence[Kind]) -> list[Kind]:
+        """Return those of the kinds that the system and the machine support."""
+        return _available(kinds, self.draft, self.options)
+
+
+def is_transactional(workload: str) -> bool:
+    """Return whether a workload consists of transactions."""
+    return workload.startswith("txn-")
+
+
+def situation_of(draft: Draft, mix: str) -> Situation:
+    """Find out which faults a run may draw from `mix`, which is `all` or `swarm`. Raises InputError."""
+    system, memory = draft.system, draft.choices.memory
+    options = system.configure(draft.chosen)
+    registry = registry_for(options, system.test.own_faults, system.topology)
+    named = [registry[name] for name in requested(options.named_faults, registry)]
+    allowed: list[Kind] = []
+    usual: list[Kind] = []
+    if options.mixes_faults:
+        exclusions = [name for name in options.nemesis if name.startswith("-")]
+        in_mix = requested([mix, *exclusions], registry)
+        wanted = [
+            kind
+            for name, kind in registry.items()
+            if name in in_mix or _is_for_searches(kind, exclusions)
+        ]
+        allowed = _available(wanted, draft, options)
+        usual = [kind for kind in allowed if kind.name in in_mix]
+        draft.choices.note(FAULT, [kind.name for kind in usual])
+    return Situation(
+        draft=draft,
+        options=options,
+        registry=registry,
+        named=named,
+        mix=_useful([kind for kind in usual if kind not in named], memory),
+        allowed=_useful(allowed, memory),
+    )
+
+
+def _is_for_searches(kind: Kind, exclusions: Sequence[str]) -> bool:
+    """Return whether a search may inject a kind that no mix has, because it needs a special run."""
+    if f"-{kind.name}" in exclusions or f"-{kind.variant_of}" in exclusions:
+        return False
+    return Need.VIRTUAL_TIME in kind.needs or Need.MAINTENANCE in kind.needs
+
+
+def _available(kinds: Sequence[Kind], draft: Draft, options: RunOptions) -> list[Kind]:
+    return available_kinds(kinds, options, draft.system, draft.chosen.get("network"))
+
+
+def _useful(kinds: list[Kind], memory: Memory) -> list[Kind]:
+    """Leave out the partitions between nodes if the search has learned that they never talk."""
+    if not memory.has_idle_links:
+        return kinds
+    return [kind for kind in kinds if not separates_nodes(kind)] or kinds

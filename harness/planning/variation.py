@@ -1,0 +1,47 @@
+"""Draw from the seed the options that a run with `--vary` was not given."""
+
+from collections.abc import Mapping
+from dataclasses import asdict, replace
+from typing import Any, Protocol
+
+from gong.harness.planning.chooser import choose
+from gong.harness.planning.draft import Draft
+from gong.harness.planning.memory import Choices, Memory
+from gong.harness.planning.recipe import Repertoire
+from gong.harness.planning.situation import situation_of
+from gong.harness.planning.system import PlannedSystem
+from gong.harness.run.options import OPTIONS, validate
+from gong.harness.streams import stream
+
+
+class VariedSystem(PlannedSystem, Protocol):
+    """A system that says how a search varies its runs."""
+
+    repertoire: Repertoire
+
+
+def varied(given: Mapping[str, Any], system: VariedSystem) -> dict[str, Any]:
+    """Return `given` with the options that the seed decides. Raises InputError.
+
+    The options of a stored run are returned as they are, because they are complete.
+    """
+    if not given.get("vary") or "drawn_faults" in given:
+        return dict(given)
+    validate({"seed": given.get("seed")})
+    seed = OPTIONS["seed"].default() if given.get("seed") is None else given["seed"]
+    choices = Choices(stream(seed, "variation"), Memory(given.get("already_tried", ())))
+    draft = Draft(
+        system=system,
+        given=given,
+        chosen={**given, "seed": seed},
+        recommended=system.recommended,
+        declared=system.declared(),
+        choices=choices,
+    )
+    for step in system.repertoire.steps:
+        draft = replace(draft, chosen={**draft.chosen, **step(draft)})
+
+    situation = situation_of(draft, system.repertoire.mix)
+    drawn = choose(system.repertoire.recipes, situation).draw(situation)
+    decided = {name: value for name, value in asdict(drawn).items() if value is not None}
+    return {**draft.chosen, **decided, "choices": tuple(choices.made.items())}

@@ -1,0 +1,95 @@
+"""The chooser, with recipes that exist only here, so that no test depends on gong's tuning."""
+
+from collections import Counter
+from dataclasses import replace
+from random import Random
+from types import SimpleNamespace
+
+import pytest
+
+import gong
+from gong.harness.planning.chooser import choose
+from gong.harness.planning.memory import Choices, Memory, untried_note
+from gong.harness.planning.recipe import Drawn, Fixed, OfTheRest, Recipe
+from gong.harness.planning.variation import varied
+from gong.harness.run.preparation import prepare
+
+
+class Made(Recipe):
+    def __init__(self, name, share, *, after_runs=0, suits=True):
+        self.name, self._share, self.after_runs, self._suits = name, share, after_runs, suits
+
+    def suits(self, situation):
+        return self._suits
+
+    def share(self, situation):
+        return self._share
+
+    def draw(self, situation):
+        return Drawn(drawn_faults=("pause",), rate=123.0)
+
+
+RECIPES = (Made("large", OfTheRest(3)), Made("small", OfTheRest(1)), Made("rare", Fixed(0.1)))
+
+
+def choice(recipes, earlier, random):
+    choices = Choices(random, Memory(f"focus: {name}" for name in earlier))
+    return choose(recipes, SimpleNamespace(choices=choices)).name, choices.made
+
+
+def search(recipes, runs, *, seed=0, jobs=1, earlier=()):
+    """Return the names of the recipes. The jobs of one round know nothing of each other."""
+    random, names = Random(seed), []
+    while len(names) < runs:
+        names += [choice(recipes, [*earlier, *names], random)[0] for _ in range(jobs)]
+    return names
+
+
+@pytest.mark.parametrize("jobs", [1, 4])
+def test_each_recipe_gets_its_share(jobs):
+    made = Counter(search(RECIPES, 200, jobs=jobs))
+    assert made == pytest.approx({"large": 135, "small": 45, "rare": 20}, abs=2 * jobs)
+
+
+def test_no_search_misses_a_rare_recipe_for_long():
+    assert all("rare" in search(RECIPES, 13, seed=seed) for seed in range(50))
+
+
+def test_jobs_that_start_together_differ():
+    assert set(search(RECIPES, 60, jobs=60)) == {"large", "small", "rare"}
+
+
+def test_a_recipe_waits_for_its_turn_and_is_reported_as_untried_meanwhile():
+    recipes = (*RECIPES, Made("late", Fixed(0.5), after_runs=6))
+    assert search(recipes, 8).index("late") == 6
+    assert "late" in untried_note(choice(recipes, [], Random(0))[1])
+
+
+def test_an_unsuitable_recipe_is_neither_chosen_nor_reported():
+    recipes = (*RECIPES, Made("unsuitable", Fixed(0.5), suits=False))
+    assert "unsuitable" not in search(recipes, 30)
+    assert "focus: unsuitable" not in choice(recipes, [], Random(0))[1]
+
+
+def test_runs_of_a_recipe_that_no_longer_suits_do_not_distort_the_shares():
+    assert search(RECIPES, 30, earlier=["another"] * 50) == search(RECIPES, 30)
+
+
+def test_a_new_recipe_needs_only_its_class_and_an_entry_in_a_list():
+    class Server(gong.System):
+        def command(self, node):
+            return ["server"]
+
+        def client(self, node):
+            raise NotImplementedError
+
+    system = prepare({}, test=gong.Test(Server)).system
+    recipes = (*system.repertoire.recipes, Made("new", Fixed(0.2)))
+    system.repertoire = replace(system.repertoire, recipes=recipes)
+    tried, new = [], []
+    for seed in range(10):
+        given = varied({"vary": True, "seed": seed, "already_tried": tuple(tried)}, system)
+        tried += [name for name, was_made in given["choices"] if was_made]
+        if ("focus: new", True) in given["choices"]:
+            new.append(system.configure(given))
+    assert {(options.rate, options.drawn_faults) for options in new} == {(123, ("pause",))}
