@@ -66,6 +66,16 @@ if(CMAKE_SYSTEM_NAME STREQUAL "Linux")
   gong_install(keeper node)
 endif()
 
+# Containers get this library for the Antithesis SDKs. It links no C library, because theirs may be glibc or musl.
+if(CMAKE_SYSTEM_NAME STREQUAL "Linux")
+  add_library(voidstar MODULE harness/templates/native/voidstar.cpp)
+  set_target_properties(voidstar PROPERTIES
+    PREFIX "" SUFFIX .library LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/node)
+  target_compile_options(voidstar PRIVATE -Wall -Wextra -O1 -fno-exceptions -fno-stack-protector)
+  target_link_options(voidstar PRIVATE -nostdlib LINKER:-soname,libvoidstar.so)
+  gong_install(voidstar node)
+endif()
+
 # Servers preload this library for clock faults. It is installed beside gong.node._native, under a name that is not a
 # module's. It links no C++ runtime, because it runs inside other people's programs.
 include(CheckCXXSymbolExists)

@@ -43,6 +43,7 @@ nav:
       - applications/tutorial.md
       - applications/compose.md
       - applications/images.md
+      - applications/test-templates.md
       - applications/stacks.md
       - applications/stand-ins.md
       - applications/call-faults.md

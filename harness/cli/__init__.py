@@ -125,13 +125,17 @@ class _LazyGroup(click.Group):
                 formatter.write_dl([(name.ljust(width), line) for name, line in commands.items()])
 
 
-@click.group(cls=_LazyGroup, name="gong", context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(
+    cls=_LazyGroup,
+    name="gong",
+    subcommand_metavar="COMMAND [-h | ARGS...]",
+)
 @click.version_option(package_name="gong", prog_name="gong")
 def group() -> None:
-    """A linearizability checker and Jepsen-style test harness.
+    """A linearizability checker and Jepsen-style test harness."""
 
-    Run `gong COMMAND --help` for the options of a command and an example.
-    """
+
+add_short_help(group)
 
 
 def main(arguments: list[str] | None = None) -> None:

@@ -51,7 +51,7 @@ recover, 2 undecided (for example, too little happened to prove anything),
 
 
 @click.command("run", cls=SectionedCommand, examples=_EXAMPLES, epilog=_EPILOG)
-@click.argument("file", required=False, metavar="[FILE.py[:NAME]]")
+@click.argument("file", required=False, metavar="[FILE.py[:NAME] | FILE.yaml]")
 @run_options(*ALL_OPTIONS)
 @search_options
 @click.option("--tried", multiple=True, hidden=True)  # a search passes `already_tried`
@@ -86,7 +86,7 @@ def command(**parameters: Any) -> ExitCode:  # noqa: ANN401
     newest one.
 
     FILE.py defines a `gong.Test` in the variable NAME, by default `test`. Options override its
-    fields.
+    fields. FILE.yaml is a Compose file whose images have test templates for Antithesis.
     """
     return perform(**parameters)
 

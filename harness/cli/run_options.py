@@ -107,4 +107,4 @@ def _option(name: str) -> Callable[[_Function], _Function]:
             float: SECONDS if name.endswith("_s") else POSITIVE,
             Path: click.Path(file_okay=False, path_type=Path),
         }.get(kind, click.STRING)
-    return click.option(*flags, name, multiple=get_origin(kind) is tuple, **more)
+    return click.option(*flags, name, multiple=get_origin(kind) in (tuple, Sequence), **more)

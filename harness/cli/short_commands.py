@@ -40,7 +40,7 @@ def _options_of_run(*, without: str, shown: Collection[str]) -> list[click.Param
         without="search", shown=("system", "failures", "keep_going", "jobs", "scheduler", "send")
     ),
 )
-@click.argument("file", required=False, metavar="[FILE.py[:NAME]]")
+@click.argument("file", required=False, metavar="[FILE.py[:NAME] | FILE.yaml]")
 @click.option(
     "--time",
     "--search",

@@ -14,7 +14,7 @@ def add_short_help(command: click.Command) -> None:
     if isinstance(command, click.Group):
         for subcommand in command.commands.values():
             add_short_help(subcommand)
-    elif not any("-h" in parameter.opts for parameter in command.params):
+    if not any("-h" in parameter.opts for parameter in command.params):
         command.params.append(
             click.Option(
                 ["-h"], is_flag=True, is_eager=True, expose_value=False, hidden=True, callback=_show

@@ -9,6 +9,7 @@ assertions write a line of guidance for Antithesis at every call.
 import ctypes
 import json
 import os
+import re
 import time
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, suppress
@@ -26,8 +27,11 @@ from gong.node.runtime.nursery import bare_errors
 VARIABLE: Final = client_assertions.VARIABLE
 
 _COLLECTED: Final = "assertions.jsonl"
+_SET_UP: Final = "setup-complete"
+"""This empty file shows that a program has reported `setup_complete`."""
 _INFIX: Final = ".sdk-output-"
 _ASSERTION: Final = "antithesis_assert"
+_SETUP: Final = re.compile(rb'"antithesis_setup"\s*:.*"status"\s*:\s*"complete"')
 _GUIDANCE: Final = b'{"antithesis_guidance"'
 _BATCH_S: Final = 0.1
 """The least time between two reads, because the logs in the same directory may change all the time."""
@@ -79,9 +83,14 @@ class _Reported(msgspec.Struct):
     details: Any = None
 
 
-def output_file(log: Path, launch: int) -> Path:
+def output_file(log: Path, launch: int | str) -> Path:
     """Return the file for the SDK in one launch of the server that has this log."""
     return log.with_name(f"{log.stem}{_INFIX}{launch}")
+
+
+def is_set_up(run: Path) -> bool:
+    """Return whether `collecting_assertions` has seen a program report `setup_complete`."""
+    return (run / _SET_UP).exists()
 
 
 @asynccontextmanager
@@ -160,6 +169,8 @@ class _Collector:
             node, _, launch = path.name.rpartition(_INFIX)
             source = Assertion(node=node, launch=launch, time=now, result="unreadable")
             for line in self._lines(path):
+                if _SETUP.search(line):
+                    (self._run / _SET_UP).touch()
                 if _ASSERTION.encode() in line or not line.startswith(_GUIDANCE):
                     yield from _parse(line, source)
 

@@ -23,6 +23,8 @@ Excuse: TypeAlias = Callable[[Path, int], str | None]
 Counts: TypeAlias = Callable[[Path, int, str], bool]
 """Returns whether a dead thread counts, given the offset and the text of its report in this log."""
 
+OF_COMMANDS: Final = ".commands.log"
+"""The ending of the logs of test commands. A command may print errors that it has handled."""
 _BLOCK_BYTES: Final = 1 << 20
 """A log is read in blocks of whole lines. A line that is longer than a block may be split."""
 _CONTEXT_BYTES: Final = 1 << 15

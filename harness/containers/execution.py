@@ -8,11 +8,13 @@ import select
 import socket
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
+
+import trio
 
 OUTPUT_BYTES_MAX: Final = 1 << 16
 _REQUEST_BYTES_MAX: Final = 1 << 16
@@ -81,13 +83,47 @@ class Command(ExitStack):
         while self._completed is None:
             left_s = None if deadline is None else max(0, deadline - time.monotonic())
             ready = dict(files.poll(None if left_s is None else 1000 * left_s))
-            with suppress(BlockingIOError):  # one read empties a pipe of the usual size
-                self._output = (self._output + os.read(self._pipe, 1 << 20))[-OUTPUT_BYTES_MAX:]
+            self._read()
             if self._socket.fileno() in ready:
                 self._completed = Completed(self._receive_status(), self._output)
             elif not ready or left_s == 0:
                 break
         return self._completed
+
+    async def follow(self, on_lines: Callable[[Sequence[bytes]], object]) -> Completed:
+        """Wait until the command has ended, and pass on the lines of its output as they come."""
+        unfinished = b""
+
+        def pass_on() -> None:
+            nonlocal unfinished
+            *lines, unfinished = (unfinished + self._read()).split(b"\n")
+            if len(unfinished) > OUTPUT_BYTES_MAX:
+                lines, unfinished = [*lines, unfinished], b""
+            on_lines(lines)
+
+        async def keep_passing_on() -> None:
+            while True:
+                await trio.lowlevel.wait_readable(self._pipe)
+                pass_on()
+
+        async with trio.open_nursery() as reading:
+            reading.start_soon(keep_passing_on)
+            await trio.lowlevel.wait_readable(self._socket)
+            reading.cancel_scope.cancel()
+        pass_on()
+        if unfinished:
+            on_lines([unfinished])
+        self._completed = Completed(self._receive_status(), self._output)
+        return self._completed
+
+    def _read(self) -> bytes:
+        """Return the new output. One read empties a pipe of the usual size."""
+        try:
+            data = os.read(self._pipe, 1 << 20)
+        except BlockingIOError:
+            return b""
+        self._output = (self._output + data)[-OUTPUT_BYTES_MAX:]
+        return data
 
     def _receive_status(self) -> int | None:
         with suppress(ConnectionResetError):  # the keeper had not yet read the request

@@ -22,7 +22,6 @@ class Assembly(NamedTuple):
 def assembly_for(system: System) -> Assembly:
     """Return the parts that suit an adapter."""
     if isinstance(system, WithRoles):
-        return Assembly(
-            Application(system), ApplicationRun, ("gong.harness.run.stacked", "Stacked")
-        )
+        factory = getattr(system, "_gong_factory", ("gong.harness.run.stacked", "Stacked"))
+        return Assembly(Application(system), ApplicationRun, factory)
     return Assembly(REPLICAS, AdapterRun, ("gong.harness.run.adapted", "Adapted"))

@@ -7,6 +7,7 @@ from typing import Any, Final
 import trio
 
 from gong.harness.cluster.interface import System
+from gong.harness.faults.cues import Cues
 from gong.harness.faults.interface import ClientBarrier
 from gong.harness.run.changes import filtering_requests
 from gong.harness.run.references import PYTEST
@@ -34,6 +35,7 @@ class Loading:
         """None if the system cannot store write-once keys."""
         self._stop = trio.Event()
         self._gate = Gate()
+        self.cues = Cues()
         self.played = Played(keeps_latencies=False)  # the history has them
 
     @property

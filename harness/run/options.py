@@ -112,6 +112,15 @@ class Options:
         metavar="OPS",
         shown_default="no limit, or the adapter's recommendation; 5 for a stack",
     )
+    commands: Sequence[str] = option(
+        (),
+        LOAD,
+        "For test templates, a template from which a run draws its commands, or exactly the "
+        "commands to run, each as TEMPLATE/FILE. It may be repeated.",
+        flag="--command",
+        metavar="NAME",
+        shown_default="any template",
+    )
     isolation: str | None = option(
         None,
         LOAD,

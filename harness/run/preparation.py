@@ -28,7 +28,13 @@ from gong.harness.run.definition import Test, adapter_of
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.images import images_chosen_by, with_image_ids
 from gong.harness.run.options import OWN_OPTIONS, RunOptions
-from gong.harness.run.references import PYTEST, UNNAMED, is_reference, load_reference
+from gong.harness.run.references import (
+    PYTEST,
+    UNNAMED,
+    is_compose_file,
+    is_reference,
+    load_reference,
+)
 from gong.harness.run.replay import replayed_options, replayed_plan
 from gong.harness.run.system_under_test import SystemFactory
 from gong.harness.secret_values import Secrets
@@ -184,6 +190,8 @@ def _refuse_misplaced(given: Mapping[str, Any], system: SystemFactory) -> None:
     for name in OWN_OPTIONS:
         if name in given and name not in system.own_options:
             raise InputError(f"--{name} is for gong's own replicas, not for {given['system']}")
+    if given.get("commands") and given.get("workload") != "templates":
+        raise InputError("--command is for the test templates of a Compose file")
     if given.get("transport") is not None and given.get("hosts") in (None, ()):
         raise InputError("--transport: name the machines with --hosts")
 
@@ -199,6 +207,9 @@ def named_test(given: Mapping[str, Any]) -> Test:
             "--test FILE.py:NAME, or call gong.run(test, replay=RUN)"
         )
     with images_chosen_by(given):
+        if reference is not None and is_compose_file(reference):
+            test: Test = import_module("gong.harness.templates.definition").test_of_file(reference)
+            return test
         return Test() if reference is None else load_reference(reference, Test)
 
 

@@ -25,6 +25,11 @@ def is_reference(text: str) -> bool:
     return (text.endswith(".py") or ".py:" in text) and "@log:" not in text
 
 
+def is_compose_file(text: str) -> bool:
+    """Return whether the name of a test is that of a Compose file with test templates."""
+    return text.endswith((".yaml", ".yml"))
+
+
 def load_reference(reference: str, kind: type[_T]) -> _T:
     """Run the file and return its object. NAME defaults to the name of `kind` in lower case.
 

@@ -68,7 +68,7 @@ def _with_paths(options: RunOptions, change: Callable[[str], str]) -> RunOptions
                 return name
             new = [change(word) if re.search(r"[./]\w", word) else word for word in words]
             return name if new == words else f"{kind}:{shlex.join(new)}"
-        return re.sub(r"^.*\.py(?=:|$)", lambda file: change(file[0]), name)
+        return re.sub(r"^.*\.(py(?=:|$)|ya?ml$)", lambda file: change(file[0]), name)
 
     return replace(
         options,

@@ -13,7 +13,7 @@ from gong.harness.faults.plan import Plan
 from gong.harness.run import secret_settings
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.options import OPTIONS, OWN_OPTIONS
-from gong.harness.run.references import is_reference
+from gong.harness.run.references import is_compose_file, is_reference
 from gong.harness.run.result import RunResult
 from gong.harness.text import visible
 
@@ -127,6 +127,8 @@ def _code_of(name: str) -> str | None:
     """Say what code is run to resolve a name, or return None if gong has the name built in."""
     if name.startswith((f"{MAELSTROM}:", f"{MAELSTROM_TEST}:")):
         return f"run the program {name.partition(':')[2]}"
+    if is_compose_file(name):
+        return f"run the containers of {Path(name).absolute()}"
     place = name if name.endswith(".py") else name.rpartition(":")[0]
     if place.endswith(".py"):
         return f"run the Python file {Path(place).absolute()}"

@@ -197,6 +197,7 @@ class _Run:
                 spare_nodes=self._topology.spare_nodes,
             ),
             successes=(lambda: context.progress.ok) if context.options.limits_downtime else None,
+            cues=tested.cues,
         )
 
     async def all_phases(self) -> None:

@@ -15,6 +15,7 @@ from typing import Any, ClassVar, Protocol
 
 from gong.harness.cluster.network.opening import Kind as NetworkKind
 from gong.harness.containers.images import Image
+from gong.harness.faults.cues import Cues
 from gong.harness.faults.fault import Kind, Lacks
 from gong.harness.faults.interface import ClientBarrier, Cluster
 from gong.harness.faults.plan import Plan
@@ -71,6 +72,10 @@ class SystemUnderTest(Protocol):
     @property
     def barrier(self) -> ClientBarrier:
         """The barrier with which a nemesis makes clients send their requests at the same time."""
+
+    @property
+    def cues(self) -> Cues:
+        """What the system asks of the timing of its faults."""
 
     async def start(self) -> None:
         """Start all servers; raises StartError."""

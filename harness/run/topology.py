@@ -26,6 +26,8 @@ class Topology:
     """Whether a fault may cause errors in the logs of any node, and much later."""
     advances_clocks = False
     """Whether in virtual time the wait for unfinished work may advance the nodes' clocks."""
+    has_short_operations = True
+    """Whether each operation is one request, so that their rate shows how busy the system was."""
     terms = Terms()
     drain_limit_s: float | None = None
     """How long after healing the results of the final reads may change, if the system says so."""

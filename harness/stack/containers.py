@@ -52,7 +52,11 @@ class Containers:
         numbers = self._layout.roles.get(name)
         return self.by_name[self._nodes[numbers[0] - 1].name if numbers else name]
 
-    def prepare_mounts(self, files_for: Callable[[int, Path | None], Mapping[Path, Path]]) -> None:
+    def prepare_mounts(
+        self,
+        files_for: Callable[[int, Path | None], Mapping[Path, Path]],
+        mounts_for: Callable[[Instance], Sequence[Mount]],
+    ) -> None:
         """Create the volumes. `files_for` returns the files of a node's network; see `Surroundings`."""
         for instance, node in self._owners.items():
             image = instance.container.image
@@ -60,6 +64,7 @@ class Containers:
             further: list[Mount] = [
                 Bind(str(target), source, read_only=True) for target, source in files.items()
             ]
+            further += mounts_for(instance)
             further += _hosts_with(instance.hostname, files[_HOSTS])
             further += (Bind(str(path), path) for path in _OF_THE_RUN if path.exists())
             if node and not image:  # the test's command may name it as {data}

@@ -23,7 +23,7 @@ from gong.harness.cluster.network.interface import Network
 from gong.harness.cluster.roles import WithRoles
 from gong.harness.cluster.shutdown import Shutdown, shutdown_of
 from gong.harness.cluster.terms import Terms
-from gong.harness.containers.container import Tmpfs
+from gong.harness.containers.container import Mount, Tmpfs
 from gong.harness.containers.images import Image, source_of
 from gong.harness.containers.instance import Instance
 from gong.harness.errors import InputError, as_input_error
@@ -82,6 +82,8 @@ class Stack(WithRoles, Configurable):
         begin="set-up step",
         address_advice="pass {host} and {port} to it in its command or in `env`",
     )
+    _has_peers: ClassVar[bool] = False
+    """Whether `from_compose` treats all services alike, whatever their names and images suggest."""
     runs_remotely = False
     recommended: ClassVar[Mapping[str, object]] = {
         "nemesis": ("all",),
@@ -201,7 +203,7 @@ class Stack(WithRoles, Configurable):
         """
         from gong.harness.stack.compose import files, translation  # noqa: PLC0415 - it loads PyYAML
 
-        base, own = _callers_directory(), cls.__init__.__kwdefaults__ or {}
+        base, own = _callers_directory(), Stack.__init__.__kwdefaults__ or {}
         if not path or not isinstance(counts, Mapping | None):
             raise InputError("from_compose needs a path, and `counts` must be a dictionary")
         require_variables(env := options.get("env") or {})
@@ -223,6 +225,7 @@ class Stack(WithRoles, Configurable):
             migrations=_commands(options.pop(MIGRATE)) if MIGRATE in options else None,
             directory=directory,
             images=source,
+            has_peers=cls._has_peers,
         )
         stack = cls(**options, directory=directory, _deployment=translated.deployment)
         stack._gong_read_again = partial(again, images=source, directory=directory)
@@ -418,7 +421,11 @@ class Stack(WithRoles, Configurable):
         self._containers = Containers(self.deployment, self.layout, nodes, around.files)
         self.containers.update(self._containers.by_name)  # a run has a shallow copy of the stack
         around.install(nodes, self._parts, self._directory)
-        self._containers.prepare_mounts(around.files_for)
+        self._containers.prepare_mounts(around.files_for, self._further_mounts)
+
+    def _further_mounts(self, instance: Instance) -> Sequence[Mount]:
+        del instance
+        return ()
 
     def begin(self, nodes: Sequence[Node]) -> None:
         """Run the commands and the set-up step that need the services."""

@@ -74,6 +74,7 @@ if TYPE_CHECKING:
     from gong.harness.stack.stack import Stack as Stack
     from gong.harness.stack.stand_ins.mail import Mail as Mail
     from gong.harness.stack.stand_ins.provider import Provider as Provider
+    from gong.harness.templates.definition import template_test as template_test
     from gong.harness.workloads import Request as Request, Workload as Workload
     from gong.harness.workloads.effects import (
         at_least_once as at_least_once,
@@ -117,6 +118,7 @@ else:
             "harness.stack.stand_ins.mail": "Mail",
             "harness.stack.stand_ins.provider": "Provider",
             "harness.stack.stack": "Stack",
+            "harness.templates.definition": "template_test",
             "harness.errors": "InputError",
             "harness.faults.fault": "Fault",
             "harness.faults.when": "When",

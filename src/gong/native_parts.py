@@ -18,6 +18,7 @@ _FILES: Final = {
     "keeper": "gong-keeper",
     "clock_shim": "clock_shim.preload",
     "supervisor": "gong-supervisor",
+    "voidstar": "voidstar.library",
 }
 """A part has the name of its target in CMakeLists.txt."""
 _ERROR: Final = re.compile(r"error:|undefined reference|cannot find", re.IGNORECASE)
@@ -50,6 +51,7 @@ def missing_parts() -> dict[str, str]:
     has_glibc = sys.platform == "linux" and platform.libc_ver()[0] == "glibc"
     is_possible = dict.fromkeys(_MODULES, True) | {
         "keeper": sys.platform == "linux",
+        "voidstar": sys.platform == "linux",
         "clock_shim": has_glibc,
         "supervisor": has_glibc and platform.machine() in SUPERVISOR_MACHINES,
     }

@@ -106,6 +106,7 @@ def test_every_native_part_is_installed_and_starts(gong: Path, tmp_path: Path) -
     if sys.platform == "linux" and platform.machine() in {"x86_64", "aarch64"}:
         assert (folder / "clock_shim.preload").exists()
         assert (folder / "gong-keeper").exists()
+        assert (folder / "voidstar.library").exists()
         run(folder / "gong-supervisor", cwd=tmp_path, code=125)  # it prints its usage
 
 

@@ -28,6 +28,7 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.harness.cluster.network.traffic import traffic_of
+from gong.harness.faults.cues import Cues
 from gong.harness.faults.execution.downtime import Downtime, wait_change
 from gong.harness.faults.execution.injection import Injection
 from gong.harness.faults.execution.progress import ProgressWait
@@ -70,6 +71,7 @@ class Schedule:
         store: Callable[[Plan], None],
         progress: ProgressWait | None = None,
         successes: Callable[[], int] | None = None,
+        cues: Cues | None = None,
     ) -> None:
         """Prepare to carry out `plan`.
 
@@ -84,6 +86,7 @@ class Schedule:
             progress: prolongs a fault until the other nodes serve.
             successes: returns the number of successful operations so far. If it is given, faults
                 are delayed so that the system serves for half of the time.
+            cues: what the system asks of the timing.
         """
         self._target = target
         plan = upgraded(plan, kinds)
@@ -96,6 +99,7 @@ class Schedule:
         self._store: Callable[[Plan], None] = lambda timed: store((*standing, *timed))
         self._progress = progress
         self._successes = successes
+        self._cues = cues or Cues()
         self._downtime: Downtime | None = None
         self._injections: list[Injection] = []
         self._running: list[int] = []
@@ -130,7 +134,8 @@ class Schedule:
                     self._downtime = Downtime(self._successes, end)
                     measuring.start_soon(self._downtime.measure)
                 for index in range(len(self._plan)):
-                    if await self._wait_turn(index, began, end) and not self._has_ended:
+                    is_due = await self._wait_turn(index, began, end)
+                    if is_due and await self._wait_cue(end) and not self._has_ended:
                         self._running.append(index)
                         faults.start_soon(self._inject, index, began)
                     else:
@@ -178,6 +183,17 @@ class Schedule:
             due = self._origin + fault.start_s if overlaps and self._next == index else inf
             with trio.move_on_at(min(due, latest)):
                 await self._wait_start_or_end()
+
+    async def _wait_cue(self, end: float) -> bool:
+        """Wait until the system is busy and allows faults. Return False if that is after `end`."""
+        cues = self._cues
+        while cues.quiet_until < end:
+            if cues.is_quiet():
+                await trio.sleep_until(cues.quiet_until)
+            await cues.wait_busy()
+            if not cues.is_quiet():
+                return True
+        return False
 
     async def _wait_start_or_end(self) -> None:
         before = self._next, len(self._running)
@@ -268,7 +284,10 @@ class Schedule:
         self._injections.append(injection)
         start_s = round(trio.current_time() - began, 3)
         try:
-            await injection.run(partial(self._hold, index, injection.state))
+            with move_on_when(self._cues.is_quiet) as interruption:
+                await injection.run(partial(self._hold, index, injection.state))
+            if interruption.cancelled_caught:
+                await injection.heal()
         finally:
             if injection.state.began.is_set():
                 end_s = round(trio.current_time() - began, 3)

@@ -37,9 +37,10 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     first = min((fault.start for fault in run.timeline.faults), default=None)
     # A varied run may draw a rate at which only a few requests precede the first fault.
     rate_min = 0.0 if options.vary else min(1.0, (options.rate or inf) / 2)
+    is_paced = run.topology.has_short_operations
     too_light = (
         too_little_contention(operations)
-        or too_slow_before(operations, first, rate=rate_min)
+        or too_slow_before(operations, first if is_paced else None, rate=rate_min)
         or why_faults_proved_nothing(options, stats)
     )
     has_served_by = "served_by" in dir(run.observed.client)

@@ -7,7 +7,7 @@ from math import inf
 from pathlib import Path
 
 from gong.harness.cluster.crash_signs import TRACEBACK
-from gong.harness.cluster.log_findings import LogFinding, scan_logs
+from gong.harness.cluster.log_findings import OF_COMMANDS, LogFinding, scan_logs
 from gong.harness.log_times import read_arrivals
 from gong.harness.plurals import times
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
@@ -37,6 +37,8 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
             yield Finding(
                 Level.FAILURE, f"log pattern: {found}", kind=kind, subject=pattern, quotes=quotes
             )
+        elif found.log.endswith(OF_COMMANDS):
+            continue
         elif found.during:
             if not run.topology.errors_spread:
                 yield Finding(Level.NOTE, str(found), kind=FindingKind.LOGGED_ERROR)
@@ -49,7 +51,9 @@ def check_logs(run: EndedRun) -> Iterator[Finding]:
             kind = FindingKind.LOGGED_ERROR
             yield Finding(Level.WARNING, str(found), kind=kind, subject=found.exception)
     if run.topology.errors_spread:
-        summary = _during_faults([each for each in logged if each.during])
+        summary = _during_faults(
+            [e for e in logged if e.during and not e.log.endswith(OF_COMMANDS)]
+        )
         yield from findings(Level.NOTE, [summary], kind=FindingKind.LOGGED_ERROR)
 
 

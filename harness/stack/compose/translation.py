@@ -59,7 +59,8 @@ class Translation:
     """The roles and the jobs of a project. Raises InputError.
 
     `given` replaces, removes or adds roles. The variables in `env` override those of the file.
-    The directories of given services are relative to `directory`.
+    The directories of given services are relative to `directory`. With `has_peers`, no service is
+    taken for a trusted server, a console or a migration because of its name or its image.
     """
 
     def __init__(
@@ -73,7 +74,9 @@ class Translation:
         migrations: Sequence[Service] | None,
         directory: Path,
         images: ImageSource | None,
+        has_peers: bool = False,
     ) -> None:
+        self._has_peers = has_peers
         self._project = project = Project(files, env)
         self._containers, self._env, self._file = project.containers, env, files.merged[0]
         self._files, self._directory, self._images = files.merged, directory, images
@@ -211,9 +214,12 @@ class Translation:
 
     def _is_unneeded(self, name: str, image: str) -> bool:
         """Return whether a service is a console, or a proxy that cannot run without its image."""
-        if name in self._given or (self._images and name in self._counts):
+        if name in self._given or (self._images and (self._has_peers or name in self._counts)):
             return False
         return is_console(image) or (not self._images and is_proxy(image))
+
+    def _kind_of(self, image: str) -> type[Dependency] | None:
+        return None if self._has_peers else kind_of(image)
 
     def _find_images(self, names: Sequence[str]) -> dict[str, Image]:
         """Return the image of each service that runs in one. gong's stand-in receives the mail."""
@@ -222,7 +228,7 @@ class Translation:
         wanted = {
             name: self._wanted(name)
             for name in names
-            if name not in self._given and kind_of(self._containers[name].image) is not Mail
+            if name not in self._given and self._kind_of(self._containers[name].image) is not Mail
         }
         found = find_images(wanted.values(), self._images)
         return {name: found[each.name] for name, each in wanted.items()}
@@ -271,7 +277,7 @@ class Translation:
         if any(each and each.condition == "service_completed_successfully" for each in conditions):
             return True
         own, words = self._containers[name], self._resolved[name].words
-        if own.ports or own.expose or self._restart_policy(name) == "always":
+        if self._has_peers or own.ports or own.expose or self._restart_policy(name) == "always":
             return False
         if self._resolved[name].image and (own.healthcheck.test or self._called_ports(name)):
             return False  # such as the seed node of a cluster
@@ -293,7 +299,8 @@ class Translation:
     def _add(self, name: str) -> None:
         deployment, resolved, part = self.deployment, self._resolved[name], self._given.get(name)
         role, runs_once = _role_of(name), self._runs_once(name)
-        kind, port = kind_of(resolved.stage.base), resolved.main_port(self._called_ports(name))
+        kind = self._kind_of(resolved.stage.base)
+        port = resolved.main_port(self._called_ports(name))
         is_client = runs_once and bool(_CLIENT.search(" ".join(resolved.words)))
         if not isinstance(part, Dependency):
             self._needs += resolved.needs

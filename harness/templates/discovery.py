@@ -1,0 +1,119 @@
+"""Find the commands of test templates among the files of containers that have not started yet."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+from gong.harness.containers.container import Bind, Container, File
+from gong.harness.errors import InputError
+from gong.harness.templates.commands import (
+    DIRECTORY,
+    UNDER_FAULTS,
+    Command,
+    Kind,
+    kind_of,
+    of_kind,
+)
+
+_HELPER: Final = "helper_"
+_EXECUTABLE: Final = 0o111
+
+
+@dataclass(slots=True)
+class Found:
+    """The contents of the templates of all containers."""
+
+    commands: list[Command] = field(default_factory=list)
+    ignored: list[str] = field(default_factory=list)
+    """The files that are neither commands nor helpers, and that cannot be executed."""
+
+
+def discover(containers: Mapping[str, Container], nodes: Mapping[str, Sequence[str]]) -> Found:
+    """Return the commands of the roles in `nodes`. One InputError describes all mistakes."""
+    commands: dict[tuple[str, str], Command] = {}
+    ignored, mistakes = dict[str, None](), dict[str, None]()
+    for role, names in nodes.items():
+        for path in _files_of_templates(containers[role]):
+            template, file = path.parts[-2:]
+            start, mode = _start_and_mode(containers[role], path)
+            kind = kind_of(file)
+            if kind is None and not mode & _EXECUTABLE:
+                ignored[f"{template}/{file}"] = None
+            elif problem := _why_no_command(kind, start, mode):
+                mistakes[f"{path} in {role} {problem}"] = None
+            elif kind is not None:
+                known = commands.get((template, file), Command(template, file, kind, ()))
+                commands[template, file] = replace(known, nodes=(*known.nodes, *names))
+    found = Found([commands[name] for name in sorted(commands)], [*ignored])
+    for template in () if mistakes else dict.fromkeys(each.template for each in found.commands):
+        if not any(each.template == template for each in of_kind(found.commands, *UNDER_FAULTS)):
+            mistakes[f"the template {template} needs a driver or an anytime_ command"] = None
+    if mistakes:
+        raise InputError("; ".join(mistakes))
+    return found
+
+
+def _why_no_command(kind: Kind | None, start: bytes, mode: int) -> str:
+    if kind is None:
+        prefixes = ", ".join(each.value for each in Kind)
+        return f"has an unknown prefix; expected one of {prefixes}, or {_HELPER} for other files"
+    if not start:
+        return "is empty, or is a link to a file that does not exist"
+    if not mode & _EXECUTABLE:
+        return "is not executable; run `chmod +x` on it"
+    if not start.startswith((b"#!", b"\x7fELF")):
+        return "is not a program; begin a script with a line such as #!/bin/sh"
+    return ""
+
+
+def _files_of_templates(container: Container) -> Iterator[PurePosixPath]:
+    for template in _entries(container, DIRECTORY):
+        for path in _entries(container, template):
+            source = _source_of(container, path)
+            if not (isinstance(source, Path) and source.is_dir()):
+                yield path
+
+
+def _entries(container: Container, directory: PurePosixPath) -> list[PurePosixPath]:
+    """Return what a directory of the container holds, apart from helpers and hidden files."""
+    source = _source_of(container, directory)
+    names = set[str]()
+    if isinstance(source, Path) and source.is_dir():
+        names.update(entry.name for entry in source.iterdir())
+    for target in (PurePosixPath(mount.target) for mount in container.mounts):
+        if directory in target.parents:
+            names.add(target.relative_to(directory).parts[0])
+    return [directory / name for name in sorted(names) if not name.startswith((_HELPER, "."))]
+
+
+def _start_and_mode(container: Container, path: PurePosixPath) -> tuple[bytes, int]:
+    source = _source_of(container, path)
+    if isinstance(source, File):
+        return source.contents[:4], source.mode
+    if source is None or not source.is_file():
+        return b"", 0
+    with source.open("rb") as file:
+        return file.read(4), source.stat().st_mode
+
+
+def _source_of(container: Container, path: PurePosixPath) -> Path | File | None:
+    """Return where a path of the container comes from. A new volume has the files of the image."""
+    for mount in sorted(container.mounts, key=lambda mount: -len(mount.target)):
+        if isinstance(mount, File) and path == PurePosixPath(mount.target):
+            return mount
+        if isinstance(mount, Bind) and path.is_relative_to(mount.target):
+            source = mount.source / path.relative_to(mount.target)
+            if (
+                source.is_symlink()
+                and (link := source.readlink()).is_absolute()
+                and container.image
+            ):
+                return container.image.resolve(str(link))
+            return source
+    if container.image is None:
+        return None
+    source = container.image.resolve(str(path))
+    # A link of the image may lead into a mount.
+    resolved = PurePosixPath("/", source.relative_to(container.image.root))
+    return source if resolved == path or source.exists() else _source_of(container, resolved)

@@ -1,0 +1,218 @@
+"""The phases of a run of test templates.
+
+    start ── setup_complete ── first_ ── drivers and anytime_, with faults ── heal ── eventually_
+                                                                                  or finally_
+
+The result of an operation has the command's exit status and the end of its output. Its outcome is
+unknown if a fault, or the start of an eventually_ command, has killed it.
+"""
+
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager, suppress
+from functools import partial
+from itertools import count
+from math import inf
+from typing import Final
+
+import trio
+
+from gong.harness.cluster import assertions
+from gong.harness.cluster.log_findings import OF_COMMANDS
+from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.containers.execution import Completed, NotRunning
+from gong.harness.faults.interface import ClientBarrier
+from gong.harness.file_watch import watching_files
+from gong.harness.run.stack_run import StackRun
+from gong.harness.run.system_under_test import RunContext
+from gong.harness.run.topology import Topology
+from gong.harness.streams import stream
+from gong.harness.templates.commands import Command, Kind, of_kind
+from gong.harness.templates.load import Pace, load_of, request_for
+from gong.harness.templates.stack import TemplateStack, quiet_requests
+from gong.harness.waiting import notify
+from gong.harness.workloads import Load, Request
+from gong.history import Invocation, Ok, Response
+from gong.node.runtime.nursery import bare_errors
+
+KILLED_BY_FAULT: Final = "killed with its container"
+_OUTPUT_MAX: Final = 2000
+"""The history has so many characters of a command's output, and the log has all."""
+_SETUP_POLL_S: Final = 0.5
+
+
+def launch_of(call_time: float | None) -> str:
+    """Return the `Assertion.launch` of a command. No two invocations have the same time."""
+    return f"command-{call_time}"
+
+
+class TemplateRun(StackRun):
+    """The containers of one run, and the commands in them."""
+
+    def __init__(self, cluster: SystemCluster, context: RunContext, topology: Topology) -> None:
+        super().__init__(cluster, context, topology)
+        assert isinstance(cluster.system, TemplateStack)
+        self._stack = cluster.system
+        assert context.test.own_workload is not None
+        self.workload = context.test.own_workload
+        names = context.options.commands
+        self._commands = [each for each in self._stack.commands if each.name in names]
+        self._random = stream(context.options.seed, "commands")
+        self._numbers = {place.name: place.number for place in cluster.places}
+        self._process_of = [*range(context.options.clients + 1)]
+        self._new_processes = count(len(self._process_of))
+        self._serials = count(1)
+        self._running: dict[int, trio.CancelScope] = {}
+        self._pace = Pace(stream(context.options.seed, "cues"), self._gate.steering)
+        self.cues = self._pace
+        self._is_prepared = self._have_all_completed = True
+
+    @property
+    def barrier(self) -> ClientBarrier:
+        """A barrier that never closes."""
+        return self._pace
+
+    async def wait_ready(self) -> str | None:
+        """Wait for `setup_complete`, and run the first_ command."""
+        context = self._context
+        context.progress.phase = "waiting for setup_complete"
+        limit_s = self._stack.start_timeout_s
+        with trio.move_on_after(limit_s) as waiting:
+            while not assertions.is_set_up(context.directory.path):
+                if down := self._node_down():
+                    return "; ".join(self.cluster.unexpected_ends) or down
+                await trio.sleep(_SETUP_POLL_S)
+        if waiting.cancelled_caught:
+            return (
+                f"no container reported setup_complete within {limit_s:.0f} s; call it through an "
+                "SDK in an entry point, or write its event to $ANTITHESIS_OUTPUT_DIR/sdk.jsonl. A "
+                "test command cannot do that, because commands start only afterwards"
+            )
+        for command in of_kind(self._commands, Kind.FIRST):
+            self._is_prepared = await self._run_alone(command)
+        return None
+
+    async def load(self) -> None:
+        """Run the drivers and the anytime_ commands."""
+        context, options = self._context, self._context.options
+        if self._is_prepared:
+            context.progress.count(is_ok=True, is_unknown=False)  # faults wait for a success
+            # A singleton may end within moments, so it waits for the first fault.
+            delay_s = options.time_limit_s / 3 if options.nemesis else 0
+            load = load_of(
+                self._commands,
+                self._pace,
+                drivers=options.clients,
+                rate=options.rate or inf,
+                delay_s=delay_s,
+            )
+            workers = [partial(self._perform, client) for client in range(options.clients + 1)]
+            async with self._granting_quiet_periods():
+                await self._play_load(self.workload, load, workers)
+            context.observed.asked = ()  # `check_commands` says which of them never succeeded
+        if options.nemesis:
+            await self._stop.wait()
+
+    def _paced(self, load: Load) -> Load:
+        return load
+
+    def stop_loading(self) -> None:
+        """Kill the running commands if the run ends with an eventually_ command alone."""
+        super().stop_loading()
+        endings = [each.kind for each in of_kind(self._commands, Kind.EVENTUALLY, Kind.FINALLY)]
+        wait_s = 0 if endings == [Kind.EVENTUALLY] else self._stack.operation_timeout_s
+        for scope in self._running.values():
+            scope.relative_deadline = wait_s
+
+    async def read_finally(self, *, has_faults: bool = False) -> str | None:
+        """Run one last command, which may destroy what another one would check."""
+        del has_faults
+        self.cluster.check_alive()
+        endings = of_kind(self._commands, Kind.EVENTUALLY)
+        if self._have_all_completed:
+            endings = of_kind(self._commands, Kind.FINALLY) or endings
+        if endings and self._is_prepared:
+            await self._run_alone(endings[0])
+        return None
+
+    async def _run_alone(self, command: Command) -> bool:
+        """Run a command while no fault is active, and return whether it has succeeded."""
+        request, limit_s = request_for(command, self._random), self._stack.operation_timeout_s
+        response = await self._counted(partial(self._perform, 0, limit_s=limit_s))(request)
+        if not isinstance(response, Ok):
+            self._context.observed.add_problems(
+                [f"{command.name} did not finish: {response.error}"]
+            )
+            return False
+        return isinstance(response.value, dict) and response.value["status"] == 0
+
+    async def _perform(self, client: int, request: Request, *, limit_s: float = inf) -> Response:
+        """Run a command in the container that the request's key names, and record it."""
+        recorder, node, began = self._context.recorder, request.key, trio.current_time()
+        [command] = (each for each in self._commands if each.name == request.f)
+        call = recorder.invoke(self._process_of[client], request.f, node=node)
+        try:
+            with trio.move_on_after(limit_s) as self._running[client]:
+                completed = await self._execute(command, node, call)
+        except NotRunning:
+            return recorder.fail(call, error=f"the container {node} was not running")
+        finally:
+            scope = self._running.pop(client)
+        if scope.cancelled_caught:
+            problem = f"gong killed it after {trio.current_time() - began:.0f} s"
+        elif completed.was_interrupted or not self.cluster.is_up(self._numbers[node]):
+            problem = KILLED_BY_FAULT  # after `terminate`, it may also have exited with an error
+        else:
+            self._pace.durations_s.append(trio.current_time() - began)
+            output = completed.output.decode(errors="replace")[-_OUTPUT_MAX:]
+            return recorder.ok(call, {"status": completed.status, "output": output})
+        self._have_all_completed = False
+        self._process_of[client] = next(self._new_processes)
+        return recorder.info(call, error=problem)
+
+    async def _execute(self, command: Command, node: str, call: Invocation) -> Completed:
+        """Run the command, and copy its output to the log of the container's commands."""
+        log = self.cluster.logs / f"{node}{OF_COMMANDS}"
+        reports = assertions.output_file(self.cluster.logs / f"{node}.log", launch_of(call.time))
+        variables = {assertions.VARIABLE: str(reports.absolute())}
+        prefix = f"[{next(self._serials)}] ".encode()  # it tells concurrent commands apart
+        with (
+            self._stack.containers[node].start([command.path], env=variables) as running,
+            log.open("ab", buffering=0) as file,
+        ):
+
+            def write(lines: Sequence[bytes]) -> None:
+                file.write(b"".join(prefix + line + b"\n" for line in lines))
+
+            write([f"{command.name} has started".encode()])
+            completed = await running.follow(write)
+            write([f"{command.name} {ending_of(completed.status)}".encode()])
+            return completed
+
+    @asynccontextmanager
+    async def _granting_quiet_periods(self) -> AsyncIterator[None]:
+        """Suspend the faults whenever a container has run $ANTITHESIS_STOP_FAULTS."""
+        cues, requests = self.cues, quiet_requests(self.cluster.logs)
+
+        async def grant() -> None:
+            with watching_files(requests.parent) as watch, requests.open(errors="replace") as lines:
+                while True:
+                    for line in lines:
+                        with suppress(ValueError):  # the program has refused such a request
+                            until = trio.current_time() + float(line)
+                            cues.quiet_until = max(cues.quiet_until, until)
+                            self._context.recorder.annotate("nemesis", "quiet", float(line))
+                    notify()
+                    await watch.wait()
+
+        with bare_errors():
+            async with trio.open_nursery() as granting:
+                granting.start_soon(grant)
+                yield
+                granting.cancel_scope.cancel()
+
+
+def ending_of(status: int | None) -> str:
+    """Say how a command has ended."""
+    if status is None:
+        return f"was {KILLED_BY_FAULT}"
+    return f"was killed by signal {-status}" if status < 0 else f"exited with status {status}"

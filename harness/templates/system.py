@@ -1,0 +1,93 @@
+"""Test templates as the system of a run: its options, its faults and its checks."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from functools import partial
+from random import Random
+from typing import Any, Final
+
+from gong.harness.faults.aimed import aimed
+from gong.harness.faults.fault import Kind, Placement, variant
+from gong.harness.run.application import Application
+from gong.harness.run.checks.findings import EndedRun, Finding, Level
+from gong.harness.run.choices import Choices
+from gong.harness.run.definition import Test
+from gong.harness.run.options import RunOptions
+from gong.harness.run.stacked import Stacked
+from gong.harness.streams import stream
+from gong.harness.templates.checks import check_commands
+from gong.harness.templates.commands import select
+from gong.harness.templates.running import TemplateRun
+from gong.harness.templates.stack import TemplateStack
+
+_AT_PROCESSES: Final = ("kill", "pause")
+_AT_LINKS: Final = ("partition", "slow")
+_DRIVERS: Final = (1, 2, 4, 8)
+"""The numbers of parallel drivers from which a run of a search draws one."""
+
+
+class _Peers(Application):
+    """Containers that may all call each other."""
+
+    has_short_operations = False
+
+    def __init__(self, stack: TemplateStack) -> None:
+        super().__init__(stack)
+        self._stack = stack
+
+    def kinds(self, kinds: dict[str, Kind], options: RunOptions) -> dict[str, Kind]:
+        """Aim the faults of `all` at whole containers, because most of their many links are idle."""
+        registry, layout = super().kinds(kinds, options), self._stack.layout
+        for name, kind in registry.items():
+            if ":" in name and "@" not in name:
+                registry[name] = variant(kind, in_all=False)
+            elif Placement.EVERY_ROUND in kind.placement:  # commands are too rare for so many turns
+                others = tuple(each for each in kind.placement if each is not Placement.EVERY_ROUND)
+                registry[name] = variant(kind, placement=others)
+        bases = _AT_PROCESSES + _AT_LINKS if len(layout.names) > 1 else _AT_PROCESSES
+        for name in (f"{base}:{role}" for base in bases for role in self._stack.targets):
+            registry[name] = aimed(name, layout, registry, in_all=True)
+        return registry
+
+
+class Templated(Stacked):
+    """The system of a test that `gong.Test.from_templates` has returned."""
+
+    def __init__(self, test: Test, adapter: TemplateStack) -> None:
+        super().__init__(test, adapter)
+        self._commands, self._ignored = adapter.commands, adapter.ignored
+        self.topology, self.run_class = _Peers(adapter), TemplateRun
+        self.checks = (
+            partial(check_commands, commands=adapter.commands),
+            self._remark_on_ignored,
+            self._remark_on_images,
+        )
+
+    def draw_run(
+        self, given: Mapping[str, Any], random: Random, choices: Choices
+    ) -> dict[str, Any]:
+        """Draw the template, its commands and the number of drivers."""
+        wanted = given.get("commands")
+        if not wanted:
+            templates = dict.fromkeys(each.template for each in self._commands)
+            wanted = [choices.pick("template", [*templates])]
+        names = tuple(each.name for each in select(self._commands, wanted, random, varies=True))
+        if not given.get("commands"):
+            choices.note("command", (each.name for each in self._commands), *names)
+        load = {"clients": random.choice(_DRIVERS), "rate": self.recommended["rate"]}
+        return super().draw_run({**load, **given, "commands": names}, random, choices)
+
+    def configure(self, given: Mapping[str, Any]) -> RunOptions:
+        """Draw the commands, unless the options name them."""
+        options = super().configure(given)
+        random = stream(options.seed, "template")
+        commands = select(self._commands, options.commands, random, varies=False)
+        return replace(options, commands=tuple(each.name for each in commands))
+
+    def _remark_on_ignored(self, _run: EndedRun) -> Iterator[Finding]:
+        if self._ignored:
+            yield Finding(
+                Level.WARNING,
+                f"these files of the templates are no commands: {', '.join(self._ignored)}; if "
+                "that is intended, begin their names with helper_",
+            )

@@ -1,0 +1,58 @@
+"""The example of the page on test templates, with this machine's Python and SDK in its image."""
+
+import json
+import shutil
+import subprocess
+import sys
+import sysconfig
+from importlib.util import find_spec
+from pathlib import Path
+
+import pytest
+
+from gong.harness.virtual.supervisor import why_not
+from tests.support.images import write_image
+
+PAGE = "applications/test-templates.md"
+EXAMPLE = Path(__file__).parents[2] / "examples/test-templates"
+_REPLACED = "It needs Docker. The test below runs the example with an archive and a fixed seed."
+NOT_RUN = {(PAGE, part): _REPLACED for part in ("cd examples", "docker", "gong run", "gong replay")}
+
+
+@pytest.mark.process
+def test_the_example_loses_notes_until_it_writes_through(tmp_path, image_cache, monkeypatch):
+    if problem := why_not():
+        pytest.skip(problem)
+    shutil.copytree(EXAMPLE, tmp_path, dirs_exist_ok=True)
+    python, sdk = (
+        Path(sys.executable).resolve(),
+        find_spec("antithesis").submodule_search_locations[0],
+    )
+    files = {f"/app/{name}": (EXAMPLE / name).read_text() for name in ("server.py", "ready.py")}
+    files["/usr/local/bin/python3"] = f'#!/bin/sh\nexec {python.name} "$@"\n'
+    write_image(
+        tmp_path / "images",
+        "gong-example-notes",
+        programs=("sh", "env", "test", str(python)),
+        files=files,
+        Env=[f"PYTHONHOME={sys.base_prefix}", "PYTHONPATH=/sdk"],
+    )
+    libraries = sysconfig.get_path("stdlib"), f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}"
+    volumes = {"volumes": [f"{sdk}:/sdk/antithesis:ro", *(f"{at}:{at}:ro" for at in libraries)]}
+    override = {"services": {"notes": volumes, "client": volumes}}
+    (tmp_path / "compose.override.yaml").write_text(json.dumps(override))
+
+    def run():
+        arguments = (
+            "compose.yaml --images images --faults kill:notes --time-limit 8 --seed 1 --json"
+        )
+        command = [sys.executable, "-m", "gong", "run", *arguments.split()]
+        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+        assert done.stdout, done.stderr
+        return json.loads(done.stdout)
+
+    assert 'Always "acknowledged notes are stored" was false on client' in run()["reason"]
+    monkeypatch.setenv("WRITE_THROUGH", "1")
+    fixed = run()
+    assert fixed["outcome"] == "passed", fixed["reason"]
+    assert fixed["satisfied"] == ["a request fails"]
