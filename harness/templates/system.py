@@ -3,14 +3,14 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import partial
-from random import Random
 from typing import Any, Final
 
 from gong.harness.faults.aimed import aimed
 from gong.harness.faults.fault import Kind, Placement, variant
+from gong.harness.planning.draft import Draft
+from gong.harness.planning.recipes.repertoires import FOR_STACKS
 from gong.harness.run.application import Application
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
-from gong.harness.run.choices import Choices
 from gong.harness.run.definition import Test
 from gong.harness.run.options import RunOptions
 from gong.harness.run.stacked import Stacked
@@ -57,25 +57,25 @@ class Templated(Stacked):
         super().__init__(test, adapter)
         self._commands, self._ignored = adapter.commands, adapter.ignored
         self.topology, self.run_class = _Peers(adapter), TemplateRun
+        self.repertoire = replace(FOR_STACKS, steps=(self._draw_commands,))
         self.checks = (
             partial(check_commands, commands=adapter.commands),
             self._remark_on_ignored,
             self._remark_on_images,
         )
 
-    def draw_run(
-        self, given: Mapping[str, Any], random: Random, choices: Choices
-    ) -> dict[str, Any]:
+    def _draw_commands(self, draft: Draft) -> Mapping[str, Any]:
         """Draw the template, its commands and the number of drivers."""
-        wanted = given.get("commands")
+        choices, wanted = draft.choices, draft.given.get("commands")
         if not wanted:
             templates = dict.fromkeys(each.template for each in self._commands)
             wanted = [choices.pick("template", [*templates])]
-        names = tuple(each.name for each in select(self._commands, wanted, random, varies=True))
-        if not given.get("commands"):
+        commands = select(self._commands, wanted, choices.random, varies=True)
+        names = tuple(each.name for each in commands)
+        if not draft.given.get("commands"):
             choices.note("command", (each.name for each in self._commands), *names)
-        load = {"clients": random.choice(_DRIVERS), "rate": self.recommended["rate"]}
-        return super().draw_run({**load, **given, "commands": names}, random, choices)
+        drivers = choices.random.choice(_DRIVERS)
+        return draft.unless_chosen(clients=drivers) | {"commands": names}
 
     def configure(self, given: Mapping[str, Any]) -> RunOptions:
         """Draw the commands, unless the options name them."""
