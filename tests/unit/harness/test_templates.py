@@ -10,6 +10,7 @@ import gong
 from gong.harness.run.preparation import prepare
 from gong.harness.templates.commands import Command, Kind, kind_of, select
 from gong.harness.templates.load import Pace, load_of
+from gong.harness.virtual.supervisor import why_no_sandbox
 from gong.harness.workloads import Gate, play
 from gong.history import Ok
 from tests.support.images import entry, symlink, write_image
@@ -161,3 +162,14 @@ def test_a_file_without_templates_gets_a_test_that_loads(load, tmp_path, monkeyp
 def test_only_templates_take_commands():
     with pytest.raises(gong.InputError, match="--command is for the test templates"):
         prepare({"commands": ("main",)})
+
+
+@pytest.mark.skipif(bool(why_no_sandbox()), reason="containers need namespaces of their own")
+def test_a_search_takes_the_templates_in_turn(load):
+    test = load(*(entry(f"{V1}/{name}/parallel_driver_a", SCRIPT) for name in ("one", "two")))
+    for seed in range(3):
+        given = {"vary": True, "seed": seed, "clients": 3, "already_tried": ("template: one",)}
+        options = prepare(given, test=test).options
+        assert (options.commands, options.clients) == (("two/parallel_driver_a",), 3)
+        assert options.rate == test.system.recommended["rate"]
+        assert ("focus: all faults", True) in options.choices
