@@ -8,7 +8,6 @@ from textwrap import indent
 from typing import Final
 
 from gong.harness.cluster.assertions import DELAY_MAX_S, Assertion
-from gong.harness.plurals import count_of
 from gong.harness.run.checks.findings import IF_FAILED, UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
 from gong.harness.templates.commands import UNDER_FAULTS, Command, Kind, of_kind
@@ -100,7 +99,11 @@ def check_commands(run: EndedRun, commands: Sequence[Command]) -> Iterator[Findi
             f"these commands never ran to their end: {', '.join(map(why_unfinished, unfinished))}"
         )
         yield Finding(Level.WARNING, text, ["passed"], kind=FindingKind.NOT_REACHED)
-    started = {each.f for each in operations}
-    if unused := [each.name for each in commands if each.name not in started]:
-        text = f"This run did not use {count_of(len(unused), 'command')}: {', '.join(unused)}."
-        yield Finding(Level.NOTE, text, UNLESS_FAILED)
+    started, template = {each.f for each in operations}, drawn[0].template
+    unused = dict.fromkeys(
+        each.name if each.template == template else f"the template {each.template}"
+        for each in commands
+        if each.name not in started
+    )
+    if unused:
+        yield Finding(Level.NOTE, f"This run did not use {', '.join(unused)}.", UNLESS_FAILED)

@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any, Final
 
 from gong.harness.faults.aimed import aimed
-from gong.harness.faults.fault import Kind, Placement, variant
+from gong.harness.faults.fault import Kind, Need, Placement, variant
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.recipes.repertoires import FOR_STACKS
 from gong.harness.run.application import Application
@@ -39,7 +39,8 @@ class _Peers(Application):
         """Aim the faults of `all` at whole containers, because most of their many links are idle."""
         registry, layout = super().kinds(kinds, options), self._stack.layout
         for name, kind in registry.items():
-            if ":" in name and "@" not in name:
+            has_no_target = Need.CALLS in kind.needs and len(layout.names) == 1
+            if (":" in name and "@" not in name) or has_no_target:
                 registry[name] = variant(kind, in_all=False)
             elif Placement.EVERY_ROUND in kind.placement:  # commands are too rare for so many turns
                 others = tuple(each for each in kind.placement if each is not Placement.EVERY_ROUND)
