@@ -50,10 +50,10 @@ class Fingerprint(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def evicted_pages(counters: Path = Path("/proc/vmstat")) -> int:
-    """Return how many pages of any file the kernel has evicted, or 0 if it does not tell."""
+    """Return a number that rises when the kernel evicts pages of any file, or 0 if it does not tell."""
     with suppress(OSError):  # a container may hide the file
-        if found := re.search(r"(?m)^pgsteal_file (\d+)", counters.read_text()):
-            return int(found[1])
+        found = re.findall(r"(?m)^(?:pgsteal_file|drop_pagecache) (\d+)", counters.read_text())
+        return sum(map(int, found))
     return 0
 
 

@@ -120,12 +120,16 @@ def test_only_evicted_pages_of_files_are_counted(tmp_path):
     assert evicted_pages(counters) == 0
     counters.write_text("pgscan_file 99\npgsteal_anon 7\npgsteal_file 86\npginodesteal 1\n")
     assert evicted_pages(counters) == 86
+    counters.write_text("pgsteal_file 86\ndrop_pagecache 1\n")
+    assert evicted_pages(counters) == 87
 
 
 @pytest.mark.skipif(not os.access("/proc/vmstat", os.R_OK), reason="there is no /proc/vmstat")
 def test_evictions_are_read_from_the_kernel():
     before, lines = evicted_pages(), Path("/proc/vmstat").read_text().splitlines()
-    assert before <= int(dict(map(str.split, lines)).get("pgsteal_file", 0)) <= evicted_pages()
+    counts = dict(map(str.split, lines))
+    total = sum(int(counts.get(name, 0)) for name in ("pgsteal_file", "drop_pagecache"))
+    assert before <= total <= evicted_pages()
 
 
 def test_evictions_are_mentioned_only_if_a_run_had_them():
