@@ -8,13 +8,15 @@ bug in gong.
 import importlib
 import os
 import sys
+from functools import partial
 from typing import Final
 
 import click
 
 from gong.harness.cli.short_help import add_short_help
-from gong.harness.errors import InputError as InputError, WorkLost, as_input_error
+from gong.harness.errors import InputError as InputError, as_input_error
 from gong.harness.exit_codes import ExitCode as ExitCode
+from gong.harness.exit_status import exit_code_of
 
 _OF_THE_STORE: Final = {
     "node": "Run a replica in the foreground.",
@@ -146,46 +148,17 @@ def main(arguments: list[str] | None = None) -> None:
             err=True,
         )
         sys.exit(ExitCode.WRONG_INPUT)
+    sys.exit(exit_code_of(partial(_perform, arguments)))
+
+
+def _perform(arguments: list[str] | None) -> int:
     try:
-        code = group.main(arguments, prog_name="gong", standalone_mode=False)
+        code: int | None = group.main(arguments, prog_name="gong", standalone_mode=False)
     except click.exceptions.NoArgsIsHelpError as question:
         click.echo(question.format_message())
-        code = ExitCode.VALID
-    except (click.UsageError, InputError) as error:
-        message = error.format_message() if isinstance(error, click.UsageError) else str(error)
-        click.echo(f"gong: {_masked(message)}", err=True)
-        code = ExitCode.WRONG_INPUT
-    except WorkLost as error:
-        click.echo(f"gong: undecided: {error}", err=True)
-        code = ExitCode.UNDECIDED
+        return ExitCode.VALID
+    except click.UsageError as error:
+        raise InputError(error.format_message()) from error
     except click.exceptions.Abort:
-        code = ExitCode.UNDECIDED  # Ctrl-C: there is no verdict
-    except BrokenPipeError:
-        # The reader of stdout has closed the pipe. Keep the flush at exit from failing too.
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-        code = ExitCode.DEFECT
-    except (Exception, BaseExceptionGroup) as error:
-        if isinstance(error, BaseExceptionGroup) and error.subgroup(KeyboardInterrupt):
-            sys.exit(ExitCode.UNDECIDED)  # Ctrl-C in the middle of a nursery
-        code = _report_crash(error)
-    sys.exit(code if code is not None else ExitCode.VALID)
-
-
-def _masked(message: str) -> str:
-    from gong.harness import secret_values  # noqa: PLC0415 - only needed after an error
-
-    secrets = secret_values.Secrets(secret_values.secrets_among(os.environ.items()))
-    return secrets.masked_text(message)
-
-
-def _report_crash(error: BaseException) -> ExitCode:
-    import traceback  # noqa: PLC0415 - these are only needed after a crash
-
-    from gong.harness.full_disk import full_disk_error  # noqa: PLC0415
-
-    if full := full_disk_error(error):
-        click.echo(f"gong: {full}", err=True)
-        return ExitCode.WRONG_INPUT
-    traceback.print_exception(error)
-    click.echo("gong: this is a bug in gong; please report it with the traceback above", err=True)
-    return ExitCode.DEFECT
+        return ExitCode.UNDECIDED  # Ctrl-C: there is no verdict
+    return ExitCode.VALID if code is None else code

@@ -248,8 +248,6 @@ def test(
         program = _program_to_check(replay, chosen, ignored)
         return perform_search(context, {**shared, **program, "seed": seed}, replay)
     if searches:
-        if any(each.startswith("nodes=") for each in chosen["settings"]):
-            del chosen["replicas"]  # the names give it, and it may exceed the range of `gong run`
         return perform_search(context, {**chosen, **shared, "seed": seed})
     if replay is not None and not (replay / "run.json").exists():
         replay = None  # there is only a plan, and no run to compare with

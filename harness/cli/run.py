@@ -3,10 +3,9 @@
 import sys
 from collections.abc import Callable
 from contextlib import chdir
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any, get_args
+from typing import Any
 
 import click
 import msgspec
@@ -22,16 +21,13 @@ from gong.harness.cli.run_options import (
     run_options,
 )
 from gong.harness.cli.search import is_search, perform_search, search_options
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import kept_cluster, summary
-from gong.harness.run.launch import FinishedRun, Reporting, launch, launch_and_keep
-from gong.harness.run.preparation import PreparedRun, prepare, prepare_replay
-from gong.harness.run.references import is_reference
-from gong.harness.run.replay import replay_notices
+from gong.harness.run.job import Job
+from gong.harness.run.launch import FinishedRun, launch, launch_and_keep
+from gong.harness.run.preparation import PreparedRun, prepare_job
+from gong.harness.run.replay import project_of, replay_notices
 from gong.harness.run.result import RunResult
-from gong.harness.run.virtual_child import read_test
 from gong.harness.run.virtual_run import import_path_of
-from gong.harness.search.scenario import Attempt
 
 _EXAMPLES = """\b
 Examples:
@@ -54,11 +50,6 @@ recover, 2 undecided (for example, too little happened to prove anything),
 @click.argument("file", required=False, metavar="[FILE.py[:NAME] | FILE.yaml]")
 @run_options(*ALL_OPTIONS)
 @search_options
-@click.option("--tried", multiple=True, hidden=True)  # a search passes `already_tried`
-@click.option("--attempt", hidden=True)  # or an `Attempt` as JSON
-@click.option("--import-path", multiple=True, hidden=True)  # and how to load the test
-@click.option("--pickled", type=Path, hidden=True)
-@click.option("--report", type=click.Choice(get_args(Reporting)), default="always", hidden=True)
 @keep_option
 @click.option(
     "--replay",
@@ -94,8 +85,6 @@ def command(**parameters: Any) -> ExitCode:  # noqa: ANN401
 def perform(
     *,
     file: str | None,
-    tried: tuple[str, ...],
-    report: Reporting,
     conformance: bool,
     keep: bool,
     replay: Path | None,
@@ -112,48 +101,30 @@ def perform(
         if "test" in given:
             raise click.UsageError("name the test either as an argument or with --test")
         given["test"] = file
-    import_path = options["import_path"]
     if replay is not None:
         replay = _enter_project(context, replay, given)
-        import_path = import_path_of(replay)
+        sys.path += [entry for entry in import_path_of(replay) if entry not in sys.path]
         for notice in replay_notices(replay, given):
             click.echo(notice, err=True)
-    sys.path += [entry for entry in import_path if entry not in sys.path]
     if searches:
         return perform_search(context, given, replay)
-    if tried:
-        given["already_tried"] = tried
-    run = _prepared(given, replay, options)
-    if report != "always":  # another command has started this run, and may delete it
-        announce(finished := launch(run, report=report), as_json=as_json)
-        return finished.code
+    job = Job(options=given, replay=replay, has_own_environment=options["own_environment"])
+    run = prepare_job(job)
     return perform_and_announce(run, keep=keep, announce=partial(announce, as_json=as_json)).code
 
 
 def _enter_project(context: click.Context, run: Path, given: dict[str, Any]) -> Path:
     """Change to the directory of a run's test, unless `given` names files. Return the run's path."""
-    project = RunDirectory(run).relocation().new
     if context.params["search"] is not None:
         parent = run.resolve().parent
         given.setdefault("out", run.parent if run.parent.resolve() == parent else parent)
-    names_files = "system" in given or any(is_reference(str(each)) for each in given.values())
-    if project == Path.cwd() or names_files:
+    if (project := project_of(run, given)) is None:
         return run
     if "out" in given:
         given["out"] = given["out"].absolute()
     run = run.absolute()
     context.with_resource(chdir(project))
     return run
-
-
-def _prepared(given: dict[str, Any], replay: Path | None, options: dict[str, Any]) -> PreparedRun:
-    if replay is not None:
-        run = prepare_replay(replay, given)
-        return replace(run, has_own_environment=options["own_environment"])
-    test = options["pickled"] and read_test(options["pickled"])
-    if options["attempt"]:
-        return msgspec.json.decode(options["attempt"], type=Attempt).prepare(given, test)
-    return prepare(given, test=test)
 
 
 def perform_and_announce(

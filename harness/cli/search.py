@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeVar
@@ -12,13 +13,13 @@ import trio
 
 from gong.harness.cli.common_options import is_verbose, jobs_option
 from gong.harness.cli.numbers import SECONDS
-from gong.harness.cli.run_options import given_by
 from gong.harness.cli.scheduler import connect, scheduler_options
 from gong.harness.exit_codes import ExitCode
 from gong.harness.futures import processors, result_of
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import show_line, summary
-from gong.harness.run.options import OPTIONS, as_arguments, flags_of
+from gong.harness.run.job import Job
+from gong.harness.run.options import OPTIONS, flags_of
 from gong.harness.run.result import CODES
 from gong.harness.run.virtual_run import import_path_of
 from gong.harness.search.planning import try_check, try_out
@@ -28,9 +29,9 @@ from gong.harness.search.running import Search
 from gong.harness.search.scenario import scenario_of
 from gong.harness.search.stored import read_failures
 from gong.harness.search.tally import Tally
-from gong.harness.suite.child import reusing_workers
-from gong.harness.suite.execution import place_runs
-from gong.harness.suite.on_workers import names_in, portable_arguments
+from gong.harness.workers.local import reusing_workers
+from gong.harness.workers.on_cluster import names_in, portable_job
+from gong.harness.workers.placement import place_runs
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 
@@ -91,18 +92,19 @@ def perform_search(
     else:
         checked, options = _to_check(replay, options, is_local=params["scheduler"] is None)
     stored = read_failures(params["failures"]) if params["failures"] else {}
-    arguments, more = as_arguments(options), []
+    job = Job(options=options)
     trying = partial(try_check, retry=checked) if checked else partial(try_out, stored=stored)
     with ExitStack() as stack:
         if params["scheduler"] is None:
-            more = [f"--import-path={each}" for each in import_path_of(replay)] if replay else []
-            workers, trial = None, trying(given_by(arguments))
+            if replay is not None:
+                job = replace(job, import_path=tuple(import_path_of(replay)))
+            workers, trial = None, trying(job)
         else:
-            names = dict.fromkeys(name for each in arguments for name in names_in(each))
+            names = dict.fromkeys(names_in(job))
             workers = stack.enter_context(connect(params["scheduler"], names, params["send"]))
-            trial = result_of(workers.submit(trying, given_by(portable_arguments(arguments))))
+            trial = result_of(workers.submit(trying, portable_job(job)))
         if checked and trial.image_ids != RunDirectory(checked.source).read_options().image_ids:
-            checked.first = ()  # a replay would run the old images
+            checked.first = None  # a replay would run the old images
         if trial.why_real_time:
             click.echo(f"note: this search runs in real time: {trial.why_real_time}", err=True)
         perform, jobs = place_runs(
@@ -116,8 +118,7 @@ def perform_search(
         )
         result = Search(
             perform=perform,
-            options=options,
-            more_arguments=more,
+            job=job,
             trial=trial,
             tally=tally,
             jobs=jobs,
@@ -144,9 +145,10 @@ def _to_check(run: Path, given: dict[str, Any], *, is_local: bool) -> tuple[Retr
     if run.is_symlink():  # `latest` may soon name another run
         run = run.parent / run.readlink()
     is_exact = is_local and not given and scenario.options["virtual_time"]
-    first = (f"--replay={run}", "--own-environment") if is_exact else ()
+    first = Job(replay=run, has_own_environment=True) if is_exact else None
     replaced = ReplacedCalls(calls_in(RunDirectory(run).read_result()))
-    return Retry(run, scenario, first, replaced), named | {"seed": seed}
+    options = {name: value for name, value in (named | {"seed": seed}).items() if value is not None}
+    return Retry(run, scenario, first, replaced), options
 
 
 async def _show_progress(tally: Tally) -> None:

@@ -15,8 +15,8 @@ from gong.harness.faults.plan import Moment
 from gong.harness.plurals import count_of
 from gong.harness.shrink.candidates import size_of
 from gong.harness.shrink.shrinking import shrink
-from gong.harness.suite.child import reusing_workers
 from gong.harness.text import visible
+from gong.harness.workers.local import reusing_workers
 
 _EPILOG = """\b
 Example:

@@ -15,18 +15,20 @@ from gong.harness.cli.common_options import out_option
 from gong.harness.cli.numbers import SECONDS
 from gong.harness.cli.run_options import given_by, parser
 from gong.harness.cli.scheduler import connect, scheduler_options
-from gong.harness.errors import WorkLost
+from gong.harness.errors import WorkLost, as_input_error
 from gong.harness.futures import result_of
+from gong.harness.run.job import Job
 from gong.harness.run.options import flags_of
-from gong.harness.run.preparation import prepare
+from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import CODES
-from gong.harness.suite.child import reusing_workers
-from gong.harness.suite.definition import ALIASES, read_definition
-from gong.harness.suite.execution import execute, place_runs
+from gong.harness.suite.definition import ALIASES, Cell, read_definition
+from gong.harness.suite.execution import execute
 from gong.harness.suite.formats import as_junit, as_markdown, as_text, printable
-from gong.harness.suite.on_workers import names_in, portable_arguments
 from gong.harness.suite.results import RunRecord
 from gong.harness.suite.store import SuiteDirectory, open_suite, prune_suites
+from gong.harness.workers.local import reusing_workers
+from gong.harness.workers.on_cluster import names_in, portable_job
+from gong.harness.workers.placement import place_runs
 
 _NOT_FOR_CELLS: Final = ("seed", "out")
 _OUTPUT: Final = click.Path(dir_okay=False, writable=True, path_type=Path)
@@ -150,23 +152,21 @@ def command(
     for option, path in (("--junit", junit), ("--markdown", markdown)):
         if path is not None and not path.parent.is_dir() and path.parent != out:
             raise InputError(f"{option}: {path.parent} is not a directory")
-    names = (
-        name for cell in definition.cells for each in cell.arguments for name in names_in(each)
-    )
+    cells = {cell.name: _job_of(cell) for cell in definition.cells}
     with ExitStack() as stack:
-        cells = {cell.name: cell.arguments for cell in definition.cells}
         if scheduler is None:
             workers, shares_servers = None, _check(cells)
         else:
-            workers = stack.enter_context(connect(scheduler, dict.fromkeys(names), send))
-            cells = {name: portable_arguments(arguments) for name, arguments in cells.items()}
-            shares_servers = result_of(workers.submit(_check, cells))
+            names = dict.fromkeys(name for job in cells.values() for name in names_in(job))
+            workers = stack.enter_context(connect(scheduler, names, send))
+            portable = {name: portable_job(job) for name, job in cells.items()}
+            shares_servers = result_of(workers.submit(_check, portable))
         perform, jobs = place_runs(workers, jobs, shares_servers=shares_servers)
         suite = stack.enter_context(open_suite(out, definition, resumes=resume))
         _announce(suite, jobs)
         run = partial(execute, jobs=jobs, on_run=partial(_show, suite), keep_passed=keep_passed)
         try:
-            trio.run(run, suite, perform)
+            trio.run(run, suite, [*cells.values()], perform)
         except WorkLost as error:
             click.echo(f"gong: {error}", err=True)
         result = suite.result
@@ -194,14 +194,25 @@ def _run_options() -> dict[str, click.Option]:
     }
 
 
-def _check(cells: Mapping[str, list[str]]) -> bool:
+def _job_of(cell: Cell) -> Job:
+    """Read a cell's options, which have the names and the notation of flags. Raises InputError."""
+    arguments = []
+    for name, values in cell.options.items():
+        for value in values if isinstance(values, list) else [values]:
+            if isinstance(value, bool):
+                arguments.append(f"--{name}" if value else f"--no-{name}")
+            else:
+                arguments.append(f"--{name}={value}")
+    with as_input_error(InputError, where=cell.name):
+        return Job(options=given_by(arguments))
+
+
+def _check(cells: Mapping[str, Job]) -> bool:
     """Refuse a cell that `gong run` would refuse. Return whether any uses shared servers."""
     shares_servers = False
-    for name, arguments in cells.items():
-        try:
-            shares_servers |= prepare(given_by(arguments)).shares_servers
-        except InputError as error:
-            raise InputError(f"{name}: {error}") from error
+    for name, job in cells.items():
+        with as_input_error(InputError, where=name):
+            shares_servers |= prepare_job(job).shares_servers
     return shares_servers
 
 

@@ -31,7 +31,7 @@ from gong.harness.run.assembly import assembly_for
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import long_value_hints
 from gong.harness.run.checks.leftovers import leftover_hint
-from gong.harness.run.configuration import checked_as, complete_options
+from gong.harness.run.configuration import checked_as, complete_options, configure_adapter
 from gong.harness.run.definition import Test
 from gong.harness.run.host_requirements import count_nodes, lacks_of_hosts
 from gong.harness.run.options import RunOptions, validate
@@ -108,8 +108,13 @@ class Adapted(SystemFactory):
         elif missing := adapter.missing():
             raise InputError(missing)
         options = complete_options(self.test, given, recommended, adapter)
-        self.shares_servers = bool(options.hosts) or not adapter.implements("command")
+        self.apply(options)
         return options
+
+    def apply(self, options: RunOptions) -> None:
+        """Give the adapter its settings and its isolation level."""
+        configure_adapter(self.adapter, options)
+        self.shares_servers = bool(options.hosts) or not self.adapter.implements("command")
 
     @property
     def recommended(self) -> Mapping[str, Any]:

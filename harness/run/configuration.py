@@ -38,10 +38,9 @@ def complete_options(
         )
     with as_input_error(WorkloadError, CheckerError, where="--workload"):
         model = model_of(test.own_workload or find_workload(options.workload))
-    if options.settings:
-        _use_settings(options, adapter)
+    configure_adapter(adapter, options)
     if isinstance(adapter, Database):
-        options = _use_isolation(options, adapter, model)
+        options = _with_isolation(options, adapter, model)
     else:
         refuse_isolation(options)
     if test.own_workload or not options.keys or options.workload not in WRITE_ONCE_WORKLOADS:
@@ -49,6 +48,15 @@ def complete_options(
     elif options.write_once_keys is None:
         options = _with_write_once_keys(options, is_bounded="keys" in {*given, *recommended})
     return with_guarantee(options, model)
+
+
+def configure_adapter(adapter: System | None, options: RunOptions) -> None:
+    """Give an adapter the settings and the isolation level of a run. Raises InputError."""
+    if options.settings:
+        _use_settings(options, adapter)
+    if isinstance(adapter, Database):
+        with as_input_error(ValueError, where="--isolation"):
+            adapter.use_isolation(options.isolation or adapter.isolation)
 
 
 def with_defaults(
@@ -125,14 +133,12 @@ def _use_settings(options: RunOptions, adapter: System | None) -> None:
         adapter.use_settings(settings)
 
 
-def _use_isolation(options: RunOptions, database: Database, model: Model | None) -> RunOptions:
+def _with_isolation(options: RunOptions, database: Database, model: Model | None) -> RunOptions:
     if database.nodes_max is not None and options.replicas > database.nodes_max:
         raise InputError(
             f"--nodes: the maximum for {options.system} is {database.nodes_max}, because the "
             "adapter does not set up replication"
         )
-    with as_input_error(ValueError, where="--isolation"):
-        database.use_isolation(options.isolation or database.isolation)
     if options.consistency is None and model is not None and model.name.startswith("txn-"):
         options = replace(options, consistency=database.guarantee)
     return replace(options, isolation=database.isolation)

@@ -10,7 +10,7 @@ from dataclasses import asdict, dataclass, replace
 from os import PathLike
 from pathlib import Path
 from signal import raise_signal
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final
 
 import click
 import trio
@@ -29,18 +29,19 @@ from gong.harness.report import write_run_report
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import show_progress, showing_phase, summary
+from gong.harness.run.job import Job, Reporting
 from gong.harness.run.masking import mask_files
 from gong.harness.run.migrated_data import migrated_data
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.options import ALIASES
-from gong.harness.run.preparation import PreparedRun, prepare, prepare_replay
+from gong.harness.run.pickled_tests import pickled_test
+from gong.harness.run.preparation import PreparedRun, prepare_job
 from gong.harness.run.references import UNNAMED, is_loading_a_file, reference_to
 from gong.harness.run.result import CODES, RunResult
 from gong.harness.run.runner import run_cluster
 from gong.harness.run.system_under_test import NodePlace
 from gong.harness.run.verdicts import judge
 from gong.harness.run.virtual_run import (
-    pickled_test,
     preloaded_runner,
     run_in_sandbox,
     run_virtually,
@@ -49,8 +50,6 @@ from gong.harness.secret_values import Secrets
 from gong.node.runtime.descriptors import raise_limit
 from gong.node.runtime.nursery import bare_errors
 
-Reporting: TypeAlias = Literal["always", "unless-passed", "never"]
-"""When a run gets its HTML report."""
 _PATHS: Final = ("run", "replay", "tracebacks")
 """These fields of a result must work even if a directory has the same name as a password."""
 
@@ -106,13 +105,12 @@ def run(
     """
     refuse_misplaced_call("gong.run")
     changed = replace(test, **changes)
-    given = given_for(test, changed, changes)
+    job = job_for(test, changed, changes)
     if out is not None:
-        given["out"] = Path(out)
-    if replay is None:
-        prepared = prepare(given, test=changed)
-    else:
-        prepared = prepare_replay(Path(replay), given, test=changed)
+        job = job.with_options(out=Path(out))
+    if replay is not None:
+        job = replace(job, replay=Path(replay))
+    prepared = prepare_job(job, changed)
     directory, observed = perform(prepared)
     finished = _conclude(prepared, directory, observed)
     if observed.signal is not None:
@@ -128,13 +126,19 @@ def refuse_misplaced_call(name: str) -> None:
         raise InputError(f"{name} blocks; call it with trio.to_thread.run_sync")
 
 
-def given_for(test: Test, changed: Test, changes: Iterable[str]) -> dict[str, Any]:
-    """Return the options that name `test` and turn it into `changed`."""
-    names = {"nemesis" if name == "faults" else ALIASES.get(name, name) for name in changes}
+def job_for(test: Test, changed: Test, changes: Iterable[str]) -> Job:
+    """Return the job that names `test`, and turns it into `changed` by replacing these fields."""
+    fields = [ALIASES.get(name, name) for name in changes]
+    names = {"nemesis" if name == "faults" else name for name in fields}
     given = {name: value for name, value in changed.options.items() if name in names}
     is_stored = all(any(part is each for each in test.objects) for part in changed.objects)
     given["test"] = ((is_stored and reference_to(test)) or UNNAMED) if changed.objects else None
-    return given
+    kept = {fault.name for fault in changed.own_faults}
+    return Job(
+        options=given,
+        cleared=tuple(name for name in fields if getattr(changed, name) is None),
+        removed_faults=tuple(fault.name for fault in test.own_faults if fault.name not in kept),
+    )
 
 
 def launch(

@@ -1,7 +1,6 @@
 """The run under the supervisor that only migrates a stack's data; see `migrated_data`."""
 
 import sys
-from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from random import Random
@@ -13,7 +12,7 @@ import trio
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.nodes import open_system
 from gong.harness.run.adapted import Adapted
-from gong.harness.run.definition import Test
+from gong.harness.run.pickled_tests import unpickled_test
 from gong.harness.run.preparation import prepare
 from gong.harness.run.references import UNNAMED
 from gong.harness.stack import migrations
@@ -34,7 +33,7 @@ class Order(msgspec.Struct, frozen=True):
     image_ids: tuple[tuple[str, str], ...]
 
 
-def migrate_if_wanted(read_test: Callable[[Path], Test]) -> bool:
+def migrate_if_wanted() -> bool:
     """Create the archive and return True, if that is all that this run is for."""
     if not migrations.WANTED.exists():
         return False
@@ -46,7 +45,7 @@ def migrate_if_wanted(read_test: Callable[[Path], Test]) -> bool:
         "settings": order.settings,
     }
     given |= {"images": order.images, "image_ids": order.image_ids}
-    test = read_test(MOUNT_POINT / TEST) if order.test == UNNAMED else None
+    test = unpickled_test((MOUNT_POINT / TEST).read_bytes()) if order.test == UNNAMED else None
     run = prepare(given | {"nemesis": (), "virtual_time": True}, test=test)
     assert isinstance(run.system, Adapted)
     sys.dont_write_bytecode = True

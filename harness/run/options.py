@@ -339,22 +339,6 @@ def flags_of(name: str) -> tuple[str, ...]:
     return tuple(filter(None, (OPTIONS[name].alias, flag_of(name))))
 
 
-def as_arguments(given: Mapping[str, Any]) -> list[str]:
-    """Return the arguments of `gong run` that set these options."""
-    arguments = []
-    for name, value in given.items():
-        flag = flag_of(name)
-        if isinstance(value, bool):
-            arguments.append(flag if value else f"--no-{flag[2:]}")
-        elif name == "nemesis" and value == ():
-            arguments.append(f"{flag}=none")
-        elif isinstance(value, tuple | list):
-            arguments += [f"{flag}={each}" for each in value]
-        elif value is not None:
-            arguments.append(f"{flag}={value}")
-    return arguments
-
-
 ALIASES: Final = {
     alias: name
     for name in Options.__annotations__

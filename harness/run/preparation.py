@@ -1,10 +1,13 @@
-"""Turn a `Test` and the options that override it into a run that can start.
+"""Turn a job into a run that can start: `Job` → `decide` → `RunSpec` → `bind` → `PreparedRun`.
 
-Names become objects here, once. The system then chooses the options that were not given, and
-`gong.harness.planning.faults` chooses the faults.
+Only `decide` draws options, fills in defaults and plans faults. `bind` decides nothing, so the
+process under the supervisor calls it without `decide`. Both need the system, which `load_system`
+creates from the user's code.
 """
 
-from collections.abc import Callable, Mapping
+import sys
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from importlib import import_module
 from pathlib import Path
@@ -18,7 +21,9 @@ from gong.harness.adapters.maelstrom.workloads import WORKLOADS as MAELSTROM_WOR
 from gong.harness.errors import InputError, UserCodeError, as_input_error
 from gong.harness.faults.fault import Fault, Kind
 from gong.harness.faults.plan import Plan
-from gong.harness.planning.faults import select_faults
+from gong.harness.faults.selection import with_needs_of
+from gong.harness.faults.strategies.old_plans import upgraded
+from gong.harness.planning.faults import registry_for, select_faults
 from gong.harness.planning.variation import varied
 from gong.harness.run import secret_settings
 from gong.harness.run.assembly import assembly_for
@@ -27,7 +32,9 @@ from gong.harness.run.configuration import fault_names
 from gong.harness.run.definition import Test, adapter_of
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.images import images_chosen_by, with_image_ids
+from gong.harness.run.job import Job, RunSpec
 from gong.harness.run.options import OWN_OPTIONS, RunOptions
+from gong.harness.run.pickled_tests import unpickled_test
 from gong.harness.run.references import (
     PYTEST,
     UNNAMED,
@@ -61,9 +68,9 @@ class PreparedRun:
     """The kinds of fault that the run has chosen."""
     faults_skipped: Mapping[str, str] = field(default_factory=dict)
     original: Path | None = None
-    """The stored run that this one replays."""
+    """The stored run that this one replays, unless the job has changed its course."""
     replayed: Path | None = None
-    """The same, but only in virtual time, where the two are compared."""
+    """The stored run that this one follows step by step, which needs virtual time."""
     has_own_environment: bool = False
     """Whether a repetition gets the variables of this process instead of those of its run."""
     is_repetition: bool = False
@@ -89,6 +96,60 @@ class PreparedRun:
         return str(self.system.header(self.options)["model"])
 
 
+def decide(job: Job, system: SystemFactory, given: Mapping[str, Any]) -> RunSpec:
+    """Complete and validate the options, and generate a plan unless the job has one.
+
+    `system` and `given` are what `load_system` has returned for the job. Raises InputError.
+    """
+    _refuse_misplaced(given, system)
+    options = with_image_ids(system.configure(varied(given, system)), system.images)
+    if options.virtual_time:
+        _refuse_virtual_time(system)
+    faults = select_faults(
+        options, system, network=given.get("network"), plan=job.plan, custom=system.test.own_faults
+    )
+    return RunSpec(
+        options=faults.options,
+        plan=faults.plan,
+        kinds=tuple(faults.kinds),
+        faults_skipped=faults.skipped if job.lists_skipped_faults else {},
+    )
+
+
+def bind(spec: RunSpec, system: SystemFactory) -> PreparedRun:
+    """Give the system its options, and find the kinds of fault by their names. Raises InputError."""
+    options = spec.options
+    system.apply(options)
+    registry = registry_for(options, system.test.own_faults, system.topology)
+    plan = upgraded(spec.plan, registry)
+    registry = with_needs_of(plan, registry, options.replicas)
+    return PreparedRun(
+        test=system.test,
+        options=options,
+        system=system,
+        plan=plan,
+        kinds={name: registry[name] for name in spec.kinds},
+        faults_skipped=spec.faults_skipped,
+    )
+
+
+def prepare_job(
+    job: Job, test: Test | None = None, factory: type[SystemFactory] | None = None
+) -> PreparedRun:
+    """Load, decide and bind a job. Raises InputError.
+
+    `test` is the job's test, if this process already has it. By default, its system determines the
+    `factory`.
+    """
+    if job.replay is not None:
+        return _prepare_replay(job, job.replay, test)
+    test = test or load_test(job)
+    with _naming_the_place_of(test):
+        system, given = load_system(job.options, test, factory)
+        run = bind(decide(job, system, given), system)
+    return replace(run, changes=job.changes)
+
+
 def prepare(
     given: Mapping[str, Any],
     *,
@@ -96,43 +157,8 @@ def prepare(
     test: Test | None = None,
     factory: type[SystemFactory] | None = None,
 ) -> PreparedRun:
-    """Complete and validate the options, and generate a plan unless one is given.
-
-    `given` has some of the fields of `RunOptions`, which override those of the test. By default,
-    the test is the one that `given` names, if any, and its system decides on the `factory`. Raises
-    InputError.
-    """
-    test = test or named_test(given)
-    if given.get("settings"):
-        known = test.options.get("settings", ())
-        given = {**given, "settings": secret_settings.restored(given["settings"], known)}
-    try:
-        with images_chosen_by(given):
-            resolved, given = _resolve(test, {**test.options, **given})
-            system = factory(resolved) if factory else _system_of(given["system"], resolved)
-        _refuse_misplaced(given, system)
-        options = with_image_ids(system.configure(varied(given, system)), system.images)
-        if options.virtual_time:
-            _refuse_virtual_time(system)
-        faults = select_faults(
-            options,
-            system,
-            network=given.get("network"),
-            plan=plan,
-            custom=resolved.own_faults,
-        )
-    except InputError as why:
-        if not test.place:
-            raise
-        raise InputError(f"{why} (the test is defined in {test.place})") from why
-    return PreparedRun(
-        test=resolved,
-        options=faults.options,
-        system=system,
-        plan=faults.plan,
-        kinds=faults.kinds,
-        faults_skipped=faults.skipped,
-    )
+    """Prepare a job that has only options, and perhaps a plan. Raises InputError."""
+    return prepare_job(Job(options=given, plan=plan), test, factory)
 
 
 def prepare_replay(
@@ -142,13 +168,31 @@ def prepare_replay(
 
     A run that has no stored plan gets a new one from its options. Raises InputError.
     """
-    options = replayed_options(run, given)
-    stored_plan = replayed_plan(run, options, plan)
+    return prepare_job(Job(replay=run, options=given, plan=plan), test)
+
+
+def _prepare_replay(job: Job, run: Path, test: Test | None) -> PreparedRun:
+    options = replayed_options(run, job.options)
+    plan = replayed_plan(run, options, job.plan)
+    with as_input_error(InputError, where=f"cannot replay {run}"):
+        restatement = replace(job, replay=None, options=options, plan=plan, changes=None)
+        prepared = prepare_job(restatement, test)
+    if job.plan is not None:
+        return prepared
+    prepared = as_replay(prepared, run, job.options)
+    if job.changes is not None and prepared.is_repetition:
+        prepared = replace(prepared, changes=job.changes, original=None)
+    return replace(prepared, has_own_environment=job.has_own_environment)
+
+
+@contextmanager
+def _naming_the_place_of(test: Test) -> Iterator[None]:
     try:
-        prepared = prepare(options, plan=stored_plan, test=test)
+        yield
     except InputError as why:
-        raise InputError(f"cannot replay {run}: {why}") from why
-    return prepared if plan is not None else as_replay(prepared, run, given)
+        if not test.place:
+            raise
+        raise InputError(f"{why} (the test is defined in {test.place})") from why
 
 
 def as_replay(prepared: PreparedRun, run: Path, given: Mapping[str, Any]) -> PreparedRun:
@@ -194,6 +238,34 @@ def _refuse_misplaced(given: Mapping[str, Any], system: SystemFactory) -> None:
         raise InputError("--command is for the test templates of a Compose file")
     if given.get("transport") is not None and given.get("hosts") in (None, ()):
         raise InputError("--transport: name the machines with --hosts")
+
+
+def load_test(job: Job) -> Test:
+    """Load the test of a job, without what the job has cleared. Raises InputError."""
+    sys.path += [entry for entry in job.import_path if entry not in sys.path]
+    if job.pickled_test is not None:
+        return unpickled_test(job.pickled_test)
+    test = named_test(job.options)
+    changes: dict[str, Any] = dict.fromkeys(job.cleared)
+    if job.removed_faults and "faults" not in changes:
+        changes["faults"] = [f for f in test.own_faults if f.name not in job.removed_faults]
+    return replace(test, **changes) if changes else test
+
+
+def load_system(
+    given: Mapping[str, Any], test: Test | None, factory: type[SystemFactory] | None = None
+) -> tuple[SystemFactory, dict[str, Any]]:
+    """Create the system that the options name, or else that of the test. Raises InputError.
+
+    The second result has the options of the test and `given`, with the names that a run stores.
+    """
+    test = test or named_test(given)
+    if given.get("settings"):
+        known = test.options.get("settings", ())
+        given = {**given, "settings": secret_settings.restored(given["settings"], known)}
+    with images_chosen_by(given):
+        resolved, given = _resolve(test, {**test.options, **given})
+        return factory(resolved) if factory else _system_of(given["system"], resolved), given
 
 
 def named_test(given: Mapping[str, Any]) -> Test:

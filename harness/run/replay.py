@@ -29,6 +29,16 @@ def replayed_options(run: Path, given: Mapping[str, Any]) -> dict[str, Any]:
     return restated(stored | {"out": run.resolve().parent}, given)
 
 
+def project_of(run: Path, given: Mapping[str, Any]) -> Path | None:
+    """Return the directory of a run's test, or None if its replay stays in the current one.
+
+    A replay stays if `given` names files, because their paths may be relative.
+    """
+    project = RunDirectory(run).relocation().new
+    names_files = "system" in given or any(is_reference(str(each)) for each in given.values())
+    return None if project == Path.cwd() or names_files else project
+
+
 def restated(options: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, Any]:
     """Turn the complete options of a run into what a user would give, and then apply `given`."""
     stored = dict(options)

@@ -150,7 +150,14 @@ class SystemFactory(ABC):
 
     @abstractmethod
     def configure(self, given: Mapping[str, Any]) -> RunOptions:
-        """Validate the options that the user gave, and choose the others. Raises InputError."""
+        """Validate the options that the user gave, and choose the others. Raises InputError.
+
+        Afterwards, the system is ready for the result, as after `apply`.
+        """
+
+    def apply(self, options: RunOptions) -> None:
+        """Get ready for a run with these complete options, and decide nothing. Raises InputError."""
+        del options
 
     @abstractmethod
     def lacks(

@@ -1,6 +1,6 @@
 """The process that performs a run under the supervisor, and what it exchanges with its parent.
 
-It prepares the run again from `Inputs`, calls the ordinary runner, and leaves what it has observed in
+It binds the run that `Inputs` describes, calls the ordinary runner, and leaves what it has observed in
 the run directory. Everything that it reads can change the course of the run, so it reads nothing
 that differs between a run and its replay.
 """
@@ -9,7 +9,7 @@ import os
 import pickle  # noqa: TID251 - it passes objects between a parent and its child, and is never kept
 import sys
 from contextlib import suppress
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass
 from datetime import date
 from pathlib import Path
 from typing import Any, Final
@@ -17,22 +17,20 @@ from typing import Any, Final
 import msgspec
 import trio
 
-from gong.checker.user_code import module_from_file
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.traits import Traits
 from gong.harness.full_disk import full_disk_error
-from gong.harness.planning.faults import registry_for
 from gong.harness.quick_exit import quick_exit
 from gong.harness.run.checks.mistakes import ClientOutline
-from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
+from gong.harness.run.job import RunSpec
 from gong.harness.run.migration_child import migrate_if_wanted
 from gong.harness.run.observations import Observed, Progress
 from gong.harness.run.options import RunOptions
-from gong.harness.run.preparation import PreparedRun, prepare
+from gong.harness.run.pickled_tests import unpickled_test
+from gong.harness.run.preparation import PreparedRun, bind, load_system
 from gong.harness.run.references import UNNAMED
-from gong.harness.run.replay import restated
 from gong.harness.run.runner import run_cluster
 from gong.harness.virtual.supervisor import MOUNT_POINT, is_supervised
 from gong.harness.virtual.usage import create_mark
@@ -118,33 +116,15 @@ def read_ending(directory: Path) -> Ending | None:
     return ending
 
 
-def read_test(path: Path) -> Test:
-    """Load the test that the parent has just pickled. Its main module is another one here."""
-
-    class Unpickler(pickle.Unpickler):
-        def find_class(self, module_name: str, global_name: str) -> object:
-            if module_name == "__main__":
-                module_name = Path(main_file).stem
-                if module_name not in sys.modules:
-                    module_from_file(Path(main_file))
-            return super().find_class(module_name, global_name)
-
-    with path.open("rb") as file:
-        main_file = file.readline().decode().rstrip("\n")
-        test: Test = Unpickler(file).load()
-    return test
-
-
-def _prepare(folder: Path) -> PreparedRun:
+def _bind(folder: Path) -> PreparedRun:
     inputs = msgspec.json.decode(
         _DIRECTORY.virtual_inputs.read_bytes(), type=Inputs, dec_hook=lambda kind, text: kind(text)
     )
     sys.path += [entry for entry in inputs.import_path if entry not in sys.path]
-    options = inputs.options
-    test = read_test(folder / TEST) if options.test == UNNAMED else None
-    run = prepare(restated(asdict(options), {}), plan=inputs.plan, test=test)
-    registry = registry_for(options, run.test.own_faults, run.system.topology) | {**run.kinds}
-    return replace(run, options=options, kinds={name: registry[name] for name in inputs.kinds})
+    spec = RunSpec(options=inputs.options, plan=inputs.plan, kinds=inputs.kinds)
+    test = unpickled_test((folder / TEST).read_bytes()) if spec.options.test == UNNAMED else None
+    system, _ = load_system(asdict(spec.options), test)
+    return bind(spec, system)
 
 
 async def _run(run: PreparedRun, folder: Path) -> Observed:
@@ -192,12 +172,12 @@ def main() -> None:
 
 def _perform() -> None:
     raise_limit()
-    if migrate_if_wanted(read_test):
+    if migrate_if_wanted():
         quick_exit(0)
     create_mark()
     folder = MOUNT_POINT / FOLDER
     try:
-        run = _prepare(folder)
+        run = _bind(folder)
     except InputError as why:
         where = "virtual time" if is_supervised() else "its own namespaces"
         ending = Ending(Observed(problem=f"the run cannot start in {where}: {why}"))

@@ -4,7 +4,6 @@ The caller then checks the history as for any other run, outside the supervisor.
 containers needs the same child and the same namespaces in real time.
 """
 
-import pickle  # noqa: TID251 - it passes objects between a parent and its child, and is never kept
 import shutil
 import signal
 import subprocess
@@ -23,13 +22,11 @@ import trio
 
 from gong.harness.cluster.network.listeners import listening_ports, open_table
 from gong.harness.containers.images import cache as image_cache
-from gong.harness.errors import InputError
 from gong.harness.faults.fault import Need
 from gong.harness.full_disk import require_space
 from gong.harness.interrupts import until_signal
 from gong.harness.run import secret_settings, virtual_child as child
 from gong.harness.run.changes import CHANGES, read_changes
-from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import REFRESH_S
 from gong.harness.run.masking import mask_files
@@ -63,19 +60,6 @@ _STOP_TIMEOUT_S: Final = 60.0
 """The real time that an interrupted run has for stopping its servers."""
 
 
-def pickled_test(test: Test) -> bytes:
-    """Return a test that has no name in a form that the child can load. Raises InputError."""
-    main = getattr(sys.modules["__main__"], "__file__", "")
-    try:
-        return f"{main}\n".encode() + pickle.dumps(test)
-    except (pickle.PicklingError, AttributeError, TypeError) as error:
-        raise InputError(
-            f"a search or a run in virtual time needs its test in another process, but {error}; "
-            "make the test a global variable of a file, or define its classes and functions at "
-            "the top of a module"
-        ) from error
-
-
 def preloaded_runner(run: PreparedRun) -> AbstractContextManager[Program]:
     """Prepare the child with the modules of gong that this kind of system needs.
 
@@ -106,7 +90,7 @@ def _surroundings(run: PreparedRun) -> listings.Surroundings:
     test = next((path.resolve() for path in map(Path, _sources(run)) if path.is_file()), None)
     if run.replayed is None:
         return listings.Surroundings(test)
-    earlier = _stored_fingerprint(RunDirectory(run.replayed))
+    earlier = _original_fingerprint(run)
     if earlier is not None and has_code_changed(earlier):
         return listings.Surroundings(test)
     return listings.Surroundings(test, run.replayed / child.FOLDER)
@@ -244,7 +228,7 @@ def inputs_of(run: PreparedRun, day: date) -> bytes:
     """Return the `Inputs` of the child as JSON."""
     if run.is_repetition:
         assert run.replayed is not None
-        stored = _repeated_inputs(RunDirectory(run.replayed))
+        stored = _repeated_inputs(RunDirectory(run.replayed), _original_fingerprint(run))
         return secret_settings.restored_in(stored, run.options.settings)
     has_own_code = run.options.test is not None
     inputs = child.Inputs(
@@ -257,9 +241,9 @@ def inputs_of(run: PreparedRun, day: date) -> bytes:
     return msgspec.json.encode(inputs, enc_hook=str)
 
 
-def _repeated_inputs(directory: RunDirectory) -> bytes:
+def _repeated_inputs(directory: RunDirectory, earlier: Fingerprint | None) -> bytes:
     """With the same code, the strategies propose the same steps again. Otherwise they are given."""
-    moved, earlier = directory.relocation(), _stored_fingerprint(directory)
+    moved = directory.relocation()
     recorded = {(f.kind, f.seed): f.steps for f in directory.read_plan() or () if f.steps}
     if not (recorded and earlier and has_code_changed(earlier)):
         recorded = {}
@@ -275,7 +259,11 @@ def _repeated_inputs(directory: RunDirectory) -> bytes:
     return msgspec.json.encode(inputs, enc_hook=str)
 
 
-def _stored_fingerprint(directory: RunDirectory) -> Fingerprint | None:
+def _original_fingerprint(run: PreparedRun) -> Fingerprint | None:
+    """Return the fingerprint that a replay is expected to have."""
+    if run.original is None:
+        return None
+    directory = RunDirectory(run.original)
     if not (path := directory.path / child.FOLDER / _FINGERPRINT).exists():
         return None
     return with_paths(read_json(path, Fingerprint, expected=_EXPECTED), directory.relocation().path)
@@ -449,7 +437,7 @@ def _describe(
         steps=report.steps,
         cpu_s=cpu_seconds(report),
     )
-    if run.replayed is None or not (earlier := _stored_fingerprint(RunDirectory(run.replayed))):
+    if run.replayed is None or not (earlier := _original_fingerprint(run)):
         return described
     if earlier.digest == own.digest:
         return msgspec.structs.replace(described, replay="identical")

@@ -7,24 +7,23 @@ from math import inf
 from os import PathLike
 from pathlib import Path
 from signal import raise_signal
-from tempfile import NamedTemporaryFile
 from typing import Any
 
 from gong.harness.errors import InputError
 from gong.harness.futures import processors
 from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
-from gong.harness.run.launch import FinishedRun, given_for, refuse_misplaced_call
+from gong.harness.run.launch import FinishedRun, job_for, refuse_misplaced_call
 from gong.harness.run.options import OPTIONS
+from gong.harness.run.pickled_tests import pickled_test
 from gong.harness.run.references import UNNAMED
 from gong.harness.run.result import CODES
-from gong.harness.run.virtual_run import pickled_test
 from gong.harness.search.planning import try_out
 from gong.harness.search.running import Search
 from gong.harness.search.stored import read_failures
 from gong.harness.search.tally import Tally
-from gong.harness.suite.child import reusing_workers
-from gong.harness.suite.execution import place_runs
+from gong.harness.workers.local import reusing_workers
+from gong.harness.workers.placement import place_runs
 
 
 def search(
@@ -58,17 +57,17 @@ def search(
     refuse_misplaced_call("gong.search")
     _validate(test, seconds, jobs)
     changed = replace(test, **changes)
-    given = given_for(test, changed, changes)
-    given = {"vary": changed.vary is not False, **(given if given["test"] else changed.options)}
+    job = job_for(test, changed, changes).with_options(vary=changed.vary is not False)
+    if job.options["test"] is None:  # the test has no objects, so its options describe it
+        job = job.with_options(**changed.options)
     folder = None if failures is None else Path(failures)
-    with reusing_workers(), NamedTemporaryFile(prefix="gong-test-") as file:
-        trial = try_out(given, read_failures(folder) if folder else {}, changed)
+    with reusing_workers():
+        trial = try_out(job, read_failures(folder) if folder else {}, changed)
         if trial.why_real_time:
             trial.warnings.append(f"this search ran in real time: {trial.why_real_time}")
-        more = [f"--import-path={Path(entry).absolute()}" for entry in sys.path]
-        if given.get("test") == UNNAMED:
-            Path(file.name).write_bytes(pickled_test(changed))
-            more.append(f"--pickled={file.name}")
+        job = replace(job, import_path=tuple(str(Path(entry).absolute()) for entry in sys.path))
+        if job.options["test"] == UNNAMED:
+            job = replace(job, pickled_test=pickled_test(changed))
         sharing = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
         cores = max(1, processors() // sharing // (1 if trial.is_virtual else 2))
         perform, jobs = place_runs(
@@ -76,8 +75,7 @@ def search(
         )
         searching = Search(
             perform=perform,
-            options=given,
-            more_arguments=more,
+            job=job,
             trial=trial,
             tally=Tally(first_seed=trial.seed, limit_s=seconds, keeps_going=keep_going),
             jobs=jobs,

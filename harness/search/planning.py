@@ -13,9 +13,10 @@ from gong.harness.faults.selection import needs_virtual_time, requested
 from gong.harness.planning.faults import registry_for
 from gong.harness.run.configuration import fault_names, settings_of
 from gong.harness.run.definition import Test
+from gong.harness.run.job import Job
 from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE
-from gong.harness.run.options import OPTIONS, RunOptions, as_arguments, flags_of
-from gong.harness.run.preparation import PreparedRun, named_test, prepare
+from gong.harness.run.options import OPTIONS, RunOptions, flags_of
+from gong.harness.run.preparation import PreparedRun, load_test, prepare_job
 from gong.harness.run.references import UNNAMED, is_reference
 from gong.harness.run.virtual_run import read_shell
 from gong.harness.search.retries import Retry
@@ -45,18 +46,16 @@ class Trial:
     warnings: list[str] = field(default_factory=list)
 
 
-def try_out(
-    given: Mapping[str, Any], stored: Mapping[Path, StoredFailure], test: Test | None = None
-) -> Trial:
+def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = None) -> Trial:
     """Refuse what `gong run` would refuse, and choose virtual time unless it cannot work."""
-    test = test or named_test(given)
-    chosen = {**test.options, **given}
+    test = test or load_test(job)
+    chosen = {**test.options, **job.options}
     if needs_virtual_time(fault_names(chosen.get("nemesis", ()))) and "virtual_time" not in chosen:
-        given, chosen = {**given, "virtual_time": True}, chosen | {"virtual_time": True}
-    run, why = prepare(given, test=test), None
+        job, chosen = job.with_options(virtual_time=True), chosen | {"virtual_time": True}
+    run, why = prepare_job(job, test), None
     if "virtual_time" not in chosen:
         try:
-            run = prepare({**given, "virtual_time": True, "seed": run.options.seed}, test=test)
+            run = prepare_job(job.with_options(virtual_time=True, seed=run.options.seed), test)
         except InputError as refusal:
             why = str(refusal).removeprefix("--virtual-time: ")
     trial = Trial(
@@ -73,9 +72,8 @@ def try_out(
         try:
             _require_suitable(failure, run, origin, has_workload="workload" in chosen)
             scenario = _fitted(failure, chosen, origin)
-            Attempt(scenario, 0).prepare(
-                {**given, "seed": trial.seed, "virtual_time": trial.is_virtual}, test
-            )
+            usual = job.with_options(seed=trial.seed, virtual_time=trial.is_virtual)
+            prepare_job(Attempt(scenario, 0).job(usual), test)
         except InputError as refusal:
             trial.warnings.append(f"the stored failure {path} was not tried: {refusal}")
         else:
@@ -83,11 +81,11 @@ def try_out(
     return trial
 
 
-def try_check(given: Mapping[str, Any], retry: Retry) -> Trial:
+def try_check(job: Job, retry: Retry) -> Trial:
     """Like `try_out`, for a search that only repeats the steps of one run."""
-    given = {"seed": OPTIONS["seed"].default(), **given}
+    given = {"seed": OPTIONS["seed"].default(), **job.options}
     with as_input_error(InputError, where=f"cannot replay {retry.source}"):
-        run = Attempt(retry.scenario, 0).prepare(given, None)
+        run = prepare_job(Attempt(retry.scenario, 0).job(job.with_options(**given)))
     return Trial(
         seed=given["seed"],
         image_ids=run.options.image_ids,
@@ -100,11 +98,14 @@ def try_check(given: Mapping[str, Any], retry: Retry) -> Trial:
             "is the fix, pass the option"
             for name, value in run.test.options.items()
             if name not in {"system", "workload", *_OF_THE_STEPS}
-            and not {*as_arguments({name: value})}
-            <= {*as_arguments({name: getattr(run.options, name)})}
+            and not _values(value) <= _values(getattr(run.options, name))
         ]
         + _other_variables(retry.source),
     )
+
+
+def _values(option: object) -> set[object]:
+    return set(option) if isinstance(option, tuple | list) else {option}
 
 
 def _other_variables(run: Path) -> list[str]:

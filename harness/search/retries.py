@@ -5,9 +5,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-import msgspec
-
 from gong.harness.plurals import count_of, times
+from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
 from gong.harness.search.replaced_calls import ReplacedCalls
 from gong.harness.search.scenario import Attempt, Scenario, reached_by
@@ -26,8 +25,8 @@ class Retry:
     source: Path
     """Its run directory or its file."""
     scenario: Scenario
-    first: tuple[str, ...] = ()
-    """The arguments of a replay that goes first, because it is exact if nothing has changed."""
+    first: Job | None = None
+    """A replay that goes first, because it is exact if nothing has changed."""
     replaced: ReplacedCalls = field(default_factory=ReplacedCalls)
     started: int = 0
     outcomes: Counter[str] = field(default_factory=Counter)
@@ -40,15 +39,15 @@ class Retry:
     """Events that seem to be gone. Waiting for one uses up the time of the later steps, which may be
     those that matter, so every second pair of runs skips them."""
 
-    def next_arguments(self, usual: list[str]) -> list[str]:
-        """Return the arguments of the next run, given those of a new run of the search."""
+    def next_job(self, usual: Job) -> Job:
+        """Return the job of the next run, given that of a new run of the search."""
         number = self.started
         self.started += 1
         if self.first and not number:  # it takes the place of the attempt with the old seed
-            return [*self.first]
+            return self.first
         skipped = self._obstacles - self._seen if number // 2 % 2 else ()
         attempt = Attempt(self.replaced.aimed(self.scenario).without(skipped), number)
-        return [*usual, f"--attempt={msgspec.json.encode(attempt).decode()}"]
+        return attempt.job(usual)
 
     def add(self, result: RunResult) -> None:
         """Count a run. One that is undecided shows nothing, whatever it has reached."""

@@ -1,13 +1,14 @@
 """Perform the runs of a search, several at a time, and keep only those that decide it."""
 
+import dataclasses
 import shlex
 import shutil
 import tempfile
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from itertools import count
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 import trio
@@ -17,14 +18,14 @@ from gong.harness.errors import InputError, WorkLost, as_input_error
 from gong.harness.interrupts import until_signal
 from gong.harness.report import write_run_report
 from gong.harness.run.directory import RunDirectory
-from gong.harness.run.options import as_arguments
+from gong.harness.run.job import Job
 from gong.harness.run.result import DistinctFailure, FindingKind, RunResult
 from gong.harness.search.planning import Trial
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import scenario_of
 from gong.harness.search.stored import store_failure
 from gong.harness.search.tally import Failure, Tally
-from gong.harness.suite.execution import Performer
+from gong.harness.workers.placement import Performer
 from gong.node.runtime.nursery import bare_errors
 
 _NO_START: Final = "a server did not start in virtual time, but did without it"
@@ -38,9 +39,8 @@ class Search:
     """One search."""
 
     perform: Performer
-    options: Mapping[str, Any]
-    """The options of its runs."""
-    more_arguments: Sequence[str] = ()
+    job: Job
+    """What all of its runs have in common."""
     trial: Trial
     tally: Tally
     jobs: int
@@ -87,19 +87,19 @@ class Search:
         tally, trial = self.tally, self.trial
         seeds, began = count(tally.first_seed), trio.current_time()
 
-        async def work(job: int) -> None:
+        async def work(number: int) -> None:
             # A run in real time needs two cores.
-            while not (self._why_real_time and job % 2):
+            while not (self._why_real_time and number % 2):
                 is_virtual, seed = trial.is_virtual and not self._why_real_time, next(seeds)
-                options = {**self.options, "virtual_time": is_virtual, "seed": None}
-                arguments = [*as_arguments(options), *self.more_arguments, f"--seed={seed}"]
+                job = self.job.with_options(virtual_time=is_virtual, seed=seed)
                 if retry := self._next_retry(trio.current_time() - began):
-                    arguments = retry.next_arguments(arguments)
+                    job = retry.next_job(job)
                 else:
-                    arguments += [f"--tried={name}" for name in tally.tried]
-                result = await self.perform([*arguments, "--report=never"], out)
+                    job = job.with_options(already_tried=tuple(tally.tried))
+                job = dataclasses.replace(job, report="never")
+                result = await self.perform(job, out)
                 if is_virtual and not retry and (sign := self._sign_for_real_time(result)):
-                    if real := await self._in_real_time(sign, result, arguments, out):
+                    if real := await self._in_real_time(sign, result, job, out):
                         result = real
                     elif self._why_real_time:
                         continue  # another job has made the change
@@ -119,8 +119,8 @@ class Search:
             with bare_errors(WorkLost, InputError):
                 async with until_signal(interrupt), trio.open_nursery() as working:
                     working.start_soon(show)
-                    for job in range(self.jobs):
-                        working.start_soon(work, job)
+                    for number in range(self.jobs):
+                        working.start_soon(work, number)
         finally:
             tally.seconds = trio.current_time() - began
 
@@ -145,14 +145,14 @@ class Search:
         return next((sign for sign in signs if sign in found), None)
 
     async def _in_real_time(
-        self, sign: FindingKind, result: RunResult, arguments: list[str], out: Path
+        self, sign: FindingKind, result: RunResult, job: Job, out: Path
     ) -> RunResult | None:
         """Repeat the first run with this sign in real time. Return it if the search stays there."""
         async with self._comparing:  # otherwise the other jobs would soon make the search give up
             if self._why_real_time or sign in self._compared:
                 return None
             self._compared.add(sign)
-            real = await self.perform([*arguments, "--no-virtual-time", "--report=never"], out)
+            real = await self.perform(job.with_options(virtual_time=False), out)
             is_refused = sign is FindingKind.NEEDS_REAL_TIME
             if not (is_refused or real.ok):
                 return None

@@ -1,7 +1,7 @@
 """The part of a failed run that stays meaningful when the program changes: its options and steps."""
 
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import asdict, replace
+from dataclasses import asdict, dataclass, replace
 from math import inf
 from pathlib import Path
 from typing import Any, Final
@@ -11,9 +11,8 @@ from msgspec import Struct, structs
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import REPLAY_WAIT_S, Plan, PlannedFault, Seconds
 from gong.harness.run.changes import Branch, Changes
-from gong.harness.run.definition import Test
 from gong.harness.run.directory import RunDirectory
-from gong.harness.run.preparation import PreparedRun, prepare
+from gong.harness.run.job import Job
 from gong.harness.run.replay import restated
 from gong.harness.run.result import RunResult, same_failure
 from gong.history import Outcome, load
@@ -57,21 +56,22 @@ class Scenario(Struct, frozen=True, kw_only=True, omit_defaults=True):
         return same_failure(self, result)
 
 
-class Attempt(Struct, frozen=True):
-    """One run of a scenario, as a search passes it to a worker."""
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    """One run of a scenario."""
 
     scenario: Scenario
     number: int
 
-    def prepare(self, given: Mapping[str, Any], test: Test | None) -> PreparedRun:
-        """Prepare the run. `given` has the options of the search, and a new seed.
+    def job(self, usual: Job) -> Job:
+        """Return the job of the run. `usual` has the options of the search, and a new seed.
 
         The first attempt keeps the old seed. After that, half of them keep it for the requests, on which
         a bug in a store may depend. The others have new requests, and more time to reach the steps.
         """
-        scenario, seed = self.scenario, given["seed"]
+        scenario, seed = self.scenario, usual.options["seed"]
         stored = {n: tuple(v) if isinstance(v, list) else v for n, v in scenario.options.items()}
-        options = {**given, **stored}
+        options = {**usual.options, **stored}
         branches, steps = [], scenario.steps
         if self.number % 2:
             options["seed"] = seed
@@ -81,10 +81,11 @@ class Attempt(Struct, frozen=True):
                 options["time_limit_s"] = limit_s * _SLACK
         elif self.number:
             branches.append(Branch(at=0, seed=seed % 2**62, is_only_schedule=True))
-        run = prepare(options, plan=steps, test=test)
         load_s = scenario.seen_s and scenario.seen_s * _SLACK + _SLACK_S
         changes = Changes(branches=tuple(branches), load_s=load_s, overtime_s=_overtime_s(steps))
-        return replace(run, changes=changes, faults_skipped={})
+        return replace(
+            usual, options=options, plan=steps, changes=changes, lists_skipped_faults=False
+        )
 
 
 def _hurried(entry: PlannedFault) -> PlannedFault:

@@ -1,19 +1,17 @@
 """Read the run to shrink, and perform attempts at its candidates as real runs."""
 
 import shutil
-import tempfile
-from dataclasses import replace
 from pathlib import Path
 
 import trio
 
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.run.directory import RunDirectory
-from gong.harness.run.options import RunOptions
+from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult, Violation
 from gong.harness.shrink.candidates import Candidate
 from gong.harness.shrink.search import Attempt
-from gong.harness.suite.child import run_in_child
+from gong.harness.workers.local import run_in_child
 from gong.history import History, HistoryError, load
 from gong.history.analysis import NS_PER_S, Timings
 
@@ -32,19 +30,15 @@ def read_history(run: Path) -> History:
         return load(RunDirectory(run).history)
 
 
-async def perform(candidate: Candidate, *, options: RunOptions, out: Path) -> Attempt:
+async def perform(candidate: Candidate, *, original: Path, out: Path) -> Attempt:
     """Run the candidate once under `out`. The directory of a run that passes is removed."""
-    with tempfile.TemporaryDirectory(prefix="gong-shrink-") as scratch:
-        stored = RunDirectory.create(
-            replace(
-                options,
-                clients=candidate.clients,
-                time_limit_s=candidate.time_limit_s,
-                out=Path(scratch),
-            )
-        )
-        stored.write_plan(candidate.faults)
-        result = await run_in_child([f"--replay={stored.path}", "--report=unless-passed"], out)
+    job = Job(
+        replay=original,
+        options={"clients": candidate.clients, "time_limit_s": candidate.time_limit_s},
+        plan=candidate.faults,
+        report="unless-passed",
+    )
+    result = await run_in_child(job, out)
     await trio.Path(out / "latest").unlink(missing_ok=True)
     run = None if result.run is None else Path(result.run)
     if run is not None and result.outcome == "passed":

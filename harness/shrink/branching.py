@@ -39,8 +39,8 @@ from gong.harness.shrink.attempts import read_failure, read_history
 from gong.harness.shrink.exact import first_response
 from gong.harness.shrink.replays import all_at_once, has_same_prefix, replay, require_virtual_time
 from gong.harness.shrink.search import Attempt
-from gong.harness.suite.child import reusing_workers
 from gong.harness.virtual.supervisor import START
+from gong.harness.workers.local import reusing_workers
 from gong.history.analysis import NS_PER_S
 
 Ending: TypeAlias = Literal["failed", "failed otherwise", "did not fail", "diverged"]

@@ -1,7 +1,6 @@
 """Replay a run in virtual time with changes, and compare the replay with it."""
 
 import shutil
-import tempfile
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from itertools import takewhile
@@ -13,21 +12,18 @@ import msgspec
 import trio
 
 from gong.harness.errors import InputError
-from gong.harness.run.changes import CHANGES, Changes
+from gong.harness.run.changes import Changes
 from gong.harness.run.directory import RunDirectory
+from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
-from gong.harness.run.virtual_run import SHELL
-from gong.harness.suite.child import run_in_child
-from gong.harness.virtual.listings import OF_THE_RUN, OF_THE_SNAPSHOT
 from gong.harness.virtual.supervisor import START, read_report
+from gong.harness.workers.local import run_in_child
 from gong.node.runtime.nursery import bare_errors
 
 _T = TypeVar("_T")
 _R = TypeVar("_R")
 
 _NEEDED: Final = ("run.json", "plan.json", "virtual-time/inputs.json", "virtual-time/trace")
-_OPTIONAL: Final = (SHELL, SHELL.with_name(OF_THE_RUN), SHELL.with_name(OF_THE_SNAPSHOT))
-"""Earlier versions of gong did not store these."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,18 +59,7 @@ def require_virtual_time(run: Path, command: str) -> None:
 
 async def replay(run: Path, changes: Changes | None, out: Path) -> Replay:
     """Replay a run under `out`, without a report. `changes` replace those that it has."""
-    with tempfile.TemporaryDirectory(prefix="gong-replay-") as scratch:
-        if changes is not None:
-            (Path(scratch) / CHANGES).parent.mkdir()
-            (Path(scratch) / CHANGES).write_bytes(msgspec.json.encode(changes))
-            for name in _NEEDED:
-                shutil.copyfile(run / name, Path(scratch, name))
-            for path in _OPTIONAL:
-                if (run / path).exists():
-                    shutil.copyfile(run / path, scratch / path)
-        result = await run_in_child(
-            [f"--replay={run if changes is None else scratch}", "--report=never"], out
-        )
+    result = await run_in_child(Job(replay=run, changes=changes, report="never"), out)
     await trio.Path(out / "latest").unlink(missing_ok=True)
     return Replay(result, None if result.run is None else Path(result.run))
 

@@ -85,13 +85,14 @@ def _shrink_in_real_time(
     attempts: int,
     measure: int,
 ) -> dict[str, Any]:
-    options = prepared.options
+    options, original = prepared.options, prepared.original
+    assert original is not None
     given = Candidate(
         faults=prepared.plan, clients=options.clients, time_limit_s=options.time_limit_s
     )
 
     async def perform_and_show(candidate: Candidate) -> Attempt:
-        attempt = await perform(candidate, options=options, out=directory)
+        attempt = await perform(candidate, original=original, out=directory)
         size = size_of(msgspec.to_builtins(candidate))
         say(f"attempt {len(search.attempts) + 1}: {size}: {attempt.summary}")
         return attempt

@@ -36,15 +36,6 @@ class Cell(Struct, frozen=True, kw_only=True):
     """Options of `gong run` by their long names. A list repeats its option."""
     expects_failure: bool = False
 
-    @property
-    def arguments(self) -> list[str]:
-        """The options as a command line."""
-        return [
-            _argument(name, value)
-            for name, values in self.options.items()
-            for value in (values if isinstance(values, list) else [values])
-        ]
-
 
 class Definition(Struct, frozen=True, kw_only=True):
     """A suite. It runs in rounds, and each round runs every cell with one seed."""
@@ -211,9 +202,3 @@ def _matches(pattern: str, name: str) -> bool:
         for word in pattern.split()
     }
     return bool(words) and words <= set(name.split())
-
-
-def _argument(name: str, value: Scalar) -> str:
-    if isinstance(value, bool):
-        return f"--{name}" if value else f"--no-{name}"
-    return f"--{name}={value}"

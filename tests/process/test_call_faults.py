@@ -7,8 +7,9 @@ import pytest
 
 import gong
 from gong.harness.faults.plan import CallFault, PlannedFault
+from gong.harness.run.job import Job
 from gong.harness.run.launch import launch
-from gong.harness.run.preparation import prepare, prepare_replay
+from gong.harness.run.preparation import prepare, prepare_job, prepare_replay
 from gong.harness.search.scenario import Attempt, scenario_of
 from gong.harness.timeline.faults import faults_of
 from gong.harness.virtual.supervisor import why_not
@@ -113,7 +114,8 @@ def test_the_recorded_steps_hit_the_same_calls_even_after_the_time_limit(tmp_pat
     first = run("idempotent", tmp_path, time_limit_s=8, **options)
     attempt = Attempt(scenario_of(first.path, {"time_limit_s": 3.0}), 0)
     assert len(hit(first)) > 1
-    assert hit(launch(attempt.prepare({"seed": 1, "out": tmp_path}, None))) == hit(first)
+    job = attempt.job(Job(options={"seed": 1, "out": tmp_path}))
+    assert hit(launch(prepare_job(job))) == hit(first)
 
 
 def test_a_run_avoids_the_calls_that_its_search_has_tried(tmp_path):

@@ -9,9 +9,10 @@ from pathlib import Path
 import pytest
 import trio
 
-from gong.harness.suite.child import reusing_workers, run_in_child
+from gong.harness.run.job import Job
 from gong.harness.virtual import supervisor
 from gong.harness.virtual.snapshot import preloaded
+from gong.harness.workers.local import reusing_workers, run_in_child
 from tests.support.needed import is_missing
 
 pytestmark = pytest.mark.process
@@ -100,8 +101,8 @@ def test_a_later_run_of_a_worker_is_identical_to_its_replay(monkeypatch):
     with reusing_workers(), monkeypatch.context() as loading_the_test:
         loading_the_test.setenv("TRAIL", "+")
         for seed in (1, 2):
-            words = ["drawing.py", f"--seed={seed}", "--report=never"]
-            result = trio.run(run_in_child, words, Path("runs"))
+            job = Job(options={"test": "drawing.py", "seed": seed}, report="never")
+            result = trio.run(run_in_child, job, Path("runs"))
             assert result.ok, result.reason
     for name, trail in (("outside", "+"), ("1", "++")):  # one worker, and one snapshot
         first, second = Path("notes", name).read_text().splitlines()
@@ -119,5 +120,6 @@ def test_the_death_of_a_run_or_of_its_worker_costs_only_that_run():
     with reusing_workers():
         for line in ("os._exit(7)", "os.kill(os.getppid(), 9); os._exit(0)", "os._exit(8)"):
             Path(name := f"dying_{len(reasons)}.py").write_text(f"import os; {line}")
-            reasons.append(trio.run(run_in_child, [name], Path("runs")).reason.strip())
+            job = Job(options={"test": name})
+            reasons.append(trio.run(run_in_child, job, Path("runs")).reason.strip())
     assert reasons == ["exit status 7:", "exit status -9:", "exit status 8:"]

@@ -22,10 +22,10 @@ from gong.harness.cluster.disk.mount import why_not as why_no_disks
 from gong.harness.cluster.keeper import children_of
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Need
+from gong.harness.run.pickled_tests import pickled_test
 from gong.harness.run.preparation import prepare
 from gong.harness.run.references import UNNAMED
 from gong.harness.run.replay import restated
-from gong.harness.run.virtual_run import pickled_test
 from gong.harness.virtual.supervisor import why_not
 from tests.support import small_store
 from tests.support.command_line import caller

@@ -4,7 +4,7 @@ import re
 import shlex
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -16,6 +16,7 @@ from gong.checker import find_model
 from gong.harness.adapters.maelstrom.adapter import Program
 from gong.harness.adapters.maelstrom.journal import JOURNAL, Journal
 from gong.harness.adapters.maelstrom.network import Wiring
+from gong.harness.adapters.maelstrom.settings import Settings
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS, registers_for
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.log_findings import scan_logs
@@ -96,7 +97,6 @@ class Exercise(Adapted):
         settings = as_settings(self._command, given, settings_of(RunOptions(**given)))
         if "keys" not in given and settings.workload == "lin-kv":
             settings = msgspec.structs.replace(settings, key_count=registers_for(settings))
-        self.settings, self._binding = settings, WORKLOADS[settings.workload](settings)
         chosen = as_options(settings) | {"nemesis_interval_s": given.get("nemesis_interval_s")}
         chosen["write_once_keys"] = None
         chosen["consistency"] = chosen["consistency"] or given.get("consistency")
@@ -107,6 +107,15 @@ class Exercise(Adapted):
             self.left_out = {name: why for name, why in excluded.items() if why}
             names = dict.fromkeys((*options.nemesis, *(f"-{name}" for name in excluded)))
             options = replace(options, nemesis=tuple(names))
+        self._use(settings)
+        return with_guarantee(options, find_model(self._binding.workload.model))
+
+    def apply(self, options: RunOptions) -> None:
+        """Create the nodes' program and its network for the settings that the options have."""
+        self._use(as_settings(self._command, asdict(options), settings_of(options)))
+
+    def _use(self, settings: Settings) -> None:
+        self.settings, self._binding = settings, WORKLOADS[settings.workload](settings)
         self._journal = Journal(
             log_sent=_log if settings.log_net_send else None,
             log_received=_log if settings.log_net_recv else None,
@@ -118,7 +127,6 @@ class Exercise(Adapted):
             journal=self._journal,
         )
         self.adapter = self._program = Program(self._command, wiring)
-        return with_guarantee(options, find_model(self._binding.workload.model))
 
     def plan(self, options: RunOptions, kinds: Mapping[str, Kind]) -> Plan | None:
         """Plan named faults in Maelstrom's rhythm, which is too slow for a varied run."""

@@ -17,6 +17,7 @@ from gong.harness.report.failure import locate_failure
 from gong.harness.run.checks.logs import log_findings
 from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import show_progress, showing_phase
+from gong.harness.run.job import Job
 from gong.harness.run.observations import Progress
 from gong.harness.run.options import validate
 from gong.harness.run.result import RunResult
@@ -45,12 +46,12 @@ def judged(out, *, log="", last_read="v2", options=OPTIONS, **seen):
 async def suite_of(out, *results):
     remaining = iter(results)
 
-    async def perform(arguments, folder):
+    async def perform(job, folder):
         return RunResult.of(next(remaining))
 
     definition = define(SuiteFile(repeat=len(results), seeds=(1,)), {})
     with open_suite(out, definition, resumes=False) as suite:
-        await execute(suite, perform, jobs=1, on_run=lambda run: None)
+        await execute(suite, [Job()], perform, jobs=1, on_run=lambda run: None)
     return suite
 
 

@@ -2,21 +2,20 @@
 
 import json
 import re
+from dataclasses import replace
 from pathlib import Path
 
-import msgspec
 import pytest
 import trio
 from trio.testing import MockClock
 
 import gong as package
-from gong.harness.cli.run_options import given_by
 from gong.harness.faults.plan import Moment, PlannedFault, Step
 from gong.harness.run.directory import RunDirectory
-from gong.harness.run.preparation import prepare
+from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import RunResult
 from gong.harness.search.retries import Retry
-from gong.harness.search.scenario import Attempt, Scenario, _hurried, _overtime_s
+from gong.harness.search.scenario import Scenario, _hurried, _overtime_s
 from tests.support import small_store
 from tests.support.command_line import caller
 from tests.support.pages import blocks, read
@@ -39,17 +38,15 @@ class Runs:
     def __init__(self):
         self.results, self.prepared, self.at = [], [], AT
 
-    async def __call__(self, arguments, out):
+    async def __call__(self, job, out):
         await trio.sleep(1)
-        hidden = dict(a.split("=", 1) for a in arguments if a.startswith(("--attempt", "--report")))
-        given = given_by([a for a in arguments if not a.startswith(tuple(hidden))]) | {"out": out}
-        if attempt := hidden.get("--attempt"):
-            run = msgspec.json.decode(attempt, type=Attempt).prepare(given, None)
-        else:
+        is_attempt = job.plan is not None
+        if not is_attempt:
             steps = (Step(kind="kill", at=self.at),)
             entry = PlannedFault(kind="kill-at-event", start_s=1, length_s=1, steps=steps)
-            run = prepare(given, plan=(entry,))
-        self.prepared.append(run if attempt else None)
+            job = replace(job, plan=(entry,))
+        run = prepare_job(job.with_options(out=out))
+        self.prepared.append(run if is_attempt else None)
         (directory := RunDirectory.create(run.options)).write_plan(run.plan)
         usual = {"run": str(directory.path), "ok": 9, "faults": {"kill-at-event": 1}}
         return RunResult.of(usual | {"reached": [self.at.place]} | self.results.pop(0))
@@ -58,7 +55,7 @@ class Runs:
 @pytest.fixture
 def runs(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("gong.harness.suite.execution.run_in_child", runs := Runs())
+    monkeypatch.setattr("gong.harness.workers.placement.run_in_child", runs := Runs())
     monkeypatch.setattr("gong.harness.search.running.write_run_report", lambda path: None)
     run = trio.run
     monkeypatch.setattr(trio, "run", lambda *a: run(*a, clock=MockClock(autojump_threshold=0)))

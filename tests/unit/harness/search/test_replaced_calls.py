@@ -2,14 +2,14 @@
 
 from pathlib import Path
 
-import msgspec
 import pytest
 
 from gong.harness.faults.plan import Moment, PlannedFault, Step
+from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
 from gong.harness.search.replaced_calls import ReplacedCalls, calls_in
 from gong.harness.search.retries import Retry
-from gong.harness.search.scenario import Attempt, Scenario
+from gong.harness.search.scenario import Scenario
 
 STEP = Step(kind="lose-response", at=Moment("response", 'worker → db: "INSERT a"'))
 ENTRY = PlannedFault(kind="calls", start_s=1, length_s=1, steps=(STEP,))
@@ -38,8 +38,7 @@ def checked(*calls_of_runs):
     retry = Retry(Path(), Scenario(anomaly="lost", options={}, steps=(ENTRY,)), replaced=before)
     aims = []
     while not retry.had_its_chance:
-        (argument,) = retry.next_arguments([])
-        steps = msgspec.json.decode(argument.partition("=")[2], type=Attempt).scenario.steps
+        steps = retry.next_job(Job(options={"seed": 1})).plan
         point = steps[0].steps[0].at.point if steps else ""
         retry.add(result(calls_of_runs[len(aims) % len(calls_of_runs)], point))
         aims.append(point.partition('"')[2].rstrip('"'))

@@ -10,8 +10,6 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from gong.harness.cli.run_options import given_by
-from gong.harness.run.options import as_arguments
 from gong.harness.run.preparation import prepare
 from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.search.tally import Tally
@@ -31,16 +29,16 @@ class Runs:
         self.last = 5
         self.interrupts = False
 
-    async def __call__(self, arguments, out):
-        seed = int(next(each for each in arguments if each.startswith("--seed=")).partition("=")[2])
+    async def __call__(self, job, out):
+        seed = job.options["seed"]
         run = out / f"kv-{seed}"
         run.mkdir()
         if seed > self.last:
             if self.interrupts:
                 os.kill(os.getpid(), signal.SIGINT)
             await trio.sleep_forever()
-        self.calls.append(list(arguments))
-        self.calls[-1].remove("--report=never")
+        assert job.report == "never"
+        self.calls.append(job.options)
         result = {"outcome": "passed", "verdict": "linearizable", "run": str(run), "ok": 10}
         result |= {"faults": {"kill": 2}, "leader_changes": 1, "tracebacks": f"{run}/errors.txt"}
         return RunResult.of(result | self.fields(seed))
@@ -49,7 +47,7 @@ class Runs:
 @pytest.fixture
 def runs(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("gong.harness.suite.execution.run_in_child", runs := Runs())
+    monkeypatch.setattr("gong.harness.workers.placement.run_in_child", runs := Runs())
     monkeypatch.setattr("gong.harness.search.running.write_run_report", lambda path: None)
 
     def run(*arguments, real=trio.run):  # a signal takes real time to arrive
@@ -119,8 +117,8 @@ def test_a_gap_in_one_run_is_reported_only_if_no_other_run_fills_it(runs, gong, 
 def test_later_runs_learn_what_earlier_ones_tried(runs, gong):
     runs.fields = lambda seed: {"tried": [f"point {seed}"]}
     gong(*SEARCH, "--search=0.05")
-    assert runs.calls[2][-3:] == ["--seed=3", "--tried=point 1", "--tried=point 2"]
-    assert "--vary" in runs.calls[0]
+    assert runs.calls[2]["already_tried"] == ("point 1", "point 2")
+    assert runs.calls[0]["vary"]
 
 
 @pytest.mark.parametrize(("undecided", "code"), [(2, 0), (3, 2)])
@@ -156,7 +154,7 @@ def test_real_time_is_never_chosen_in_silence(runs, gong, monkeypatch):
     monkeypatch.setattr("gong.harness.run.preparation.why_no_virtual_time", lambda: "no ptrace")
     done = gong("run", "--system", SYSTEM, "--seed=1", "--search=0.05")
     assert "this search runs in real time: no ptrace" in done.err
-    assert "--no-virtual-time" in runs.calls[0]
+    assert runs.calls[0]["virtual_time"] is False
     assert gong("run", "--system", SYSTEM, "--search=1", "--virtual-time").code == 254
 
 
@@ -177,15 +175,10 @@ def test_wrong_arguments_are_refused_before_any_run(runs, gong, arguments, messa
     assert message in done.err
 
 
-def test_options_survive_the_command_line():
-    given = {"nemesis": "kill,pause", "settings": ("a=1", "b=2"), "overlap": False, "rate": 0.5}
-    assert given_by(as_arguments(given)) == given
-
-
 def test_a_maelstrom_test_may_have_more_nodes_than_other_runs(runs, gong):
     test = ("maelstrom", "test", "-w", "broadcast", "--bin", sys.executable, "--node-count=25")
     assert gong(*test, "--search=0.05", "--seed=1", "--no-virtual-time").code == 0
-    assert prepare(given_by(runs.calls[0])).options.replicas == 25
+    assert prepare(runs.calls[0]).options.replicas == 25
 
 
 def test_a_search_says_where_its_cpu_time_went(runs, gong):
@@ -222,14 +215,14 @@ def test_a_run_that_virtual_time_prevents_is_repeated_without_it(runs, gong, mon
     monkeypatch.setattr("gong.harness.run.preparation.why_no_virtual_time", lambda: None)
     findings = [{"level": "inconclusive", "kind": sign.value}]
 
-    async def perform(arguments, out):
-        if "--no-virtual-time" in arguments:
-            return await runs(arguments, out)
-        await trio.sleep(1 if "--seed=1" in arguments else 2)
+    async def perform(job, out):
+        if not job.options["virtual_time"]:
+            return await runs(job, out)
+        await trio.sleep(1 if job.options["seed"] == 1 else 2)
         return RunResult.of({"outcome": "undecided", "reason": "no", "findings": findings})
 
-    monkeypatch.setattr("gong.harness.suite.execution.run_in_child", perform)
+    monkeypatch.setattr("gong.harness.workers.placement.run_in_child", perform)
     done = gong("run", "--system", SYSTEM, "--seed=1", "--jobs=2", "--search=60", "--json")
     (warning,) = json.loads(done.out)["warnings"]  # the other job's run does not count
     assert (done.code, "changed to real time" in warning) == (0, True)
-    assert "--seed=1" in runs.calls[0]
+    assert runs.calls[0]["seed"] == 1

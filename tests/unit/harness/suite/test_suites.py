@@ -9,8 +9,9 @@ from xml.etree import ElementTree as ET
 import pytest
 import trio
 
+from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
-from gong.harness.suite.on_workers import portable_arguments
+from gong.harness.workers.on_cluster import portable_job
 from tests.support import small_store
 from tests.support.command_line import caller
 
@@ -25,22 +26,22 @@ class Runs:
         self.interrupt_at = None
         self.reason = None
 
-    async def __call__(self, arguments, out):
-        return RunResult.of(await self._result(arguments, out))
+    async def __call__(self, job, out):
+        return RunResult.of(await self._result(job.options, out))
 
-    async def _result(self, arguments, out):
+    async def _result(self, options, out):
         if len(self.calls) == self.interrupt_at:
             os.kill(os.getpid(), signal.SIGINT)
             await trio.sleep_forever()
         await trio.lowlevel.checkpoint()
-        self.calls.append(list(arguments))
+        self.calls.append(options)
         run = out / f"run-{len(self.calls)}"
         run.mkdir(parents=True)
         (run / "run.json").touch()
         result = {"outcome": "passed", "run": str(run), "replay": f"gong run --replay {run}"}
         if self.reason:
             return result | {"outcome": "undecided", "reason": self.reason}
-        if f"--system={BAD}" in arguments and int(arguments[-1].removeprefix("--seed=")) % 2 == 0:
+        if options.get("system") == BAD and options["seed"] % 2 == 0:
             found = {"anomaly": "stale read", "explanation": "Stale read of <b>|\x01.\nSteps"}
             return result | {"outcome": "failed", "counterexample": found}
         return result
@@ -49,7 +50,7 @@ class Runs:
 @pytest.fixture
 def runs(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("gong.harness.suite.execution.run_in_child", runs := Runs())
+    monkeypatch.setattr("gong.harness.workers.placement.run_in_child", runs := Runs())
     return runs
 
 
@@ -98,7 +99,7 @@ def test_an_interrupted_suite_is_undecided_and_resumes_with_the_same_seeds(runs,
     runs.interrupt_at = None
     done = gong(*command)
     assert (done.code, "Resuming after 2 runs" in done.err) == (0, True)
-    seeds = [int(call[-1].removeprefix("--seed=")) for call in runs.calls]
+    seeds = [call["seed"] for call in runs.calls]
     assert seeds == list(range(seeds[0], seeds[0] + 5))
     assert gong(*command).code == 0
     assert len(list(Path("runs").iterdir())) == 2, "a finished suite starts anew"
@@ -123,11 +124,11 @@ def test_a_file_has_several_matrices_and_options_replace_its_entries(runs, gong)
         f'[[matrix]]\nsystem = "{GOOD}"\noverlap = false\n'
     )
     assert gong("suite", "s.toml", "--time-limit=1", "--jobs=1").code == 0
-    common = ["--rate=10", "--time-limit=1"]
+    common = {"rate": 10, "time_limit_s": 1, "seed": 7}
     assert runs.calls == [
-        [*common, "--protocol=mdl", "--seed=7"],
-        [*common, "--protocol=epaxos", "--seed=7"],
-        [*common, f"--system={GOOD}", "--no-overlap", "--seed=7"],
+        common | {"protocol": "mdl"},
+        common | {"protocol": "epaxos"},
+        common | {"system": GOOD, "overlap": False},
     ]
 
 
@@ -148,7 +149,7 @@ def test_both_names_of_an_option_give_the_same_cells(runs, gong, text, arguments
     assert [(cell["name"], cell["outcome"]) for cell in cells] == [
         (f"gong kill replicas={nodes}", "failed") for nodes in (3, 4)
     ]
-    assert runs.calls[0] == ["--replicas=3", "--nemesis=kill", "--nemesis-interval=2", "--seed=1"]
+    assert runs.calls[0] == {"replicas": 3, "nemesis": "kill", "nemesis_interval_s": 2, "seed": 1}
 
 
 @pytest.mark.parametrize(
@@ -178,22 +179,28 @@ def test_each_test_file_gets_cells_of_its_own(runs, gong):
     done = gong("suite", "mine.py", "s.toml", "mine.py:other", "--json")
     assert done.code == 0, done.err
     assert [cell["name"] for cell in json.loads(done.out)["cells"]] == ["mine.py", "mine.py:other"]
-    assert ["--test=mine.py:other", "--seed=1"] in runs.calls
+    assert {"test": "mine.py:other", "seed": 1} in runs.calls
     assert "expected one TOML file" in gong("suite", "s.toml", "t.toml").err
 
 
 def test_workers_get_relative_paths_to_tests_and_faults(runs, tmp_path):
-    arguments = [f"--test={tmp_path}/a.py", f"--nemesis=kill,{tmp_path}/a.py:Cut", "--tls"]
-    assert portable_arguments(arguments) == ["--test=a.py", "--nemesis=kill,a.py:Cut", "--tls"]
+    job = Job(
+        options={"test": f"{tmp_path}/a.py", "nemesis": f"kill,{tmp_path}/a.py:Cut", "tls": True}
+    )
+    assert portable_job(job).options == {
+        "test": "a.py",
+        "nemesis": ("kill", "a.py:Cut"),
+        "tls": True,
+    }
 
 
 def test_two_broken_assertions_are_two_groups_of_failures(monkeypatch, tmp_path, capsys):
-    async def perform(arguments, out):
-        subject = "paid once" if "--seed=2" in arguments else "in stock"
+    async def perform(job, out):
+        subject = "paid once" if job.options["seed"] == 2 else "in stock"
         found = {"level": "failure", "kind": "broken assertion", "subject": subject, "text": ""}
         return RunResult.of({"outcome": "failed", "findings": [found]})
 
-    monkeypatch.setattr("gong.harness.suite.execution.run_in_child", perform)
+    monkeypatch.setattr("gong.harness.workers.placement.run_in_child", perform)
     words = ("--faults=none", "--seed=1", "--repeat=3", f"--out={tmp_path}", "--json")
     groups = json.loads(caller(capsys)("suite", *words).out)["failures"]
     assert {g["subject"]: g["seeds"] for g in groups} == {"in stock": [1, 3], "paid once": [2]}

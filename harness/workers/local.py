@@ -1,15 +1,17 @@
 """Perform one run in a process of its own, which never outlives the command that has asked for it.
 
 An adapter may leave threads or imported state behind, so runs do not share a process. Instead, each
-is a fork of a worker that has imported gong; see `gong.harness.cli.supervised_run`.
+is a fork of a worker that has imported gong; see `gong.harness.workers.worker`.
 """
 
 import os
+import pickle  # noqa: TID251 - a job passes from a parent to its child, and is never kept
 import re
 import signal
 import socket
 import subprocess
 import sys
+from base64 import b64encode
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from contextvars import ContextVar
@@ -26,10 +28,11 @@ from msgspec.structs import replace
 from gong.harness.errors import InputError
 from gong.harness.exit_codes import ExitCode
 from gong.harness.full_disk import FULL, require_space
+from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
 from gong.harness.shared_cache import contents_of, open_cache
 
-_PROGRAM: Final = "gong.harness.cli.supervised_run"
+_PROGRAM: Final = "gong.harness.workers.worker"
 _RESPONSE_MAX: Final = 100
 _STOP_TIMEOUT_S: Final = 60.0
 """The time that an interrupted run gets to undo its faults and stop its servers."""
@@ -60,13 +63,13 @@ class _Worker:
         self._cpu_s = 0.0
         self.is_idle = True
 
-    async def perform(self, arguments: Sequence[str]) -> RunResult:
+    async def perform(self, job: Job) -> RunResult:
         """If this is cancelled, the run stops cleanly, and the worker does not become idle again."""
         self.is_idle, response = False, b""
         for file in (self._output, self._errors):
             file.truncate(file.seek(0))
         with trio.socket.from_stdlib_socket(self._channel.dup()) as channel:
-            request = msgspec.json.encode([*map(os.fsencode, arguments)]) + b"\n"
+            request = b64encode(pickle.dumps(job)) + b"\n"
             try:
                 with suppress(ConnectionError):  # the worker has died
                     while request:
@@ -145,8 +148,8 @@ def reusing_workers() -> Iterator[None]:
                 worker.close()
 
 
-async def run_in_child(arguments: Sequence[str], out: Path) -> RunResult:
-    """Return the result of `gong run` with these arguments. A run that breaks is undecided.
+async def run_in_child(job: Job, out: Path) -> RunResult:
+    """Perform a job, and store its run under `out`. A run that breaks is undecided.
 
     Raises InputError if the disk is full, because all further runs would break too.
     """
@@ -154,7 +157,7 @@ async def run_in_child(arguments: Sequence[str], out: Path) -> RunResult:
         pool = _POOL.get()
         worker = pool.idle.pop() if pool.idle else pool.start_worker()
         try:
-            return await worker.perform([*arguments, f"--out={out}", "--json"])
+            return await worker.perform(job.with_options(out=out))
         finally:
             if worker.is_idle:
                 pool.idle.append(worker)

@@ -1,0 +1,60 @@
+"""The two values that describe a run: a `Job` asks for it, and a `RunSpec` has every decision.
+
+Both are plain data, so another process or machine can receive them.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any, Literal, Self, TypeAlias
+
+from gong.harness.faults.plan import Plan
+from gong.harness.run.changes import Changes
+from gong.harness.run.options import RunOptions
+
+Reporting: TypeAlias = Literal["always", "unless-passed", "never"]
+"""When a run gets its HTML report."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Job:
+    """A request for one run. `gong.harness.run.preparation.decide` chooses what it leaves open."""
+
+    options: Mapping[str, Any] = field(default_factory=dict)
+    """Fields of `RunOptions`, which override those of the test and of a replayed run. They include
+    the reference to the test, the seed, and what the earlier runs of a search have tried."""
+    cleared: tuple[str, ...] = ()
+    """The fields of the test that count as not given."""
+    removed_faults: tuple[str, ...] = ()
+    """The names of the test's own faults that the run must not know."""
+    pickled_test: bytes | None = None
+    """A test that has no name under which it could be loaded."""
+    import_path: tuple[str, ...] = ()
+    """The further entries of `sys.path` that the test may need."""
+    replay: Path | None = None
+    """The stored run that supplies the other options and the plan."""
+    has_own_environment: bool = False
+    """Whether a repetition gets the variables of this process instead of those of its run."""
+    plan: Plan | None = None
+    """The faults to inject, instead of a new or a stored plan."""
+    changes: Changes | None = None
+    """How the run departs from its course in virtual time. They replace those of a replayed run."""
+    lists_skipped_faults: bool = True
+    """Whether the result names the kinds of fault that the options ask for, but the plan lacks."""
+    report: Reporting = "always"
+
+    def with_options(self, **options: object) -> Self:
+        """Return the job with these options added or replaced."""
+        return replace(self, options={**self.options, **options})
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RunSpec:
+    """A complete run. `gong.harness.run.preparation.bind` finds the objects that it names."""
+
+    options: RunOptions
+    plan: Plan = ()
+    kinds: tuple[str, ...] = ()
+    """The names of the kinds of fault that the run has chosen."""
+    faults_skipped: Mapping[str, str] = field(default_factory=dict)
+    """The kinds that the run has to leave out, each with the reason."""

@@ -1,0 +1,92 @@
+"""A worker of `gong.harness.workers.local`: it imports gong once, and forks for each job.
+
+Its standard input is a socket, on which it receives each pickled `Job` as a line of Base64, and
+responds with the exit status and its CPU time so far. The fork prints the result as JSON. If the input
+ends, the current run stops cleanly and the worker exits. The worker itself never loads a user's code.
+"""
+
+import gc
+import os
+import pickle  # noqa: TID251 - a job passes from a parent to its child, and is never kept
+import signal
+import sys
+from base64 import b64decode
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from importlib import import_module
+from pathlib import Path
+from threading import Thread  # noqa: TID251 - it must also work before and after Trio runs
+from typing import NoReturn
+
+import click
+import msgspec
+
+from gong.harness import shared_cache
+from gong.harness.exit_codes import ExitCode
+from gong.harness.exit_status import exit_code_of
+from gong.harness.quick_exit import quick_exit
+from gong.harness.run.job import Job
+from gong.harness.run.launch import launch
+from gong.harness.run.preparation import prepare_job
+from gong.harness.run.replay import project_of
+from gong.harness.run.virtual_run import import_path_of
+
+
+def _serve(cache: list[int]) -> None:
+    shared_cache.join(cache)
+    requests = os.fdopen(os.dup(0), "rb")
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    modules: list[str] = []
+    gc.disable()
+    for line in requests:
+        for name in modules:
+            import_module(name)
+        gc.freeze()  # a collection in the fork would copy every page
+        with shared_cache.unnamed_file() as imported:
+            if (child := os.fork()) == 0:
+                Thread(target=_stop_when_closed, args=[requests.fileno()], daemon=True).start()
+                _run(line, imported)
+            status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+            modules = shared_cache.contents_of(imported).decode().split()
+        with suppress(BrokenPipeError):  # the command has been killed
+            os.write(requests.fileno(), msgspec.json.encode([status, sum(os.times()[:4])]))
+
+
+def _stop_when_closed(descriptor: int) -> None:
+    os.read(descriptor, 1)
+    os.kill(os.getpid(), signal.SIGTERM)
+
+
+def _run(request: bytes, imported: int) -> NoReturn:
+    """Perform a run, and list the modules of gong that the worker should import for the next."""
+    known, status = set(sys.modules), int(ExitCode.DEFECT)
+    gc.enable()
+    try:
+        status = exit_code_of(partial(_perform, request))
+    except SystemExit as ended:
+        status = ended.code if isinstance(ended.code, int) else status
+    new = [name for name in list(sys.modules) if name.startswith("gong.") and name not in known]
+    os.write(imported, " ".join(new).encode())
+    quick_exit(status)
+
+
+def _perform(request: bytes) -> ExitCode:
+    job: Job = pickle.loads(b64decode(request))  # noqa: S301 - only the parent has the socket
+    if job.replay is not None:
+        job = _enter_project(job, job.replay)
+    finished = launch(prepare_job(job), report=job.report)
+    click.echo(msgspec.json.encode(finished.result))
+    return finished.code
+
+
+def _enter_project(job: Job, run: Path) -> Job:
+    """Change to the directory of a replayed run's test, and return the job as seen from there."""
+    if project := project_of(run, job.options):
+        run, job = run.absolute(), job.with_options(out=job.options["out"].absolute())
+        os.chdir(project)
+    return replace(job, replay=run, import_path=tuple(import_path_of(run)))
+
+
+if __name__ == "__main__":
+    _serve([*map(int, sys.argv[1:])])
