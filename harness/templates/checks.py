@@ -10,7 +10,7 @@ from typing import Final
 from gong.harness.cluster.assertions import DELAY_MAX_S, Assertion
 from gong.harness.run.checks.findings import IF_FAILED, UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
-from gong.harness.templates.commands import UNDER_FAULTS, Command, Kind, of_kind
+from gong.harness.templates.commands import Command, Kind, of_kind
 from gong.harness.templates.running import ending_of, launch_of
 from gong.harness.workloads.effects import Violation
 from gong.history import History, Operation, Outcome
@@ -92,13 +92,13 @@ def check_commands(run: EndedRun, commands: Sequence[Command]) -> Iterator[Findi
             "container running, as with `sleep infinity`, or raise --time-limit",
             kind=FindingKind.NO_SUCCESS,
         )
-    elif unfinished := [
-        each for each in of_kind(drawn, *UNDER_FAULTS) if each.name not in finished
-    ]:
-        text = (
-            f"these commands never ran to their end: {', '.join(map(why_unfinished, unfinished))}"
-        )
-        yield Finding(Level.WARNING, text, ["passed"], kind=FindingKind.NOT_REACHED)
+    else:
+        for each in drawn:
+            if each.name in errors and each.name not in finished:
+                text = f"a command never ran to its end: {why_unfinished(each)}"
+                yield Finding(
+                    Level.WARNING, text, ["passed"], kind=FindingKind.NOT_REACHED, subject=each.name
+                )
     started, template = {each.f for each in operations}, drawn[0].template
     unused = dict.fromkeys(
         each.name if each.template == template else f"the template {each.template}"
