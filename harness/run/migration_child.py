@@ -12,8 +12,9 @@ import trio
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.nodes import open_system
 from gong.harness.run.adapted import Adapted
+from gong.harness.run.options import RunOptions
 from gong.harness.run.pickled_tests import unpickled_test
-from gong.harness.run.preparation import prepare
+from gong.harness.run.preparation import load_system
 from gong.harness.run.references import UNNAMED
 from gong.harness.stack import migrations
 from gong.harness.virtual.supervisor import MOUNT_POINT
@@ -46,10 +47,11 @@ def migrate_if_wanted() -> bool:
     }
     given |= {"images": order.images, "image_ids": order.image_ids}
     test = unpickled_test((MOUNT_POINT / TEST).read_bytes()) if order.test == UNNAMED else None
-    run = prepare(given | {"nemesis": (), "virtual_time": True}, test=test)
-    assert isinstance(run.system, Adapted)
+    system, _ = load_system(given, test)
+    assert isinstance(system, Adapted)
+    system.apply(RunOptions(settings=order.settings, seed=0))
     sys.dont_write_bytecode = True
-    trio.run(_migrate, run.system.adapter, {*_TEMPORARY.iterdir()})
+    trio.run(_migrate, system.adapter, {*_TEMPORARY.iterdir()})
     return True
 
 
