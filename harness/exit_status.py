@@ -33,7 +33,7 @@ def exit_code_of(work: Callable[[], int]) -> int:
 
 
 def _masked(message: str) -> str:
-    from gong.harness import secret_values  # noqa: PLC0415 - only needed after an error
+    from gong.harness.formatting import secret_values  # noqa: PLC0415 - only needed after an error
 
     secrets = secret_values.Secrets(secret_values.secrets_among(os.environ.items()))
     return secrets.masked_text(message)
@@ -42,7 +42,7 @@ def _masked(message: str) -> str:
 def _report_crash(error: BaseException) -> ExitCode:
     import traceback  # noqa: PLC0415 - these are only needed after a crash
 
-    from gong.harness.full_disk import full_disk_error  # noqa: PLC0415
+    from gong.harness.files.full_disk import full_disk_error  # noqa: PLC0415
 
     if full := full_disk_error(error):
         click.echo(f"gong: {full}", err=True)

@@ -13,9 +13,9 @@ from pathlib import Path
 import click
 
 from gong.harness.cli.files import STDIN, FileReport
+from gong.harness.concurrency.futures import result_of
 from gong.harness.errors import InputError, WorkLost
 from gong.harness.exit_codes import ExitCode
-from gong.harness.futures import result_of
 from gong.harness.remote.workers import Workers
 
 

@@ -18,10 +18,10 @@ from gong.harness.adapters.catalogue import MAELSTROM_TEST
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.opening import Kind
+from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.conformance.rules import NO_NODES, Finding, examine
-from gong.harness.interrupts import until_signal
-from gong.harness.run.adapted import Adapted
-from gong.harness.run.options import OPTIONS
+from gong.harness.planning.options import OPTIONS
+from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.preparation import prepare
 from gong.node.runtime.nursery import bare_errors
 

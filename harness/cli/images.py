@@ -6,7 +6,7 @@ import msgspec
 from gong.harness.containers.images import cache
 from gong.harness.containers.images.names import short_id
 from gong.harness.errors import as_input_error
-from gong.harness.plurals import count_of
+from gong.harness.formatting.plurals import count_of
 
 _EPILOG = """\b
 Example:

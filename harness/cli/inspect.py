@@ -10,12 +10,12 @@ import click
 
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.numbers import Seconds
+from gong.harness.concurrency.interrupts import Termination
 from gong.harness.errors import as_input_error
-from gong.harness.interrupts import Termination
-from gong.harness.plurals import count_of
-from gong.harness.run.replay import replay_notices
+from gong.harness.formatting.plurals import count_of
+from gong.harness.formatting.text import visible
+from gong.harness.run.stored.replay import replay_notices
 from gong.harness.shrink.stopping import Stop, prepare_stop, replay_until
-from gong.harness.text import visible
 
 _EPILOG = """\b
 Examples:

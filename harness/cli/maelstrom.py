@@ -21,10 +21,10 @@ from gong.harness.cli.run_options import given_in, keep_option, run_options
 from gong.harness.cli.search import is_search, perform_search, search_options
 from gong.harness.faults.plan import Plan
 from gong.harness.planning.episodes.maelstrom import FAULTS
-from gong.harness.run.directory import RunDirectory
+from gong.harness.planning.options import OPTIONS, flags_of
 from gong.harness.run.launch import FinishedRun
-from gong.harness.run.options import OPTIONS, flags_of
 from gong.harness.run.preparation import as_replay, prepare
+from gong.harness.run.stored.directory import RunDirectory
 
 _OF_A_CHECK = (
     "program",

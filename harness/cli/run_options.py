@@ -1,4 +1,4 @@
-"""Derive command-line options from the declarations in `gong.harness.run.options`."""
+"""Derive command-line options from the declarations in `gong.harness.planning.options`."""
 
 from collections.abc import Callable, Sequence
 from functools import cache
@@ -12,7 +12,7 @@ from click.core import ParameterSource
 from gong.harness.cli.common_options import list_option
 from gong.harness.cli.numbers import POSITIVE, SECONDS
 from gong.harness.errors import InputError
-from gong.harness.run.options import COMMON, OPTIONS, RUNS, SECTIONS, TYPES, flags_of
+from gong.harness.planning.options import COMMON, OPTIONS, RUNS, SECTIONS, TYPES, flags_of
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 

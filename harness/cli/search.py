@@ -14,14 +14,14 @@ import trio
 from gong.harness.cli.common_options import is_verbose, jobs_option
 from gong.harness.cli.numbers import SECONDS
 from gong.harness.cli.scheduler import connect, scheduler_options
+from gong.harness.concurrency.futures import processors, result_of
 from gong.harness.exit_codes import ExitCode
-from gong.harness.futures import processors, result_of
-from gong.harness.run.directory import RunDirectory
+from gong.harness.planning.options import OPTIONS, flags_of
 from gong.harness.run.display import show_line, summary
 from gong.harness.run.job import Job
-from gong.harness.run.options import OPTIONS, flags_of
 from gong.harness.run.result import CODES
-from gong.harness.run.virtual_run import import_path_of
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.supervised.parent import import_path_of
 from gong.harness.search.planning import try_check, try_out
 from gong.harness.search.replaced_calls import ReplacedCalls, calls_in
 from gong.harness.search.retries import Retry

@@ -6,7 +6,7 @@ from pathlib import Path
 import click
 
 from gong.harness.cli import ExitCode, InputError
-from gong.harness.interrupts import Termination
+from gong.harness.concurrency.interrupts import Termination
 from gong.harness.overview.server import HOST, OverviewServer
 
 _EPILOG = """\b

@@ -12,10 +12,10 @@ from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import jobs_option, out_option
 from gong.harness.cli.numbers import SECONDS
 from gong.harness.faults.plan import Moment
-from gong.harness.plurals import count_of
+from gong.harness.formatting.plurals import count_of
+from gong.harness.formatting.text import visible
 from gong.harness.shrink.candidates import size_of
 from gong.harness.shrink.shrinking import shrink
-from gong.harness.text import visible
 from gong.harness.workers.local import reusing_workers
 
 _EPILOG = """\b

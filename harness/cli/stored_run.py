@@ -20,8 +20,8 @@ def with_run_result(report: FileReport, file: str) -> FileReport:
     is_of_run = Path(file).name.startswith("history.") and path.with_name("run.json").is_file()
     if not is_of_run or report.code not in (ExitCode.VALID, ExitCode.UNDECIDED):
         return report
-    from gong.harness.stored_json import read_json  # noqa: PLC0415
-    from gong.harness.text import visible_lines  # noqa: PLC0415 - only for a run
+    from gong.harness.files.stored_json import read_json  # noqa: PLC0415
+    from gong.harness.formatting.text import visible_lines  # noqa: PLC0415 - only for a run
 
     def amended(outcome: str | None, reason: str, headline: str) -> FileReport:
         words = f"{visible_lines(headline)}\nThe history alone is {report.words}"

@@ -15,10 +15,10 @@ from gong.harness.cli.common_options import out_option
 from gong.harness.cli.numbers import SECONDS
 from gong.harness.cli.run_options import given_by, parser
 from gong.harness.cli.scheduler import connect, scheduler_options
+from gong.harness.concurrency.futures import result_of
 from gong.harness.errors import WorkLost, as_input_error
-from gong.harness.futures import result_of
+from gong.harness.planning.options import flags_of
 from gong.harness.run.job import Job
-from gong.harness.run.options import flags_of
 from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import CODES
 from gong.harness.suite.definition import ALIASES, Cell, read_definition

@@ -13,7 +13,7 @@ from gong.checker import (
     Verdict,
 )
 from gong.checker.explain.wording.timeline import place
-from gong.harness.verdict_json import as_json
+from gong.harness.formatting.verdict_json import as_json
 from gong.history import Operation
 
 __all__ = ["as_json", "in_words"]

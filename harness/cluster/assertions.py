@@ -21,7 +21,7 @@ import trio
 from msgspec.structs import replace
 
 from gong.harness.cluster import client_assertions
-from gong.harness.file_watch import watching_files
+from gong.harness.files.watching import watching_files
 from gong.node.runtime.nursery import bare_errors
 
 VARIABLE: Final = client_assertions.VARIABLE

@@ -13,8 +13,8 @@ from gong.harness.cluster.interface import Node, System
 from gong.harness.cluster.network.direct import Direct
 from gong.harness.cluster.network.interface import CLIENTS, Ability
 from gong.harness.cluster.servers import prepare
+from gong.harness.concurrency.interrupts import discard_lost_output
 from gong.harness.errors import StartError
-from gong.harness.interrupts import discard_lost_output
 
 UNDO: Final = {"pause": "resume", "kill": "start", "partition": "heal"}
 """The hook that undoes each fault. They are called in this order, because `heal` may need a running

@@ -11,7 +11,7 @@ import trio
 
 from gong.harness.cluster.network.traffic import taps_of
 from gong.harness.cluster.polling import QUIET_S, polling
-from gong.harness.waiting import disturbances, note_disturbance
+from gong.harness.concurrency.waiting import disturbances, note_disturbance
 
 _SILENCE_S: Final = 0.3
 """Heartbeats are usually more frequent than this, and a round of an election is usually shorter."""

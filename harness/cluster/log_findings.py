@@ -16,7 +16,7 @@ from gong.harness.cluster.crash_signs import (
     whole_report,
 )
 from gong.harness.cluster.log_excerpt import WIDTH_MAX, plain_text
-from gong.harness.plurals import times
+from gong.harness.formatting.plurals import times
 
 Excuse: TypeAlias = Callable[[Path, int], str | None]
 """Returns the fault that allowed a server to crash when it wrote this byte of its log, if any."""

@@ -45,10 +45,10 @@ from gong.harness.cluster.servers import Launch, LocalServer, Server, launch_of,
 from gong.harness.cluster.session import Session
 from gong.harness.cluster.supervisor import ChangeRefused, Member, Supervisor
 from gong.harness.cluster.terms import terms_of
+from gong.harness.concurrency.waiting import note_disturbance, notify
 from gong.harness.containers.images import Image
 from gong.harness.errors import StartError
 from gong.harness.virtual.supervisor import is_supervised
-from gong.harness.waiting import note_disturbance, notify
 from gong.node.runtime.nursery import bare_errors
 
 _ANSWER_TIMEOUT_S: Final = 3.0

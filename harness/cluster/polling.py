@@ -2,7 +2,7 @@
 
 Servers do not tell gong that they have become healthy or have been elected, and each question costs
 them CPU time. gong therefore asks promptly after a sign of a change, and seldom otherwise. The signs
-are a write to a log and `gong.harness.waiting.note_disturbance`.
+are a write to a log and `gong.harness.concurrency.waiting.note_disturbance`.
 """
 
 from collections.abc import Iterator
@@ -12,8 +12,8 @@ from typing import Final
 
 import trio
 
-from gong.harness.file_watch import FileWatch, watching_files
-from gong.harness.waiting import disturbances, move_on_when
+from gong.harness.concurrency.waiting import disturbances, move_on_when
+from gong.harness.files.watching import FileWatch, watching_files
 
 QUIET_S: Final = 0.25
 _BACKOFF: Final = 3

@@ -21,10 +21,10 @@ from gong.harness.cluster.lifetimes import Lifetimes, OwnExit
 from gong.harness.cluster.log_excerpt import Exit, LastWords
 from gong.harness.cluster.polling import polling
 from gong.harness.cluster.servers import LocalServer, Server
+from gong.harness.concurrency.waiting import note_disturbance, until
 from gong.harness.errors import NeverHealthy, StartError
-from gong.harness.plurals import times
+from gong.harness.formatting.plurals import times
 from gong.harness.virtual.supervisor import is_supervised
-from gong.harness.waiting import note_disturbance, until
 from gong.node.runtime.nursery import bare_errors
 
 _VIRTUAL_STOP_S: Final = 0.5

@@ -14,9 +14,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from gong.harness.concurrency.shared_cache import unnamed_file
 from gong.harness.containers.container import Copy
 from gong.harness.errors import StartError
-from gong.harness.shared_cache import unnamed_file
 from gong.harness.virtual.supervisor import MOUNT_POINT
 
 STORAGE: Final = MOUNT_POINT.with_name("gong-files")

@@ -21,6 +21,7 @@ from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.roles import layout_of
 from gong.harness.cluster.servers import prepare
 from gong.harness.cluster.session import Session
+from gong.harness.concurrency.waiting import notify
 from gong.harness.errors import StartError, UserCodeError
 from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.moments.events import Events
@@ -30,7 +31,6 @@ from gong.harness.faults.plan import Step
 from gong.harness.faults.record import FaultRecord
 from gong.harness.faults.traits import Traits
 from gong.harness.user_code import user_code
-from gong.harness.waiting import notify
 from gong.harness.workloads.steering import Burst, Steering
 
 ELECTION_TIMEOUT_S: Final = 10.0

@@ -20,7 +20,7 @@ from gong.harness.faults.coverage.events import EventCoverage
 from gong.harness.faults.coverage.points import PointCoverage
 from gong.harness.faults.plan import CallFault, Crash, FaultTimes, Moment, PlannedFault, Step
 from gong.harness.faults.traits import Traits
-from gong.harness.secret_values import Secrets
+from gong.harness.formatting.secret_values import Secrets
 from gong.harness.workloads.steering import Steering
 from gong.history import Recorder
 from gong.old_members import with_old_members

@@ -5,10 +5,10 @@ from typing import Final
 
 from msgspec import to_builtins
 
+from gong.harness.concurrency.waiting import notify
 from gong.harness.faults.interface import ActiveFault, Target
 from gong.harness.faults.moments.watch import Event
 from gong.harness.faults.traits import Traits
-from gong.harness.waiting import notify
 
 _RECORDED: Final = ("family", "is_confined", "tests_failover", "excuses_crashes", "stops_gradually")
 """The traits that are needed to interpret a history. `gong.harness.timeline.declared` reads them."""

@@ -10,10 +10,10 @@ import msgspec
 from msgspec import Struct
 
 from gong.harness.errors import InputError
-from gong.harness.plurals import count_of
-from gong.harness.run.directory import RunDirectory
+from gong.harness.files.stored_json import read_json
+from gong.harness.formatting.plurals import count_of
 from gong.harness.run.result import RunResult
-from gong.harness.stored_json import read_json
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.suite.results import SuiteResult
 from gong.harness.suite.store import STATE_FILE, SuiteDirectory
 

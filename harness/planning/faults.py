@@ -21,8 +21,8 @@ from gong.harness.faults.when import standing_plan, with_moments, with_parsed
 from gong.harness.planning.episodes.plans import Settings
 from gong.harness.planning.episodes.replicas import make_plan
 from gong.harness.planning.memory import FAULT, Memory
+from gong.harness.planning.options import RunOptions
 from gong.harness.planning.system import PlannedSystem, PlannedTopology
-from gong.harness.run.options import RunOptions
 from gong.harness.virtual.supervised import is_sandboxed
 
 NO_MESSAGES: Final = "gong sees the messages only of Maelstrom nodes"

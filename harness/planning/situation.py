@@ -9,7 +9,7 @@ from gong.harness.faults.traits import separates_nodes
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.faults import available_kinds, registry_for
 from gong.harness.planning.memory import FAULT, Choices, Memory
-from gong.harness.run.options import RunOptions
+from gong.harness.planning.options import RunOptions
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

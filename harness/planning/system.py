@@ -9,7 +9,7 @@ from gong.harness.faults.fault import Kind, Lacks
 from gong.harness.faults.plan import Plan
 from gong.harness.planning.declarations import Declared
 from gong.harness.planning.episodes.plans import Settings
-from gong.harness.run.options import RunOptions
+from gong.harness.planning.options import RunOptions
 from gong.harness.workloads import Workload
 
 

@@ -7,10 +7,10 @@ from typing import Any, Protocol
 from gong.harness.planning.chooser import choose
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.memory import Choices, Memory
+from gong.harness.planning.options import OPTIONS, validate
 from gong.harness.planning.recipe import Repertoire
 from gong.harness.planning.situation import situation_of
 from gong.harness.planning.system import PlannedSystem
-from gong.harness.run.options import OPTIONS, validate
 from gong.harness.streams import stream
 
 

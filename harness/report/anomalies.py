@@ -17,8 +17,8 @@ from msgspec import Struct, field
 
 from gong.checker.predicates import RowReader, predicate_of
 from gong.checker.values import value_of
+from gong.harness.formatting.text import name_text, visible
 from gong.harness.report.drawing import CHARACTER
-from gong.harness.text import name_text, visible
 
 _LEFT: Final = 44
 """The margin that the returning arrow uses."""

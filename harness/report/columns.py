@@ -7,7 +7,7 @@ are stored as durations, and -1 means none. A constant column is stored as one i
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from gong.harness.text import name_text, value_text
+from gong.harness.formatting.text import name_text, value_text
 from gong.history import Operation, Outcome
 
 OUTCOMES = {Outcome.OK: 0, Outcome.FAILED: 1, Outcome.UNKNOWN: 2}

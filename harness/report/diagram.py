@@ -10,9 +10,9 @@ from typing import Any, Final
 
 from markupsafe import Markup
 
+from gong.harness.formatting.text import name_text, visible
 from gong.harness.report.assembly import asset, content_hash, data_block, script_of, template
 from gong.harness.report.columns import Strings
-from gong.harness.text import name_text, visible
 
 SCRIPTS: Final = tuple(
     f"diagram/{name}" for name in ("data", "lanes", "axis", "ink", "draw", "find", "main")

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from gong.harness.text import name_text, value_text
+from gong.harness.formatting.text import name_text, value_text
 from gong.harness.timeline.fault_context import active_during
 from gong.harness.timeline.faults import Fault
 from gong.history import Operation, Outcome

@@ -5,9 +5,9 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from typing import Any, Final
 
-from gong.harness.plurals import duration
+from gong.harness.formatting.plurals import duration
+from gong.harness.formatting.text import detail_text, visible, visible_lines
 from gong.harness.report.latency import Series
-from gong.harness.text import detail_text, visible, visible_lines
 from gong.harness.timeline.bands import Faults
 from gong.harness.timeline.faults import faults_of
 from gong.history.analysis import NS_PER_S, Counts, Timings, Unavailability, counts, latency

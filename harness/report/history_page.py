@@ -4,9 +4,9 @@ from pathlib import Path
 from typing import Any
 
 from gong.checker import Model, check, find_model
+from gong.harness.formatting.verdict_json import as_json
 from gong.harness.report import write_history_report
 from gong.harness.timeline.fault_context import with_faults
-from gong.harness.verdict_json import as_json
 from gong.history import History
 
 _NOT_JUDGED = "the history was not checked, because no model was given"

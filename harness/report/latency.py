@@ -8,7 +8,7 @@ from itertools import compress, pairwise
 from operator import sub
 from typing import Final
 
-from gong.harness.text import name_text
+from gong.harness.formatting.text import name_text
 from gong.harness.timeline.successes import names_of
 from gong.history import Operation, Outcome
 from gong.history.analysis import Timings, nearest_rank

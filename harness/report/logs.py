@@ -1,6 +1,6 @@
 """Select the lines that the servers logged closest in time to a violation.
 
-`gong.harness.log_times` recorded when each part of a log arrived. The reading is bounded, so the size
+`gong.harness.files.log_times` recorded when each part of a log arrived. The reading is bounded, so the size
 of a log does not matter.
 """
 
@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from gong.harness.log_times import Arrival, read_arrivals
-from gong.harness.text import log_text
+from gong.harness.files.log_times import Arrival, read_arrivals
+from gong.harness.formatting.text import log_text
 
 LINES_MAX: Final = 100
 """The number of lines that are shown of each log."""

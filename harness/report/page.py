@@ -8,6 +8,7 @@ from typing import Any, Final, TypeVar
 
 from markupsafe import Markup
 
+from gong.harness.formatting.text import name_text, visible
 from gong.harness.report.anomalies import drawings
 from gong.harness.report.assembly import asset, content_hash, data_block, script_of, template
 from gong.harness.report.coverage_table import columns_for
@@ -18,7 +19,6 @@ from gong.harness.report.logs import LINES_MAX
 from gong.harness.report.remarks import remarks_of
 from gong.harness.report.selection import ANCHORS_MAX, Selection, evenly, select, totals
 from gong.harness.report.tables import LogRow, coverage_rows, event_rows, log_rows, outage_during
-from gong.harness.text import name_text, visible
 from gong.harness.timeline.bands import Faults, read_faults
 from gong.harness.timeline.declared import FAMILIES
 from gong.harness.timeline.faults import faults_of

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
-from gong.harness.text import visible_lines
+from gong.harness.formatting.text import visible_lines
 
 Label: TypeAlias = Literal["also failed", "not tested", "warning", "note"]
 """From the most serious to the least."""

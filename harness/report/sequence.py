@@ -11,13 +11,13 @@ from typing import Any, Final, Literal
 
 from gong.harness.cluster.network.call_journal import CLIENT, Exchange, read_calls
 from gong.harness.faults.coverage.calls import READ
-from gong.harness.plurals import count_of
+from gong.harness.formatting.plurals import count_of
+from gong.harness.formatting.text import log_text, name_text, visible
 from gong.harness.report import attribution
 from gong.harness.report.failure import end_of, locate_failure
 from gong.harness.report.logs import timed_lines
 from gong.harness.report.story import origin_of
 from gong.harness.report.surplus import suspect_for
-from gong.harness.text import log_text, name_text, visible
 from gong.harness.timeline.faults import Fault, faults_of
 from gong.history import History, Operation
 from gong.history.analysis import NS_PER_S

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from gong.harness.log_times import times_file
+from gong.harness.files.log_times import times_file
 from gong.harness.report.assembly import write_page
 from gong.harness.report.page import Subject, render, table_block
 from gong.history.history import History

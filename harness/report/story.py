@@ -18,12 +18,12 @@ from typing import Any, Final, Literal, TypeAlias
 import msgspec
 
 from gong.harness.adapters.maelstrom.journal import JOURNAL, Entry, is_client, read_journal
-from gong.harness.log_times import POLL_S
+from gong.harness.files.log_times import POLL_S
+from gong.harness.formatting.text import log_text, name_text, value_text, visible
 from gong.harness.report.drawing import label, process_name
 from gong.harness.report.failure import Failure, end_of
 from gong.harness.report.logs import timed_lines
 from gong.harness.report.tables import LogRow
-from gong.harness.text import log_text, name_text, value_text, visible
 from gong.harness.timeline.faults import faults_of
 from gong.history import History, Operation, Outcome
 from gong.history.analysis import NS_PER_S

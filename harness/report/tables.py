@@ -7,10 +7,10 @@ from math import inf
 from pathlib import Path
 from typing import Any
 
+from gong.harness.formatting.text import name_text, visible
 from gong.harness.report.coverage_table import COVERAGE_COLUMNS, coverage_row
 from gong.harness.report.drawing import label, process_name
 from gong.harness.report.logs import log_lines
-from gong.harness.text import name_text, visible
 from gong.harness.timeline.bands import Band, Faults
 from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.faults import Fault

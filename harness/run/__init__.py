@@ -1,5 +1,6 @@
 """The parts of a fault-injection run that are the same for every system.
 
-Start with `gong.harness.run.runner`, which performs a run. `system_under_test` is the interface that it
-drives, `directory` stores the results and `verdicts` decides what the run proved.
+Start with `job`, whose values describe a run, and `preparation`, which decides it. `launch` has it
+performed by `runner`, either directly or in a `supervised` process. `system_under_test` is the
+interface that the runner drives, and `verdicts` decides what the run proved.
 """

@@ -18,14 +18,14 @@ from rich.live import Live
 from rich.text import Text
 
 from gong.harness.client_errors import ErrorGroup
+from gong.harness.concurrency.interrupts import discard_lost_output
 from gong.harness.containers.images.names import short_id
-from gong.harness.interrupts import discard_lost_output
-from gong.harness.plurals import count_of, times
+from gong.harness.formatting.plurals import count_of, times
+from gong.harness.formatting.text import visible, visible_lines
 from gong.harness.report.coverage_table import COVERAGE_COLUMNS, columns_for, coverage_row
 from gong.harness.report.remarks import remarks_of
 from gong.harness.run.observations import Progress
 from gong.harness.run.result import FindingKind, Latency, RunResult, Searched
-from gong.harness.text import visible, visible_lines
 from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.fault_context import without_faults
 

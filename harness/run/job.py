@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any, Literal, Self, TypeAlias
 
 from gong.harness.faults.plan import Plan
-from gong.harness.run.changes import Changes
-from gong.harness.run.options import RunOptions
+from gong.harness.planning.options import RunOptions
+from gong.harness.run.stored.changes import Changes
 
 Reporting: TypeAlias = Literal["always", "unless-passed", "never"]
 """When a run gets its HTML report."""

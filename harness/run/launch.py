@@ -18,35 +18,35 @@ import trio
 from gong.harness.errors import InputError
 from gong.harness.exit_codes import ExitCode
 from gong.harness.faults.fault import Need
-from gong.harness.full_disk import (
+from gong.harness.files.full_disk import (
     full_disk_error,
     reporting_full_disk,
     require_space,
     require_space_for_servers,
     watch_space,
 )
+from gong.harness.formatting.secret_values import Secrets
+from gong.harness.planning.options import ALIASES
 from gong.harness.report import write_run_report
-from gong.harness.run.definition import Test
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import show_progress, showing_phase, summary
 from gong.harness.run.job import Job, Reporting
-from gong.harness.run.masking import mask_files
-from gong.harness.run.migrated_data import migrated_data
 from gong.harness.run.observations import Observed, Progress
-from gong.harness.run.options import ALIASES
-from gong.harness.run.pickled_tests import pickled_test
 from gong.harness.run.preparation import PreparedRun, prepare_job
-from gong.harness.run.references import UNNAMED, is_loading_a_file, reference_to
 from gong.harness.run.result import CODES, RunResult
 from gong.harness.run.runner import run_cluster
-from gong.harness.run.system_under_test import NodePlace
-from gong.harness.run.verdicts import judge
-from gong.harness.run.virtual_run import (
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.stored.masking import mask_files
+from gong.harness.run.supervised.migrated_data import migrated_data
+from gong.harness.run.supervised.parent import (
     preloaded_runner,
     run_in_sandbox,
     run_virtually,
 )
-from gong.harness.secret_values import Secrets
+from gong.harness.run.system_under_test import NodePlace
+from gong.harness.run.user_tests.definition import Test
+from gong.harness.run.user_tests.pickling import pickled_test
+from gong.harness.run.user_tests.references import UNNAMED, is_loading_a_file, reference_to
+from gong.harness.run.verdicts import judge
 from gong.node.runtime.descriptors import raise_limit
 from gong.node.runtime.nursery import bare_errors
 

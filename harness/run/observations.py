@@ -7,9 +7,9 @@ from typing import Final, Literal
 from gong.harness.client_errors import Tracebacks
 from gong.harness.cluster.lifetimes import Suspect
 from gong.harness.cluster.log_excerpt import LastWords
+from gong.harness.concurrency.waiting import notify
 from gong.harness.faults.interface import FaultStats
 from gong.harness.run.result import FindingKind, VirtualTime
-from gong.harness.waiting import notify
 
 DRAINING: Final = "draining"
 """The phase in which gong waits until the system is quiet, which may take minutes."""
@@ -29,7 +29,7 @@ class Streaming:
 
 @dataclass(frozen=True, slots=True)
 class Quiet:
-    """How the wait before the final reads ended. See `gong.harness.run.quiet`."""
+    """How the wait before the final reads ended. See `gong.harness.run.phases.quiet`."""
 
     ending: Literal["quiet", "changing", "cut short"]
     waited_s: float = 0.0
@@ -45,7 +45,7 @@ class Quiet:
 
 @dataclass(frozen=True, slots=True)
 class Unserved:
-    """An operation that a node has not served since healing. See `gong.harness.run.recovery`."""
+    """An operation that a node has not served since healing. See `gong.harness.run.phases.recovery`."""
 
     state: Literal["broken", "unclear", "untested"]
     f: str

@@ -23,28 +23,28 @@ from gong.harness.faults.fault import Fault, Kind
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import with_needs_of
 from gong.harness.faults.strategies.old_plans import upgraded
+from gong.harness.formatting.secret_values import Secrets
 from gong.harness.planning.faults import registry_for, select_faults
+from gong.harness.planning.options import OWN_OPTIONS, RunOptions
 from gong.harness.planning.variation import varied
-from gong.harness.run import secret_settings
-from gong.harness.run.assembly import assembly_for
-from gong.harness.run.changes import CHANGES, Changes, read_changes
-from gong.harness.run.configuration import fault_names
-from gong.harness.run.definition import Test, adapter_of
-from gong.harness.run.directory import RunDirectory
-from gong.harness.run.images import images_chosen_by, with_image_ids
+from gong.harness.run.factories.assembly import assembly_for
+from gong.harness.run.factories.configuration import fault_names
+from gong.harness.run.factories.images import images_chosen_by, with_image_ids
 from gong.harness.run.job import Job, RunSpec
-from gong.harness.run.options import OWN_OPTIONS, RunOptions
-from gong.harness.run.pickled_tests import unpickled_test
-from gong.harness.run.references import (
+from gong.harness.run.stored import secret_settings
+from gong.harness.run.stored.changes import CHANGES, Changes, read_changes
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.stored.replay import replayed_options, replayed_plan
+from gong.harness.run.system_under_test import SystemFactory
+from gong.harness.run.user_tests.definition import Test, adapter_of
+from gong.harness.run.user_tests.pickling import unpickled_test
+from gong.harness.run.user_tests.references import (
     PYTEST,
     UNNAMED,
     is_compose_file,
     is_reference,
     load_reference,
 )
-from gong.harness.run.replay import replayed_options, replayed_plan
-from gong.harness.run.system_under_test import SystemFactory
-from gong.harness.secret_values import Secrets
 from gong.harness.virtual.supervisor import why_not as why_no_virtual_time
 from gong.harness.workloads import Workload
 

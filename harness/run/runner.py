@@ -19,6 +19,8 @@ import trio
 
 from gong.harness.cluster.disk.mount import DiskError
 from gong.harness.cluster.hosts.shell import HostError
+from gong.harness.concurrency.interrupts import until_signal
+from gong.harness.concurrency.waiting import until
 from gong.harness.errors import NeverHealthy, StartError, UserCodeError
 from gong.harness.faults import Target
 from gong.harness.faults.aimed import confined_needs
@@ -26,18 +28,16 @@ from gong.harness.faults.execution.progress import ProgressWait
 from gong.harness.faults.execution.schedule import Schedule
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import never_injected
-from gong.harness.interrupts import until_signal
-from gong.harness.log_times import timing_logs
-from gong.harness.run.changes import follow_branches, read_changes
-from gong.harness.run.directory import RunDirectory
-from gong.harness.run.fail_fast import Watch, open_watch
+from gong.harness.files.log_times import timing_logs
 from gong.harness.run.observations import DRAINING, Observed, Progress
+from gong.harness.run.phases.fail_fast import Watch, open_watch
+from gong.harness.run.phases.testbed import Testbed, open_testbed
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import FindingKind
+from gong.harness.run.stored.changes import follow_branches, read_changes
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.system_under_test import NodePlace, RunContext
-from gong.harness.run.testbed import Testbed, open_testbed
 from gong.harness.streams import stream
-from gong.harness.waiting import until
 from gong.harness.workloads import LoadError
 from gong.history import Recorder
 from gong.node.runtime.nursery import bare_errors

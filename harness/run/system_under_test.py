@@ -20,17 +20,17 @@ from gong.harness.faults.fault import Kind, Lacks
 from gong.harness.faults.interface import ClientBarrier, Cluster
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import SWARM
+from gong.harness.formatting.secret_values import Secrets, Variable, secrets_among
 from gong.harness.planning.declarations import Declared
+from gong.harness.planning.options import RunOptions
 from gong.harness.planning.recipe import Repertoire
 from gong.harness.planning.recipes.repertoires import FOR_PROTOCOLS
 from gong.harness.run.checks.findings import Check, EndedRun
-from gong.harness.run.definition import Test
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed, Progress
-from gong.harness.run.options import RunOptions
 from gong.harness.run.result import RunResult
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.topology import REPLICAS, Topology
-from gong.harness.secret_values import Secrets, Variable, secrets_among
+from gong.harness.run.user_tests.definition import Test
 from gong.history import Recorder
 
 

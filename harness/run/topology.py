@@ -1,6 +1,6 @@
 """What follows from how the nodes of a system relate to each other.
 
-The default is a group of replicas. `gong.harness.run.application` has the topology of a stack.
+The default is a group of replicas. `gong.harness.run.phases.application` has the topology of a stack.
 """
 
 from collections.abc import Mapping, Sequence
@@ -13,7 +13,7 @@ from gong.harness.faults.fault import Kind
 from gong.harness.faults.plan import Plan
 from gong.harness.planning.episodes.plans import Settings
 from gong.harness.planning.episodes.replicas import make_plan
-from gong.harness.run.options import RunOptions
+from gong.harness.planning.options import RunOptions
 from gong.harness.workloads import Workload
 from gong.harness.workloads.effects import Effects
 from gong.history import Operation

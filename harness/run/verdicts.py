@@ -15,6 +15,7 @@ from gong.checker import Invalid, NotLinearizable, Verdict
 from gong.harness.client_errors import error_groups, write_tracebacks
 from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
+from gong.harness.formatting.verdict_json import explanation_json, findings_json
 from gong.harness.planning.memory import with_injected
 from gong.harness.report.sequence import request_story
 from gong.harness.run.checks import CHECKS
@@ -23,17 +24,16 @@ from gong.harness.run.checks.coverage import do_nodes_talk
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.checks.history import check_run
 from gong.harness.run.checks.invariants import SurplusExample
-from gong.harness.run.directory import RunDirectory
-from gong.harness.run.images import check_images
+from gong.harness.run.factories.images import check_images
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.references import UNNAMED
-from gong.harness.run.replay import why_no_fix
 from gong.harness.run.result import FailFast, Latency, RunResult, Violation
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.stored.replay import why_no_fix
+from gong.harness.run.user_tests.references import UNNAMED
 from gong.harness.timeline.bands import read_faults
 from gong.harness.timeline.outages import outages_of
 from gong.harness.timeline.timeline import Timeline
-from gong.harness.verdict_json import explanation_json, findings_json
 from gong.history import History, load
 from gong.history.analysis import counts, latency
 

@@ -9,15 +9,15 @@ from pathlib import Path
 from signal import raise_signal
 from typing import Any
 
+from gong.harness.concurrency.futures import processors
 from gong.harness.errors import InputError
-from gong.harness.futures import processors
-from gong.harness.run.definition import Test
-from gong.harness.run.directory import RunDirectory
+from gong.harness.planning.options import OPTIONS
 from gong.harness.run.launch import FinishedRun, job_for, refuse_misplaced_call
-from gong.harness.run.options import OPTIONS
-from gong.harness.run.pickled_tests import pickled_test
-from gong.harness.run.references import UNNAMED
 from gong.harness.run.result import CODES
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.user_tests.definition import Test
+from gong.harness.run.user_tests.pickling import pickled_test
+from gong.harness.run.user_tests.references import UNNAMED
 from gong.harness.search.planning import try_out
 from gong.harness.search.running import Search
 from gong.harness.search.stored import read_failures

@@ -11,14 +11,14 @@ from gong.harness.adapters.catalogue import MAELSTROM
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.selection import needs_virtual_time, requested
 from gong.harness.planning.faults import registry_for
-from gong.harness.run.configuration import fault_names, settings_of
-from gong.harness.run.definition import Test
+from gong.harness.planning.options import OPTIONS, RunOptions, flags_of
+from gong.harness.run.factories.configuration import fault_names, settings_of
 from gong.harness.run.job import Job
 from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE
-from gong.harness.run.options import OPTIONS, RunOptions, flags_of
 from gong.harness.run.preparation import PreparedRun, load_test, prepare_job
-from gong.harness.run.references import UNNAMED, is_reference
-from gong.harness.run.virtual_run import read_shell
+from gong.harness.run.supervised.parent import read_shell
+from gong.harness.run.user_tests.definition import Test
+from gong.harness.run.user_tests.references import UNNAMED, is_reference
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import Attempt, Scenario
 from gong.harness.search.stored import Origin, StoredFailure, without_settings

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from gong.harness.plurals import count_of, times
+from gong.harness.formatting.plurals import count_of, times
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
 from gong.harness.search.replaced_calls import ReplacedCalls

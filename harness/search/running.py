@@ -14,12 +14,12 @@ import msgspec
 import trio
 from msgspec.structs import replace
 
+from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.errors import InputError, WorkLost, as_input_error
-from gong.harness.interrupts import until_signal
 from gong.harness.report import write_run_report
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.job import Job
 from gong.harness.run.result import DistinctFailure, FindingKind, RunResult
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.search.planning import Trial
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import scenario_of

@@ -10,11 +10,11 @@ from msgspec import Struct, structs
 
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import REPLAY_WAIT_S, Plan, PlannedFault, Seconds
-from gong.harness.run.changes import Branch, Changes
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.job import Job
-from gong.harness.run.replay import restated
 from gong.harness.run.result import RunResult, same_failure
+from gong.harness.run.stored.changes import Branch, Changes
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.stored.replay import restated
 from gong.history import Outcome, load
 from gong.history.analysis import NS_PER_S
 

@@ -17,9 +17,9 @@ from msgspec.structs import asdict, replace
 
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.plan import Moment
-from gong.harness.run.options import OPTIONS, RUNS, SERVERS, STORE, TYPES, VERDICT, validate
+from gong.harness.files.stored_json import read_json
+from gong.harness.planning.options import OPTIONS, RUNS, SERVERS, STORE, TYPES, VERDICT, validate
 from gong.harness.search.scenario import Scenario
-from gong.harness.stored_json import read_json
 
 _NOT_STORED: Final = {
     *(name for name, each in OPTIONS.items() if each.section in {RUNS, SERVERS, STORE, VERDICT}),

@@ -9,12 +9,12 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from gong.harness.formatting.plurals import count_of, times
 from gong.harness.planning.memory import untried_note
-from gong.harness.plurals import count_of, times
 from gong.harness.run.checks.application import untried_calls
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.result import FindingKind, Found, RunResult, Searched, same_failure
-from gong.harness.run.virtual_child import read_progress
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.supervised.child import read_progress
 from gong.harness.search.retries import Retry
 
 _REMEMBERED_MAX: Final = 2000

@@ -6,9 +6,9 @@ from pathlib import Path
 import trio
 
 from gong.harness.errors import InputError, as_input_error
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult, Violation
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.shrink.candidates import Candidate
 from gong.harness.shrink.search import Attempt
 from gong.harness.workers.local import run_in_child

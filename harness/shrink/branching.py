@@ -17,8 +17,8 @@ import msgspec
 import trio
 from msgspec.structs import replace
 
+from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.errors import as_input_error
-from gong.harness.interrupts import until_signal
 from gong.harness.report import ReportError, write_run_report
 from gong.harness.report.explained import (
     BRANCHES,
@@ -30,11 +30,11 @@ from gong.harness.report.explained import (
 )
 from gong.harness.report.failure import locate_failure
 from gong.harness.report.story import Story, origin_of
-from gong.harness.run.changes import Branch, read_changes
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.preparation import prepare_replay
-from gong.harness.run.replay import replay_notices
 from gong.harness.run.result import RunResult
+from gong.harness.run.stored.changes import Branch, read_changes
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.stored.replay import replay_notices
 from gong.harness.shrink.attempts import read_failure, read_history
 from gong.harness.shrink.exact import first_response
 from gong.harness.shrink.replays import all_at_once, has_same_prefix, replay, require_virtual_time

@@ -10,7 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from gong.harness.faults.plan import WAIT_S, FaultTimes, Plan, PlannedFault
-from gong.harness.plurals import count_of
+from gong.harness.formatting.plurals import count_of
 
 MARGIN_S: Final = 1.0
 """The time without faults that is left around a fault, and the shortest time limit."""

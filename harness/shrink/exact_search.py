@@ -13,7 +13,7 @@ from typing import Final, Literal
 
 import trio
 
-from gong.harness.run.changes import Changes
+from gong.harness.run.stored.changes import Changes
 from gong.harness.shrink.removals import Parts, Removal
 from gong.harness.shrink.replays import all_at_once
 from gong.harness.shrink.search import Attempt

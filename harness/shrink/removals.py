@@ -9,7 +9,7 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.harness.faults.plan import Plan, PlannedFault
-from gong.harness.run.changes import Branch, Changes, Sent
+from gong.harness.run.stored.changes import Branch, Changes, Sent
 from gong.history.analysis import NS_PER_S
 
 _STEP_S: Final = 0.1

@@ -12,10 +12,10 @@ import msgspec
 import trio
 
 from gong.harness.errors import InputError
-from gong.harness.run.changes import Changes
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
+from gong.harness.run.stored.changes import Changes
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.virtual.supervisor import START, read_report
 from gong.harness.workers.local import run_in_child
 from gong.node.runtime.nursery import bare_errors

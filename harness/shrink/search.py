@@ -13,9 +13,9 @@ import trio
 from msgspec import Struct
 
 from gong.harness.faults.plan import FaultTimes
+from gong.harness.formatting.text import visible
 from gong.harness.run.result import same_failure
 from gong.harness.shrink.candidates import Candidate, smaller
-from gong.harness.text import visible
 
 
 class Attempt(Struct, frozen=True, kw_only=True):

@@ -11,18 +11,18 @@ from typing import Any
 import msgspec
 import trio
 
+from gong.harness.concurrency.futures import processors
+from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.errors import InputError
 from gong.harness.faults.when import is_standing
-from gong.harness.futures import processors
-from gong.harness.interrupts import until_signal
+from gong.harness.formatting.text import visible
 from gong.harness.run.preparation import PreparedRun, prepare_replay
-from gong.harness.run.replay import replay_notices
+from gong.harness.run.stored.replay import replay_notices
 from gong.harness.shrink.attempts import perform, read_failure
 from gong.harness.shrink.candidates import Candidate, size_of
 from gong.harness.shrink.exact import ExactShrinking
 from gong.harness.shrink.replays import require_virtual_time
 from gong.harness.shrink.search import Attempt, Search
-from gong.harness.text import visible
 
 _MEASUREMENTS, _REPLAYS = 5, 2
 """How often the result is run again by default, in real time and in virtual time."""

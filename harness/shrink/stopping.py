@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import Final
 
 from gong.harness.errors import InputError, WorkLost
+from gong.harness.formatting.text import visible
 from gong.harness.report.story import origin_of
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.launch import perform
 from gong.harness.run.preparation import PreparedRun, prepare_replay
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.shrink.attempts import read_history
 from gong.harness.shrink.replays import require_virtual_time, same_schedule_until
-from gong.harness.text import visible
 from gong.harness.timeline.faults import faults_of
 from gong.harness.virtual.supervisor import START
 from gong.history.analysis import NS_PER_S

@@ -1,5 +1,5 @@
 """Test an application that consists of services, such as an API, its workers and a database.
 
 Read `stack` first. `gong.harness.faults.aimed` aims faults at roles and links, and
-`gong.harness.run.quiet` waits for the application to finish its work before the final reads.
+`gong.harness.run.phases.quiet` waits for the application to finish its work before the final reads.
 """

@@ -19,8 +19,8 @@ from gong.harness.adapters.programs import find_program
 from gong.harness.adapters.redis_sentinel import ask, find_server
 from gong.harness.adapters.settings import Configurable
 from gong.harness.errors import InputError
-from gong.harness.json_values import as_json_value
-from gong.harness.secret_values import Variable
+from gong.harness.formatting.json_values import as_json_value
+from gong.harness.formatting.secret_values import Variable
 from gong.harness.stack import postgres_template
 from gong.harness.stack.dependency import Dependency, credentials, version_of
 from gong.harness.stack.handles import Handle, OperationState

@@ -11,9 +11,9 @@ from urllib.parse import quote
 from gong.harness.adapters import Node, System
 from gong.harness.adapters.settings import Configurable
 from gong.harness.cluster.interface import MAIN
+from gong.harness.concurrency.shared_cache import shared
 from gong.harness.errors import InputError, as_input_error
-from gong.harness.secret_values import Variable
-from gong.harness.shared_cache import shared
+from gong.harness.formatting.secret_values import Variable
 from gong.harness.stack.handles import Handle, OperationState
 from gong.harness.stack.service import Service, names_in, require_port
 

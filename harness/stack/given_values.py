@@ -4,7 +4,7 @@ import os
 from collections.abc import Iterator
 
 from gong.harness.containers.container import File
-from gong.harness.secret_values import Variable
+from gong.harness.formatting.secret_values import Variable
 from gong.harness.stack.dependency import Dependency
 from gong.harness.stack.stack import Stack
 

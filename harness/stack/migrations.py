@@ -1,6 +1,6 @@
 """Run the commands that prepare a stack's data, and store or restore their result.
 
-`gong.harness.run.migrated_data` decides when a run gets the result of an earlier migration.
+`gong.harness.run.supervised.migrated_data` decides when a run gets the result of an earlier migration.
 """
 
 import os

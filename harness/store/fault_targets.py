@@ -11,11 +11,11 @@ import trio
 
 from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.network.interface import Network
+from gong.harness.concurrency.waiting import note_disturbance
 from gong.harness.store.adapter import RunningStore
 from gong.harness.store.cluster import LocalCluster
 from gong.harness.store.leader_observer import Observer
 from gong.harness.store.membership import Membership
-from gong.harness.waiting import note_disturbance
 from gong.node.types import ReplicaId
 
 

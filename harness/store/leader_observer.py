@@ -11,8 +11,8 @@ import trio
 
 from gong.clients.connection import CannotConnect
 from gong.clients.conversation import converse
+from gong.harness.concurrency.waiting import disturbances, note_disturbance, notify, until
 from gong.harness.virtual.supervised import is_supervised
-from gong.harness.waiting import disturbances, note_disturbance, notify, until
 from gong.node.config import ClusterConfig, ReplicaConfig
 from gong.node.core.ballot import NO_BALLOT, Ballot
 from gong.node.types import ReplicaId

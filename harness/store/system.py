@@ -14,9 +14,9 @@ from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.planning.faults import NO_MESSAGES, OF_PACKETS, best_network, lacks_of_network
-from gong.harness.run.configuration import checked_as, complete_options
-from gong.harness.run.loading import Loading
-from gong.harness.run.options import OWN_OPTIONS, RunOptions
+from gong.harness.planning.options import OWN_OPTIONS, RunOptions
+from gong.harness.run.factories.configuration import checked_as, complete_options
+from gong.harness.run.phases.loading import Loading
 from gong.harness.run.system_under_test import NodePlace, RunContext, SystemFactory, SystemUnderTest
 from gong.harness.store import certificates
 from gong.harness.store.bursts import MEAN, in_bursts

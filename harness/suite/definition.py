@@ -14,7 +14,7 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from gong.harness.errors import InputError
-from gong.harness.run.options import OPTIONS, flag_of
+from gong.harness.planning.options import OPTIONS, flag_of
 
 Scalar: TypeAlias = str | int | float | bool
 Table: TypeAlias = Mapping[str, Scalar | list[Scalar | list[Scalar]]]

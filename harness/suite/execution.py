@@ -7,8 +7,8 @@ from pathlib import Path
 
 import trio
 
+from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.errors import InputError, WorkLost
-from gong.harness.interrupts import until_signal
 from gong.harness.run.job import Job, Reporting
 from gong.harness.run.result import RunResult
 from gong.harness.suite.definition import seed_of

@@ -7,7 +7,7 @@ from itertools import groupby, islice
 from typing import Final
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
-from gong.harness.plurals import count_of
+from gong.harness.formatting.plurals import count_of
 from gong.harness.suite.results import OUTCOMES, CellResult, FailureGroup, SuiteResult
 
 _UNPRINTABLE: Final = re.compile("[\x00-\x09\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")

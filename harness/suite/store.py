@@ -24,7 +24,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from gong.harness.errors import InputError
-from gong.harness.stored_json import read_json
+from gong.harness.files.stored_json import read_json
 from gong.harness.suite.definition import Definition
 from gong.harness.suite.formats import as_junit, as_markdown
 from gong.harness.suite.results import RunRecord, SuiteResult, summarize

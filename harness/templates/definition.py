@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from gong.harness.errors import InputError
-from gong.harness.run.definition import Test
-from gong.harness.run.options import ALIASES
+from gong.harness.planning.options import ALIASES
+from gong.harness.run.user_tests.definition import Test
 from gong.harness.stack.dependencies import MariaDB, Postgres
 from gong.harness.stack.stack import Stack
 from gong.harness.templates.checks import commands_succeed

@@ -19,17 +19,17 @@ import trio
 from gong.harness.cluster import assertions
 from gong.harness.cluster.log_findings import OF_COMMANDS
 from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.concurrency.waiting import notify
 from gong.harness.containers.execution import Completed, NotRunning
 from gong.harness.faults.interface import ClientBarrier
-from gong.harness.file_watch import watching_files
-from gong.harness.run.stack_run import StackRun
+from gong.harness.files.watching import watching_files
+from gong.harness.run.phases.stack import StackRun
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
 from gong.harness.streams import stream
 from gong.harness.templates.commands import Command, Kind, of_kind
 from gong.harness.templates.load import Pace, load_of, request_for
 from gong.harness.templates.stack import TemplateStack, quiet_requests
-from gong.harness.waiting import notify
 from gong.harness.workloads import Load, Request
 from gong.history import Invocation, Ok, Response
 from gong.node.runtime.nursery import bare_errors

@@ -8,12 +8,12 @@ from typing import Any, Final
 from gong.harness.faults.aimed import aimed
 from gong.harness.faults.fault import Kind, Need, Placement, variant
 from gong.harness.planning.draft import Draft
+from gong.harness.planning.options import RunOptions
 from gong.harness.planning.recipes.repertoires import FOR_STACKS
-from gong.harness.run.application import Application
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
-from gong.harness.run.definition import Test
-from gong.harness.run.options import RunOptions
-from gong.harness.run.stacked import Stacked
+from gong.harness.run.factories.stack import Stacked
+from gong.harness.run.phases.application import Application
+from gong.harness.run.user_tests.definition import Test
 from gong.harness.streams import stream
 from gong.harness.templates.checks import check_commands
 from gong.harness.templates.commands import select

@@ -25,7 +25,7 @@ from typing import Final
 
 from gong.checker import Model, Verdict
 from gong.checker.check import HasOperations
-from gong.harness.run.references import UNNAMED, model_name
+from gong.harness.run.user_tests.references import UNNAMED, model_name
 from gong.history import History, Operation
 from gong.history.files.atomic_file import written_whole
 from gong.history.formats.saving import save
@@ -99,9 +99,9 @@ class Failures:
             OSError, ReportError: a file cannot be written.
         """
         # Imported here because a test that only looks up seeds needs none of them.
+        from gong.harness.formatting.verdict_json import as_json  # noqa: PLC0415
         from gong.harness.report import write_history_report  # noqa: PLC0415
         from gong.harness.timeline.fault_context import with_faults  # noqa: PLC0415
-        from gong.harness.verdict_json import as_json  # noqa: PLC0415
 
         self._make(path.parent)
         name = "MODEL" if model is None else model.name

@@ -21,17 +21,17 @@ from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.session import Session
-from gong.harness.run.adapter_run import AdapterRun, concurrency_of
-from gong.harness.run.assembly import assembly_for
-from gong.harness.run.configuration import checked_as
+from gong.harness.concurrency.waiting import until
+from gong.harness.run.factories.assembly import assembly_for
+from gong.harness.run.factories.configuration import checked_as
 from gong.harness.run.observations import Observed
+from gong.harness.run.phases.adapter import AdapterRun, concurrency_of
 from gong.harness.testing.by_hand import CheckedClient, SessionClient
 from gong.harness.testing.errors import Misuse, NoAnswer, NotJudged, ServerEnded
 from gong.harness.testing.loop import LoopThread
 from gong.harness.testing.manual_faults import ManualFaults
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.verdict import ASKING, ManualRun
-from gong.harness.waiting import until
 from gong.harness.workloads import Load, Played, Workload
 from gong.harness.workloads.custom import CustomLoad
 from gong.harness.workloads.load import TXN

@@ -38,14 +38,14 @@ from gong.harness.cluster.disk.mount import why_not as why_no_disks
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.opening import Kind
+from gong.harness.concurrency.interrupts import Termination
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Need
-from gong.harness.interrupts import Termination
-from gong.harness.log_times import timing_logs
-from gong.harness.run.adapter_run import AdapterRun
-from gong.harness.run.definition import adapter_of
+from gong.harness.files.log_times import timing_logs
+from gong.harness.run.phases.adapter import AdapterRun
+from gong.harness.run.phases.testbed import open_testbed
 from gong.harness.run.preparation import PreparedRun
-from gong.harness.run.testbed import open_testbed
+from gong.harness.run.user_tests.definition import adapter_of
 from gong.harness.testing.errors import Misuse, NotJudged
 from gong.harness.testing.evidence import Evidence
 from gong.harness.testing.loop import Held, LoopThread

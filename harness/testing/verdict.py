@@ -13,16 +13,16 @@ import msgspec
 
 from gong.checker import Invalid, NotLinearizable, Undecided, Verdict
 from gong.harness.cluster.interface import System
-from gong.harness.run.adapted import Adapted
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.mistakes import find_mistake
-from gong.harness.run.definition import Test
-from gong.harness.run.directory import RunDirectory
+from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.launch import FinishedRun, save
 from gong.harness.run.observations import Observed, Progress
-from gong.harness.run.options import RunOptions
 from gong.harness.run.preparation import PreparedRun, prepare
-from gong.harness.run.references import PYTEST, UNNAMED, model_name
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.system_under_test import RunContext
+from gong.harness.run.user_tests.definition import Test
+from gong.harness.run.user_tests.references import PYTEST, UNNAMED, model_name
 from gong.harness.run.verdicts import judge
 from gong.harness.streams import stream
 from gong.harness.testing.recording import SharedRecording

@@ -20,7 +20,7 @@ from typing import Any, Final
 
 from msgspec import UNSET
 
-from gong.harness.text import detail_text, name_text
+from gong.harness.formatting.text import detail_text, name_text
 from gong.harness.timeline.declared import (
     CRASHES,
     PAUSES,

@@ -9,7 +9,7 @@ from typing import Any, Final, TypeVar
 
 from gong.checker import Counterexample, Model, Verdict
 from gong.checker.lost_writes import Recovery, with_lost_write
-from gong.harness.plurals import count_of, duration
+from gong.harness.formatting.plurals import count_of, duration
 from gong.harness.timeline.faults import Fault, faults_of
 from gong.history import History, Operation
 from gong.history.analysis import NS_PER_S

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from gong.harness.text import name_text, visible
+from gong.harness.formatting.text import name_text, visible
 from gong.harness.timeline.bands import CLUSTER, Band, read_faults
 from gong.harness.timeline.declared import Declared, declared_by, is_crash, is_pause
 from gong.history import Event, History, Invocation

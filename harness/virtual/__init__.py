@@ -3,5 +3,5 @@
 `native/` has the supervisor, which knows nothing about tests; start with `main.cpp` and
 `scheduler.cpp`. `supervisor` starts it and reads its report, and `fingerprint` compares two runs
 with the help of `python_directories`.
-`gong.harness.run.virtual_run` puts an ordinary run under it.
+`gong.harness.run.supervised.parent` puts an ordinary run under it.
 """

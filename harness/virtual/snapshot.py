@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 import msgspec
 from xxhash import xxh3_128_hexdigest
 
-from gong.harness.shared_cache import contents_of, shared_file, unnamed_file
+from gong.harness.concurrency.shared_cache import contents_of, shared_file, unnamed_file
 from gong.harness.virtual import listings, steady_trio, supervisor
 from gong.harness.virtual.listings import Surroundings
 

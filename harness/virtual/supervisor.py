@@ -14,7 +14,7 @@ from typing import Final
 
 import msgspec
 
-from gong.harness.shared_cache import shared
+from gong.harness.concurrency.shared_cache import shared
 from gong.harness.virtual.supervised import (
     REAL_TIME_VARIABLE,
     VARIABLE,

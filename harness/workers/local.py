@@ -25,12 +25,12 @@ import msgspec
 import trio
 from msgspec.structs import replace
 
+from gong.harness.concurrency.shared_cache import contents_of, open_cache
 from gong.harness.errors import InputError
 from gong.harness.exit_codes import ExitCode
-from gong.harness.full_disk import FULL, require_space
+from gong.harness.files.full_disk import FULL, require_space
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
-from gong.harness.shared_cache import contents_of, open_cache
 
 _PROGRAM: Final = "gong.harness.workers.worker"
 _RESPONSE_MAX: Final = 100

@@ -12,7 +12,7 @@ from typing import Final
 import trio
 
 from gong.harness.remote.files import pack, portable, unpack
-from gong.harness.run.configuration import fault_names
+from gong.harness.run.factories.configuration import fault_names
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
 from gong.harness.workers.local import reusing_workers, run_in_child

@@ -5,8 +5,8 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeAlias
 
+from gong.harness.concurrency.futures import processors
 from gong.harness.errors import InputError
-from gong.harness.futures import processors
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
 from gong.harness.workers.local import run_in_child

@@ -22,15 +22,15 @@ from typing import NoReturn
 import click
 import msgspec
 
-from gong.harness import shared_cache
+from gong.harness.concurrency import shared_cache
+from gong.harness.concurrency.quick_exit import quick_exit
 from gong.harness.exit_codes import ExitCode
 from gong.harness.exit_status import exit_code_of
-from gong.harness.quick_exit import quick_exit
 from gong.harness.run.job import Job
 from gong.harness.run.launch import launch
 from gong.harness.run.preparation import prepare_job
-from gong.harness.run.replay import project_of
-from gong.harness.run.virtual_run import import_path_of
+from gong.harness.run.stored.replay import project_of
+from gong.harness.run.supervised.parent import import_path_of
 
 
 def _serve(cache: list[int]) -> None:

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from gong.harness.json_values import as_json_value
+from gong.harness.formatting.json_values import as_json_value
 from gong.history import Operation, Outcome
 
 _PAGE_SIZES: Final = frozenset({10, 15, 20, 25, 30, 50, 100, 200, 250, 500, 1000, 5000, 10_000})

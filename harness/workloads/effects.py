@@ -21,7 +21,7 @@ from typing import Any, Final
 from gong.checker.counterexamples import Line
 from gong.checker.values import show
 from gong.harness.errors import UserCodeError
-from gong.harness.plurals import count_of, times
+from gong.harness.formatting.plurals import count_of, times
 from gong.harness.workloads.effect_counts import Counts, id_text, outcome_of
 from gong.harness.workloads.load import require_one_argument
 from gong.history import Event, History, Ok, Operation, Outcome, Recorder

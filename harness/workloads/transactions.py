@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Final, Literal
 
 from gong.checker.predicates import Predicate, predicate_of
-from gong.harness.plurals import count_of
+from gong.harness.formatting.plurals import count_of
 from gong.harness.workloads.keys import Keys
 from gong.harness.workloads.load import TXN, Context, Load, NotYet, Request, Step, filled_in
 from gong.harness.workloads.order import all_ok

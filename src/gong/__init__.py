@@ -55,8 +55,8 @@ if TYPE_CHECKING:
     from gong.harness.errors import InputError as InputError
     from gong.harness.faults.fault import Fault as Fault
     from gong.harness.faults.when import When as When
-    from gong.harness.run.definition import Test as Test
     from gong.harness.run.launch import FinishedRun as FinishedRun, run as run
+    from gong.harness.run.user_tests.definition import Test as Test
     from gong.harness.search.from_python import search as search
     from gong.harness.simulation.programs import Simulation as Simulation, simulate as simulate
     from gong.harness.stack.client import StackClient as StackClient
@@ -104,7 +104,7 @@ else:
             "harness.simulation.programs": "Simulation simulate",
             "harness.adapters": "ContainerImage Node System",
             "harness.adapters.database": "Database",
-            "harness.run.definition": "Test",
+            "harness.run.user_tests.definition": "Test",
             "harness.run.launch": "run FinishedRun",
             "harness.search.from_python": "search",
             "harness.workloads": "Workload Request",

@@ -218,9 +218,10 @@ _RENAMED: Final = {
     "harness.run.system_under_test": {
         "Opener": "SystemFactory", "Surroundings": "RunContext", "Tested": "SystemUnderTest",
     },
-    "harness.store": {"RunDirectory": "harness.run.directory:RunDirectory"},
+    "harness.store": {"RunDirectory": "harness.run.stored.directory:RunDirectory"},
     "harness.store.simulation.campaigns.pool": {
-        name: f"harness.futures:{name}" for name in ("first_done", "processors", "result_of")
+        name: f"harness.concurrency.futures:{name}"
+        for name in ("first_done", "processors", "result_of")
     },
     "harness.store.placement": {"SPREAD_PATIENCE_S": "SPREAD_TIMEOUT_S"},
     "harness.run.runner": {

@@ -21,8 +21,8 @@ from gong.harness.cluster.network import switch_process
 from gong.harness.cluster.network.interface import CannotIsolate
 from gong.harness.cluster.network.opening import open_network
 from gong.harness.cluster.nodes import open_system
+from gong.harness.concurrency.futures import processors
 from gong.harness.errors import StartError
-from gong.harness.futures import processors
 from gong.harness.simulation import pytest_plugin
 from gong.node.runtime.network.handshake import keep_alive
 from gong.node.runtime.persistence.disk import sync_data

@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 import gong
-from gong.harness import shared_cache
 from gong.harness.cluster.disk import mount
+from gong.harness.concurrency import shared_cache
 from gong.harness.virtual.supervisor import why_not
 from tests.support.needed import is_missing
 

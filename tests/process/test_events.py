@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from gong.harness.run.directory import RunDirectory
+from gong.harness.run.stored.directory import RunDirectory
 from tests.support.command_line import caller
 from tests.support.fault_schedule import fault
 

@@ -9,10 +9,10 @@ import trio
 
 from gong.harness.cluster.network.ports import free_ports
 from gong.harness.errors import StartError
-from gong.harness.run.directory import RunDirectory
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import Progress
-from gong.harness.run.options import RunOptions
 from gong.harness.run.runner import run_cluster
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.store.cluster import open_cluster
 from gong.node.types import ReplicaId
 from tests.support.prepared import prepared

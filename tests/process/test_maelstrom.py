@@ -14,10 +14,10 @@ import trio
 from gong.harness.adapters.maelstrom import System
 from gong.harness.cluster.nodes import open_system
 from gong.harness.errors import StartError
-from gong.harness.run.directory import RunDirectory
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import Progress
-from gong.harness.run.options import RunOptions
 from gong.harness.run.runner import run_cluster
+from gong.harness.run.stored.directory import RunDirectory
 from tests.support.prepared import prepared
 from tests.support.processes import (
     TIMEOUT_S,
@@ -148,7 +148,7 @@ async def test_a_protocol_violation_is_explained(tmp_path: Path, how: str, reaso
 async def test_a_run_ends_even_if_no_node_responds_to_the_final_reads(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("gong.harness.run.adapter_run.heal_limit_s", lambda system: 1.0)
+    monkeypatch.setattr("gong.harness.run.phases.adapter.heal_limit_s", lambda system: 1.0)
     options = RunOptions(replicas=1, clients=2, keys=1, time_limit_s=0.5, seed=1, out=tmp_path)
     directory = RunDirectory.create(options, model="kv")
     run = prepared(options, System(f"{NODES} busy"))

@@ -8,7 +8,7 @@ import pytest
 import gong
 from gong.harness.adapters import postgres, redis_single
 from gong.harness.cluster.network.namespaces import why_not
-from gong.harness.run.references import load_reference
+from gong.harness.run.user_tests.references import load_reference
 from gong.harness.store.certificates import why_not as why_no_tls
 from gong.harness.workloads import limit
 from tests.support.pages import files, read

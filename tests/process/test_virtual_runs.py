@@ -22,10 +22,10 @@ from gong.harness.cluster.disk.mount import why_not as why_no_disks
 from gong.harness.cluster.keeper import children_of
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Need
-from gong.harness.run.pickled_tests import pickled_test
 from gong.harness.run.preparation import prepare
-from gong.harness.run.references import UNNAMED
-from gong.harness.run.replay import restated
+from gong.harness.run.stored.replay import restated
+from gong.harness.run.user_tests.pickling import pickled_test
+from gong.harness.run.user_tests.references import UNNAMED
 from gong.harness.virtual.supervisor import why_not
 from tests.support import small_store
 from tests.support.command_line import caller
@@ -127,7 +127,7 @@ def test_a_run_that_compiles_its_modules_is_repeated_from_their_cache(
     monkeypatch.setenv("PYTHONPYCACHEPREFIX", str(tmp_path / "cache"))
     first = maelstrom("--seed=1")
     assert first["outcome"] == "passed"
-    assert list((tmp_path / "cache").rglob("virtual_child.*.pyc"))
+    assert list((tmp_path / "cache").rglob("supervised/child.*.pyc"))
     assert maelstrom("--seed=1")["digest"] == first["digest"]
 
 

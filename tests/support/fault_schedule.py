@@ -7,10 +7,10 @@ import trio
 
 from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.network.direct import Direct
+from gong.harness.concurrency.waiting import notify
 from gong.harness.faults import KINDS, FaultStats, Target
 from gong.harness.faults.execution.schedule import Schedule
 from gong.harness.faults.plan import PlannedFault
-from gong.harness.waiting import notify
 from gong.harness.workloads.gate import Gate
 from gong.history import Recorder
 

@@ -1,6 +1,6 @@
 """Build the value of the fixture `system` around a cluster that a test has opened itself."""
 
-from gong.harness.run.options import RunOptions
+from gong.harness.planning.options import RunOptions
 from gong.harness.testing.recording import SharedRecording
 from gong.harness.testing.running import RunningSystem
 from gong.harness.testing.verdict import ManualRun

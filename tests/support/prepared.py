@@ -4,11 +4,11 @@ from gong.harness.adapters.catalogue import OWN
 from gong.harness.adapters.redis_single import System as AnyAdapter
 from gong.harness.faults.kinds import KINDS
 from gong.harness.planning.faults import plan_for
-from gong.harness.run.adapted import Adapted
-from gong.harness.run.definition import Test, adapter_of
 from gong.harness.run.display import summary
+from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import CODES, RunResult
+from gong.harness.run.user_tests.definition import Test, adapter_of
 from gong.harness.run.verdicts import judge
 from gong.harness.store.system import OwnReplicas
 

@@ -30,8 +30,8 @@ from gong.harness.cluster.disk.process import backing_directory
 from gong.harness.cluster.disk.tripwire import BELL
 from gong.harness.cluster.disk.usage import Usage
 from gong.harness.cluster.disk.volume import Loss
-from gong.harness.shared_cache import shared
-from gong.harness.waiting import move_on_when, notify
+from gong.harness.concurrency.shared_cache import shared
+from gong.harness.concurrency.waiting import move_on_when, notify
 
 _PROGRAM: Final = (sys.executable, "-P", "-m", "gong.harness.cluster.disk.process")
 _DEVICE: Final = Path("/dev/fuse")

@@ -5,7 +5,7 @@ from itertools import permutations
 from typing import Final
 
 from gong.harness.cluster.network.interface import CLIENTS
-from gong.harness.plurals import count_of
+from gong.harness.formatting.plurals import count_of
 
 ANY_NODE: Final = -1
 """The target of traffic whose other end gong does not know."""

@@ -14,8 +14,8 @@ import msgspec
 
 from gong.harness.cluster.network.call_names import ENCRYPTED, Name
 from gong.harness.cluster.network.call_texts import Reader
-from gong.harness.secret_values import Secrets
-from gong.harness.stored_json import read_json
+from gong.harness.files.stored_json import read_json
+from gong.harness.formatting.secret_values import Secrets
 
 CALLS_FILE: Final = "calls.json"
 CLIENT: Final = "client"

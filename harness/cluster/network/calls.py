@@ -31,8 +31,8 @@ from gong.harness.cluster.network.call_responses import (
     is_unfinished_interim,
 )
 from gong.harness.cluster.network.logins import Logins
-from gong.harness.secret_values import Secrets, secrets_among
-from gong.harness.waiting import notify, until
+from gong.harness.concurrency.waiting import notify, until
+from gong.harness.formatting.secret_values import Secrets, secrets_among
 
 CALLS_MAX: Final = 300
 _PAUSE_NS: Final = 20_000_000

@@ -17,7 +17,7 @@ import trio
 
 from gong.harness.cluster.network.relay import Link, Port
 from gong.harness.cluster.network.relay_fast_path import open_mover
-from gong.harness.waiting import notify
+from gong.harness.concurrency.waiting import notify
 from gong.node.runtime.descriptors import raise_limit
 
 _MESSAGE_BYTES_MAX: Final = 4096

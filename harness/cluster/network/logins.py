@@ -3,7 +3,7 @@
 import re
 from typing import Final
 
-from gong.harness.secret_values import SECRET_HEADER
+from gong.harness.formatting.secret_values import SECRET_HEADER
 
 _CREDENTIALS: Final = tuple(
     re.compile(pattern, re.DOTALL)

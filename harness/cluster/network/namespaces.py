@@ -29,7 +29,7 @@ from gong.harness.cluster.network.listeners import listening_ports
 from gong.harness.cluster.network.relay import is_listening
 from gong.harness.cluster.network.switch import COUNTERS, NODES_MAX
 from gong.harness.cluster.network.threads import on_trio
-from gong.harness.shared_cache import shared
+from gong.harness.concurrency.shared_cache import shared
 
 _START_TIMEOUT_S: Final = 60.0
 """The time allowed for a Python process to start on a busy machine."""

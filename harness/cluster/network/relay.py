@@ -23,7 +23,7 @@ import trio
 from gong.harness.cluster.network.calls import Connection, Conversation
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.network.relay_fast_path import Mover
-from gong.harness.waiting import until
+from gong.harness.concurrency.waiting import until
 
 _CHUNK_BYTES: Final = 64 * 1024
 _HELD_BYTES_MAX: Final = 1024 * 1024

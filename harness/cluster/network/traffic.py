@@ -21,7 +21,7 @@ from typing import Final, TypeAlias
 
 import trio
 
-from gong.harness.waiting import notify
+from gong.harness.concurrency.waiting import notify
 
 Listener: TypeAlias = Callable[[str, int, str], None]
 """Is called with "sent" or "received", the node that did so, and the type of the message."""

@@ -22,6 +22,7 @@ from typing import Final, TypeVar
 
 import msgspec
 
+from gong.harness.concurrency.interrupts import Termination
 from gong.harness.containers.images.archives import Archive, Listed
 from gong.harness.containers.images.configuration import Description, describe
 from gong.harness.containers.images.image import Image
@@ -29,8 +30,7 @@ from gong.harness.containers.images.layers import Tree
 from gong.harness.containers.images.names import is_id
 from gong.harness.containers.images.streams import require_within_limit
 from gong.harness.errors import InputError
-from gong.harness.interrupts import Termination
-from gong.harness.stored_json import read_json
+from gong.harness.files.stored_json import read_json
 from gong.harness.virtual.supervised import is_sandboxed
 
 _HOME_VARIABLE: Final = "XDG_CACHE_HOME"

@@ -12,6 +12,7 @@ from gong.harness.cluster.network.call_names import is_http
 from gong.harness.cluster.network.call_texts import public_ids
 from gong.harness.cluster.network.calls import Stop
 from gong.harness.cluster.network.interface import CLIENTS
+from gong.harness.concurrency.waiting import until
 from gong.harness.errors import UserCodeError
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.coverage.calls import LONG_PAUSE, at_empty_poll, point_of
@@ -19,7 +20,6 @@ from gong.harness.faults.fault import Actions
 from gong.harness.faults.moments.traffic import calls_of
 from gong.harness.faults.plan import LOSING
 from gong.harness.virtual.supervisor import is_supervised
-from gong.harness.waiting import until
 
 _OVERTAKE_S: Final = 4.0
 """How much longer a request is held, if no other has passed it yet."""

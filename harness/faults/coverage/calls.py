@@ -13,7 +13,7 @@ from gong.harness.cluster.network.call_responses import Content
 from gong.harness.cluster.network.calls import CALLS_MAX, Call
 from gong.harness.faults.coverage.points import PointCoverage
 from gong.harness.faults.plan import ACTIONS, LOSING, Action
-from gong.harness.plurals import count_of
+from gong.harness.formatting.plurals import count_of
 
 _HARMLESS: Final = re.compile(
     r"# |(?:auth|begin|client|connect|deallocate|get|head|hello|hget\w*|exists|info|ping|pong|"

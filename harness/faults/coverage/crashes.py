@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from gong.harness.cluster.disk.tripwire import IN_RECOVERY, follows_metadata, uneventful
 from gong.harness.faults.coverage.points import PointCoverage
-from gong.harness.plurals import count_of
+from gong.harness.formatting.plurals import count_of
 
 _CHOICES_MIN: Final = 4
 """A recovery aims at several points, because some come up only after certain crashes."""

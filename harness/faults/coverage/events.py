@@ -6,7 +6,7 @@ from random import Random
 from typing import Any, Final
 
 from gong.harness.faults.coverage.points import PointCoverage
-from gong.harness.plurals import count_of
+from gong.harness.formatting.plurals import count_of
 
 _WANTED_SHARE: Final = 1 / 3
 """Aiming at all untried events would spend a short run on the first steps of each election."""

@@ -9,7 +9,7 @@ from typing import Final, TypeAlias
 
 import trio
 
-from gong.harness.waiting import notify, until
+from gong.harness.concurrency.waiting import notify, until
 from gong.history.analysis import UNAVAILABLE_S
 
 _SHARE_MAX: Final = 0.47

@@ -9,8 +9,8 @@ from typing import Final
 
 import trio
 
+from gong.harness.concurrency.waiting import until
 from gong.harness.faults.interface import ActiveFault, Target
-from gong.harness.waiting import until
 
 BOUND_DEFAULT_S: Final = 10.0
 """The bound for a system that promises none. Exceeding it is only a warning."""

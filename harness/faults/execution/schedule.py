@@ -28,6 +28,7 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.harness.cluster.network.traffic import traffic_of
+from gong.harness.concurrency.waiting import move_on_when, notify, until
 from gong.harness.faults.cues import Cues
 from gong.harness.faults.execution.downtime import Downtime, wait_change
 from gong.harness.faults.execution.injection import Injection
@@ -40,7 +41,6 @@ from gong.harness.faults.plan import FaultTimes, Plan, PlannedFault
 from gong.harness.faults.strategies.old_plans import upgraded
 from gong.harness.faults.when import When, is_standing
 from gong.harness.streams import stream
-from gong.harness.waiting import move_on_when, notify, until
 
 _FAILOVER_SHARE: Final = 0.75
 """The share of a fault within which the failover must be over. The new leader serves in the rest."""

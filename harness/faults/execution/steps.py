@@ -17,6 +17,7 @@ import trio
 from msgspec import UNSET
 from msgspec.structs import replace
 
+from gong.harness.concurrency.waiting import notify, until
 from gong.harness.errors import StartError
 from gong.harness.faults.control import ELECTION_TIMEOUT_S, ClusterControl
 from gong.harness.faults.execution.methods import Methods
@@ -28,7 +29,6 @@ from gong.harness.faults.moments.watch import Choice, Event, Watch, at_once
 from gong.harness.faults.plan import REPLAY_WAIT_S, Aim, Moment, Step
 from gong.harness.streams import stream
 from gong.harness.virtual.supervisor import is_supervised
-from gong.harness.waiting import notify, until
 from gong.node.runtime.nursery import bare_errors
 
 _HOLD_MAX_S: Final = 1.0

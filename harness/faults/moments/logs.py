@@ -9,7 +9,7 @@ import trio
 from gong.harness.cluster.log_excerpt import plain_text
 from gong.harness.faults.interface import Target
 from gong.harness.faults.moments.watch import LOG, Event, Watch
-from gong.harness.file_watch import watching_files
+from gong.harness.files.watching import watching_files
 
 _BATCH_S: Final = 0.004
 """A busy log is read at most this often."""

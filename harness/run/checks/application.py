@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from gong.harness.cluster.lifetimes import Suspect
-from gong.harness.plurals import count_of, times
+from gong.harness.formatting.plurals import count_of, times
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.faults import Fault

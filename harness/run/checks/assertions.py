@@ -7,7 +7,7 @@ from typing import Final
 from gong.harness.cluster.assertions import DELAY_MAX_S, Assertion
 from gong.harness.cluster.client_assertions import is_sdk_unknown
 from gong.harness.cluster.log_excerpt import WIDTH_MAX
-from gong.harness.plurals import count_of
+from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.faults import Fault

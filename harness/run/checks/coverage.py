@@ -11,9 +11,9 @@ from gong.harness.cluster.roles import CLIENTS_ROLE
 from gong.harness.faults.control import CROWD_MIN
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.traits import Need, Traits, separates_nodes
-from gong.harness.plurals import count_of, times
+from gong.harness.formatting.plurals import count_of, times
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, findings
-from gong.harness.run.options import RunOptions
 from gong.harness.run.result import FindingKind
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.timeline.coverage import Coverage

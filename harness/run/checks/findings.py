@@ -8,12 +8,12 @@ from typing import Final, TypeAlias
 from gong.checker import Invalid, NotLinearizable, Verdict
 from gong.harness.cluster.assertions import Assertion
 from gong.harness.cluster.log_excerpt import LastWords
-from gong.harness.run.definition import Test
-from gong.harness.run.directory import RunDirectory
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import Observed
-from gong.harness.run.options import RunOptions
 from gong.harness.run.result import CODES, FindingKind, Found, Outcome
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.topology import Topology
+from gong.harness.run.user_tests.definition import Test
 from gong.harness.timeline.timeline import Timeline
 from gong.history import History
 from gong.history.analysis import Unavailability

@@ -11,6 +11,7 @@ from gong.checker.values import show
 from gong.checker.verdict import NotLinearizable
 from gong.harness.errors import UserCodeError
 from gong.harness.guarantees import OUTCOMES, guarantees, holds, worst
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import first_loss
 from gong.harness.run.checks.invariants import (
@@ -20,10 +21,9 @@ from gong.harness.run.checks.invariants import (
     late_work,
 )
 from gong.harness.run.checks.mistakes import UPDATES, find_mistake
-from gong.harness.run.definition import Test
 from gong.harness.run.observations import Observed
-from gong.harness.run.options import RunOptions
 from gong.harness.run.result import FindingKind
+from gong.harness.run.user_tests.definition import Test
 from gong.harness.timeline.fault_context import with_faults
 from gong.harness.user_code import compared_strings, with_place
 from gong.harness.workloads import Workload

@@ -14,7 +14,7 @@ from math import inf
 from typing import Final
 
 from gong.harness.faults.execution.progress import BOUND_DEFAULT_S, PATIENCE_S
-from gong.harness.plurals import count_of
+from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
 from gong.harness.timeline.access import Access

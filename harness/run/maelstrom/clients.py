@@ -22,7 +22,7 @@ from gong.harness.adapters.maelstrom.errors import (
 from gong.harness.adapters.maelstrom.network import Messages
 from gong.harness.adapters.maelstrom.services import Body
 from gong.harness.adapters.maelstrom.workloads import Binding, Call
-from gong.harness.text import value_text
+from gong.harness.formatting.text import value_text
 from gong.harness.workloads import Request
 from gong.history import MISMATCH, Info, Invocation, Recorder, Response
 

@@ -16,12 +16,12 @@ import msgspec
 from gong.harness.adapters.maelstrom.journal import JOURNAL, Entry, is_client, read_journal
 from gong.harness.adapters.maelstrom.services import SERVICES
 from gong.harness.adapters.maelstrom.settings import Settings
+from gong.harness.formatting.text import value_text, visible
 from gong.harness.report.assembly import write_page
 from gong.harness.report.diagram import Dot, event_columns, render_diagram
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import headline
 from gong.harness.run.result import RunResult
-from gong.harness.text import value_text, visible
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.timeline.bands import Band, read_faults
 from gong.history import History
 from gong.history.analysis import Timings

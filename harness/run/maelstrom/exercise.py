@@ -26,30 +26,30 @@ from gong.harness.faults.fault import Kind, Need
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import SWARM
 from gong.harness.faults.when import standing_plan
-from gong.harness.file_watch import watching_files
+from gong.harness.files.watching import watching_files
+from gong.harness.formatting.plurals import count_of
+from gong.harness.formatting.text import visible
 from gong.harness.planning.episodes.maelstrom import BASIC, PARTITIONS, left_out, plan_faults
-from gong.harness.plurals import count_of
-from gong.harness.run.adapted import Adapted
-from gong.harness.run.adapter_run import AdapterRun
+from gong.harness.planning.options import RunOptions, validate
 from gong.harness.run.checks.coverage import why_faults_proved_nothing
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
-from gong.harness.run.configuration import (
+from gong.harness.run.factories.adapter import Adapted
+from gong.harness.run.factories.configuration import (
     refuse_isolation,
     settings_of,
     with_defaults,
     with_guarantee,
 )
-from gong.harness.run.definition import Test
 from gong.harness.run.maelstrom.clients import Reactions
 from gong.harness.run.maelstrom.diagram import write_message_diagram
 from gong.harness.run.maelstrom.options import as_options, as_settings
 from gong.harness.run.maelstrom.repertoire import FOR_MAELSTROM
 from gong.harness.run.maelstrom.running import Running
-from gong.harness.run.options import RunOptions, validate
+from gong.harness.run.phases.adapter import AdapterRun
 from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.run.system_under_test import RunContext
+from gong.harness.run.user_tests.definition import Test
 from gong.harness.streams import stream
-from gong.harness.text import visible
 from gong.history.analysis import counts
 
 _OWN_RANGES: Final = ("replicas", "rate", "keys")

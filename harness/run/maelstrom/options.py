@@ -20,7 +20,7 @@ from gong.harness.adapters.maelstrom.settings import NODES_MAX, Settings
 from gong.harness.adapters.maelstrom.topologies import TOPOLOGIES
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS
 from gong.harness.errors import InputError, as_input_error
-from gong.harness.run.configuration import fault_names
+from gong.harness.run.factories.configuration import fault_names
 
 _OPTIONS: Final = {
     "workload": "workload",

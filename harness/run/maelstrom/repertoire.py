@@ -6,10 +6,10 @@ from typing import Any, Final
 
 from gong.harness.errors import as_input_error
 from gong.harness.planning.draft import Draft, draw_mix, draw_size, fit_size
+from gong.harness.planning.options import RunOptions
 from gong.harness.planning.recipes.repertoires import FOR_PROTOCOLS
-from gong.harness.run.configuration import settings_of
+from gong.harness.run.factories.configuration import settings_of
 from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE
-from gong.harness.run.options import RunOptions
 
 _LATENCIES_MS: Final = ("1", "3", "10")
 """The mean latencies of varied runs. They are far below the timeouts that nodes commonly have."""

@@ -14,15 +14,15 @@ from gong.harness.adapters.maelstrom.settings import Settings
 from gong.harness.adapters.maelstrom.workloads import Binding
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.concurrency.waiting import until
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.interface import ActiveFault, FaultStats, Target
-from gong.harness.run.adapter_run import AdapterRun
+from gong.harness.formatting.text import value_text
 from gong.harness.run.maelstrom.clients import Client, Reactions, Shared, rejected_field
 from gong.harness.run.maelstrom.final_progress import FinalProgress, bound_for
+from gong.harness.run.phases.adapter import AdapterRun
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
-from gong.harness.text import value_text
-from gong.harness.waiting import until
 from gong.harness.workloads import Load, Request, Worker, time_limit
 from gong.history import Response
 

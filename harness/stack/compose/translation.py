@@ -21,7 +21,7 @@ from typing import Final
 from gong.harness.containers.container import Container
 from gong.harness.containers.images import Image, ImageSource, Wanted, find_images
 from gong.harness.errors import InputError
-from gong.harness.secret_values import masking_errors
+from gong.harness.formatting.secret_values import masking_errors
 from gong.harness.stack.compose.containers import Resolved, build_of
 from gong.harness.stack.compose.dockerfile import Stage
 from gong.harness.stack.compose.files import Files, Project

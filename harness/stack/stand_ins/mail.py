@@ -7,7 +7,7 @@ from typing import Any, ClassVar
 
 from gong.harness.adapters.settings import Configurable
 from gong.harness.errors import as_input_error
-from gong.harness.plurals import count_of
+from gong.harness.formatting.plurals import count_of
 from gong.harness.stack.stand_ins.certificates import SERVER
 from gong.harness.stack.stand_ins.recording import Program, StandIn
 

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 from gong.harness.adapters.settings import Configurable
 from gong.harness.errors import InputError, as_input_error
-from gong.harness.plurals import count_of
+from gong.harness.formatting.plurals import count_of
 from gong.harness.stack.service import names_in
 from gong.harness.stack.stand_ins.certificates import SERVER
 from gong.harness.stack.stand_ins.recording import Program, StandIn

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from gong.harness.adapters import Node
-from gong.harness.secret_values import SECRET_HEADER
+from gong.harness.formatting.secret_values import SECRET_HEADER
 from gong.harness.stack.dependency import Dependency, OnlyServer
 from gong.harness.stack.handles import Handle, OperationState
 

@@ -14,8 +14,8 @@ from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import jobs_option
 from gong.harness.cli.protocols import ProtocolName
 from gong.harness.cli.scheduler import scheduler_options
+from gong.harness.concurrency.futures import result_of
 from gong.harness.errors import as_input_error
-from gong.harness.futures import result_of
 from gong.harness.store.cli.campaign_display import showing_progress
 from gong.harness.store.cli.simulators import open_simulators
 from gong.harness.store.mutants import Mutant

@@ -17,8 +17,8 @@ from gong.harness.cli.files import keep_apart
 from gong.harness.cli.numbers import SECONDS, Seeds
 from gong.harness.cli.protocols import ProtocolName
 from gong.harness.cli.scheduler import scheduler_options
+from gong.harness.concurrency.futures import result_of
 from gong.harness.errors import as_input_error
-from gong.harness.futures import result_of
 from gong.harness.report.assembly import ReportError
 from gong.harness.store.cli.campaign_display import (
     FAILURES_MAX,

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from gong.harness.cli.scheduler import connect
-from gong.harness.futures import processors
+from gong.harness.concurrency.futures import processors
 from gong.harness.store.simulation.campaigns.pool import open_executor
 
 

@@ -10,7 +10,7 @@ from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
 from gong.harness.cli.models import specification
 from gong.harness.errors import InputError
-from gong.harness.run.references import UNNAMED
+from gong.harness.run.user_tests.references import UNNAMED
 from tests.support.model_samples import saved
 
 GAPLESS = "gapless-strict-serializable"

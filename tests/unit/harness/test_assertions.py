@@ -8,8 +8,8 @@ import pytest
 import trio
 
 from gong.harness.cluster.assertions import collecting_assertions, output_file, read_assertions
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.result import RunResult
+from gong.harness.run.stored.directory import RunDirectory
 from tests.support.prepared import result_of_run
 from tests.unit.harness.test_verdicts import CAS, GET, OPTIONS, PUT, observed, write
 

@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from gong.harness.futures import uninterrupted
+from gong.harness.concurrency.futures import uninterrupted
 from gong.harness.store.simulation.campaigns.campaign import Campaign, Plan, run_campaigns
 from gong.harness.store.simulation.campaigns.finished_seeds import FinishedSeeds, FinishedSeedsError
 from gong.harness.store.simulation.campaigns.pool import Inline, open_executor

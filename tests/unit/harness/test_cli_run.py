@@ -10,10 +10,10 @@ from click.testing import CliRunner, Result
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.run import command
 from gong.harness.faults.interface import FaultStats, Kill
-from gong.harness.run.directory import RunDirectory
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import Observed, Progress
-from gong.harness.run.options import RunOptions
 from gong.harness.run.preparation import PreparedRun
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.store.system import OwnReplicas
 from gong.history import Recorder
 

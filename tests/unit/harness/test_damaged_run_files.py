@@ -6,11 +6,11 @@ import os
 import pytest
 
 from gong.harness.errors import InputError
+from gong.harness.files.stored_json import DELIMITERS_MAX
 from gong.harness.overview.page import render_overview
 from gong.harness.report import ReportError, write_run_report
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.result import RunResult
-from gong.harness.stored_json import DELIMITERS_MAX
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.suite.definition import read_suite_file
 from gong.harness.suite.store import SuiteDirectory
 from tests.unit.harness.test_remarks import STALE, judged

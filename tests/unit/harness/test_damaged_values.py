@@ -6,9 +6,9 @@ import pytest
 
 from gong import Test
 from gong.checker import NotLinearizable, OperationError, check, find_model
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.history import check_run
 from gong.harness.run.observations import Observed
-from gong.harness.run.options import RunOptions
 from gong.history import load
 
 

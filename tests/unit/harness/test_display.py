@@ -9,11 +9,11 @@ from trio.testing import MockClock
 
 from gong.checker import check, find_model
 from gong.harness.faults.interface import FaultStats
+from gong.harness.formatting.verdict_json import as_json
 from gong.harness.report.figures import read_verdict
 from gong.harness.run.display import LINE_EVERY_S, headline, progress_line, show_progress
 from gong.harness.run.observations import Progress
 from gong.harness.run.result import RunResult
-from gong.harness.verdict_json import as_json
 from gong.history import load
 from tests.support.prepared import summary_of
 

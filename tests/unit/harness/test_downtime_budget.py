@@ -2,8 +2,8 @@
 
 import trio
 
+from gong.harness.concurrency.waiting import notify
 from gong.harness.faults.execution.downtime import Downtime
-from gong.harness.waiting import notify
 
 
 async def test_an_overdrawn_budget_admits_only_faults_without_an_outage(autojump_clock):

@@ -8,10 +8,10 @@ import trio
 
 import gong
 from gong.harness.cluster.network.traffic import Traffic
+from gong.harness.concurrency.waiting import note_disturbance
 from gong.harness.faults import KINDS, Need
 from gong.harness.faults.moments.watch import Event
 from gong.harness.faults.when import standing_plan, with_parsed
-from gong.harness.waiting import note_disturbance
 from tests.support.fault_schedule import Cluster, Run, fault
 
 

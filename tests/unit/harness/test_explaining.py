@@ -10,14 +10,20 @@ import trio
 
 from gong.harness.cli.shrink import summary
 from gong.harness.faults.plan import PlannedFault, Step
+from gong.harness.planning.options import RunOptions
 from gong.harness.report.explained import Branching
 from gong.harness.report.failure import locate_failure
 from gong.harness.report.story import ROWS_MAX, story_of
-from gong.harness.run.changes import CHANGES, Changes, Sent, filtering_requests, read_requests
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Progress
-from gong.harness.run.options import RunOptions
 from gong.harness.run.result import Found, RunResult
+from gong.harness.run.stored.changes import (
+    CHANGES,
+    Changes,
+    Sent,
+    filtering_requests,
+    read_requests,
+)
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.shrink.branching import Bisection
 from gong.harness.shrink.exact import _attempt_of, read_parts
 from gong.harness.shrink.exact_search import ExactSearch

@@ -10,11 +10,11 @@ import trio.testing
 
 from gong.checker import StreamingChecker, find_model
 from gong.harness.exit_codes import ExitCode
-from gong.harness.run import watcher
-from gong.harness.run.directory import RunDirectory
-from gong.harness.run.fail_fast import BEHIND_S, Watch, open_watch
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import Observed, Streaming
-from gong.harness.run.options import RunOptions
+from gong.harness.run.phases import watcher
+from gong.harness.run.phases.fail_fast import BEHIND_S, Watch, open_watch
+from gong.harness.run.stored.directory import RunDirectory
 from gong.history import Recorder
 from tests.support.prepared import result_of_run, summary_of
 

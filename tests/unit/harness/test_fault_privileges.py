@@ -52,7 +52,7 @@ MAY_NAME_ACTIONS = (
     "faults/plan.py",
     "faults/traits.py",
     "report/faults.py",
-    "run/adapted.py",
+    "run/factories/adapter.py",
     "run/maelstrom/diagram.py",
 )
 HOMONYMS = {

@@ -12,12 +12,12 @@ from gong.harness.cluster.network.calls import Call
 from gong.harness.errors import InputError
 from gong.harness.faults import KINDS, FaultStats, Need, Role
 from gong.harness.faults.selection import never_injected, registry_with, requested, unavailable
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.coverage import (
     effect_warnings,
     run_warnings,
     why_faults_proved_nothing,
 )
-from gong.harness.run.options import RunOptions
 from gong.harness.timeline.timeline import Timeline
 from gong.history import Recorder, load
 

@@ -6,8 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from gong.harness import cli, full_disk
+from gong.harness import cli
 from gong.harness.errors import InputError
+from gong.harness.files import full_disk
 
 
 def fill_the_disk(*_, **__):

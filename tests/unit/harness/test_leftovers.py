@@ -5,8 +5,8 @@ from unittest.mock import MagicMock
 import pytest
 
 from gong.harness.faults.kinds import KINDS
-from gong.harness.run.adapted import _hints
 from gong.harness.run.checks.leftovers import leftover_hint
+from gong.harness.run.factories.adapter import _hints
 from gong.history import Recorder, pair
 
 

@@ -12,11 +12,11 @@ from click.testing import CliRunner
 import gong
 from gong.harness.cli.run import command, command as run_command
 from gong.harness.errors import InputError
-from gong.harness.run.directory import RunDirectory
-from gong.harness.run.options import OPTIONS, Options
+from gong.harness.planning.options import OPTIONS, Options
 from gong.harness.run.preparation import prepare, prepare_replay
-from gong.harness.run.references import load_reference
-from gong.harness.run.replay import replay_notices
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.stored.replay import replay_notices
+from gong.harness.run.user_tests.references import load_reference
 from gong.harness.testing.errors import RunFailed
 from gong.harness.testing.evidence import Evidence
 from gong.harness.testing.failures import Failures

@@ -8,9 +8,9 @@ from trio.testing import MockClock
 
 from gong import load
 from gong.harness.faults.execution.progress import ProgressWait
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.progress import check_progress
-from gong.harness.run.options import RunOptions
 from gong.harness.run.topology import Topology
 from gong.harness.timeline.timeline import Timeline
 from gong.history import Recorder

@@ -12,15 +12,15 @@ from gong.harness.cluster.log_excerpt import LastWords, excerpt
 from gong.harness.errors import InputError
 from gong.harness.faults import KINDS
 from gong.harness.faults.interface import FaultStats
+from gong.harness.planning.options import validate
 from gong.harness.report import write_run_report
 from gong.harness.report.failure import locate_failure
 from gong.harness.run.checks.logs import log_findings
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.display import show_progress, showing_phase
 from gong.harness.run.job import Job
 from gong.harness.run.observations import Progress
-from gong.harness.run.options import validate
 from gong.harness.run.result import RunResult
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.suite.definition import SuiteFile, define
 from gong.harness.suite.execution import execute
 from gong.harness.suite.formats import as_text

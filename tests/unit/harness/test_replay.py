@@ -7,8 +7,8 @@ import pytest
 from msgspec.structs import replace
 
 from gong.harness.errors import InputError
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.preparation import prepare, prepare_replay
+from gong.harness.run.stored.directory import RunDirectory
 from tests.unit.harness.test_cli_run import FakeRun, run
 
 GIVEN = {"nemesis": "kill,partition-one", "replicas": 3, "clients": 7, "time_limit_s": 40.0}

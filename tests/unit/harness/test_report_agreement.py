@@ -6,13 +6,13 @@ import re
 import pytest
 
 from gong.harness.overview.scan import scan
+from gong.harness.planning.options import RunOptions
 from gong.harness.report import write_run_report
 from gong.harness.report.anomalies import drawings
 from gong.harness.report.latency import SERIES_MAX, latency_series
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed
-from gong.harness.run.options import RunOptions
 from gong.harness.run.result import RunResult
+from gong.harness.run.stored.directory import RunDirectory
 from gong.history import load
 from gong.history.analysis import Timings
 from tests.support.prepared import result_of_run

@@ -6,9 +6,9 @@ from typing import Any
 import msgspec
 import pytest
 
+from gong.harness.formatting.text import LENGTH_MAX, detail_text, name_text, value_text
 from gong.harness.report.assembly import data_block
 from gong.harness.report.columns import Strings, columns, processes
-from gong.harness.text import LENGTH_MAX, detail_text, name_text, value_text
 from gong.harness.timeline.bands import Band, Mark, read_faults
 from gong.history import Event, Info, Invocation, Operation, Outcome
 

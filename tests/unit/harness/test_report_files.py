@@ -10,7 +10,7 @@ from click.testing import CliRunner
 from gong.harness.cli import ExitCode, InputError
 from gong.harness.cli.check import command as check
 from gong.harness.cli.report import command
-from gong.harness.log_times import times_file
+from gong.harness.files.log_times import times_file
 from gong.harness.report import ReportError, write_history_report, write_run_report
 from gong.harness.report.run import _subtitle
 from gong.history import History, load

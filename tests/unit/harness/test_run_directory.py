@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from gong.harness.run.directory import RunDirectory
-from gong.harness.run.options import RunOptions
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.result import RunResult
+from gong.harness.run.stored.directory import RunDirectory
 
 
 def options(out: Path, seed: int = 7) -> RunOptions:

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import gong
 from gong.harness.faults.plan import Step
-from gong.harness.run.directory import RunDirectory
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.streams import reseed_streams, stream
 from tests.support.fault_schedule import fault
 

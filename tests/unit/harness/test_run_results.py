@@ -11,10 +11,10 @@ from gong.harness.client_errors import pattern
 from gong.harness.exit_codes import ExitCode
 from gong.harness.faults import KINDS
 from gong.harness.faults.interface import FaultStats, Kill
+from gong.harness.planning.options import RunOptions
 from gong.harness.report import write_run_report
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.observations import Observed
-from gong.harness.run.options import RunOptions
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.timeline.timeline import Timeline
 from gong.history import load
 from tests.support.prepared import result_of_run, summary_of

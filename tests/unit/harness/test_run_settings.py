@@ -4,8 +4,8 @@ import pytest
 
 from gong.harness.adapters import mariadb, postgres
 from gong.harness.errors import InputError
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.preparation import prepare, prepare_replay
+from gong.harness.run.stored.directory import RunDirectory
 
 
 @pytest.fixture(autouse=True)

@@ -17,11 +17,11 @@ from gong.harness.errors import StartError
 from gong.harness.faults import Fault
 from gong.harness.faults.actions.process import CROWD_TRIES
 from gong.harness.faults.kinds import KINDS
-from gong.harness.run.directory import RunDirectory
-from gong.harness.run.fail_fast import Watch
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import Observed, Progress
-from gong.harness.run.options import RunOptions
+from gong.harness.run.phases.fail_fast import Watch
 from gong.harness.run.runner import run_cluster
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.store.system import FIRST_LEADER_TIMEOUT_S, HEAL_TIMEOUT_S
 from gong.history import Outcome, load
 from gong.node.config import ClusterConfig, ReplicaConfig

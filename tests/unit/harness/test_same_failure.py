@@ -2,8 +2,8 @@
 
 import pytest
 
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.result import Found, RunResult
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.shrink.attempts import read_failure
 
 

@@ -9,10 +9,10 @@ import pytest
 import gong
 from gong.harness.cluster.network.call_journal import CALLS_FILE, Journal
 from gong.harness.cluster.network.calls import Calls, Conversation
-from gong.harness.run import secret_settings
-from gong.harness.run.masking import mask_files
+from gong.harness.formatting.secret_values import Secrets, secrets_among
 from gong.harness.run.preparation import prepare
-from gong.harness.secret_values import Secrets, secrets_among
+from gong.harness.run.stored import secret_settings
+from gong.harness.run.stored.masking import mask_files
 from gong.harness.stack.given_values import variables_of
 
 MYSQL_LOGIN = b"\x40\0\0\1" + b"\1" * 9 + bytes(23) + b"ann\0"

@@ -11,7 +11,7 @@ from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import with_needs_of
 from gong.harness.planning.episodes.plans import Settings
 from gong.harness.planning.episodes.replicas import make_plan
-from gong.harness.run.changes import Changes
+from gong.harness.run.stored.changes import Changes
 from gong.harness.shrink.candidates import Candidate, smaller
 from gong.harness.shrink.removals import Parts
 from tests.support.fault_schedule import Cluster, Run, fault

@@ -5,17 +5,24 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import gong
-from gong.harness.run.assembly import assembly_for
+from gong.harness.run.factories.assembly import assembly_for
+from gong.harness.run.factories.stack import Stacked
 from gong.harness.run.preparation import prepare
-from gong.harness.run.stacked import Stacked
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.timeline.fault_context import faults_in_words
 from gong.history import Recorder, load
 
 HARNESS = Path(__file__).parents[3] / "harness"
-OF_STACKS = ("stack/", "run/application.py", "run/assembly.py", "run/stack")
+OF_STACKS = (
+    "stack/",
+    "templates/",
+    "run/phases/application.py",
+    "run/factories/assembly.py",
+    "run/factories/stack.py",
+    "run/phases/stack.py",
+)
 QUESTIONS = re.compile(
-    r"^ *from gong.harness.(?:stack.stack|run.(?:application|stacked|stack_run)) "
+    r"^ *from gong.harness.(?:stack.stack|run.(?:phases.application|\w+.stack)) "
     r"|(?<!class )WithRoles|is(?:instance|subclass)\(.*Stack\b|(?:is|is not|==|!=) REPLICAS"
     r"""|"roles"|"gong\.(?:Stack"|harness\.stack)|is_(?:stack|application)\b""",
     re.MULTILINE,
@@ -45,7 +52,7 @@ def test_a_flag_of_the_topology_decides_only_one_thing():
     flags = [name for name, value in vars(Topology).items() if isinstance(value, bool)]
     readers = {name: sum(f"topology.{name}" in text for text in sources) for name in flags}
     # One module installs the clocks that the other advances.
-    assert readers == {"errors_spread": 1, "advances_clocks": 2}
+    assert readers == {"errors_spread": 1, "advances_clocks": 2, "has_short_operations": 1}
 
 
 def test_a_stack_is_run_as_one_however_it_is_named():

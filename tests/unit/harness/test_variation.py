@@ -15,12 +15,12 @@ from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.kinds import KINDS
 from gong.harness.planning import faults
 from gong.harness.planning.memory import with_injected
+from gong.harness.planning.options import RunOptions
 from gong.harness.run import preparation
 from gong.harness.run.checks.coverage import do_nodes_talk
-from gong.harness.run.options import RunOptions
 from gong.harness.run.preparation import prepare
-from gong.harness.run.replay import restated
 from gong.harness.run.result import RunResult
+from gong.harness.run.stored.replay import restated
 from gong.harness.search.tally import Tally
 
 SEEDS = range(20)

@@ -10,9 +10,9 @@ import pytest
 
 from gong.harness.cli import ExitCode
 from gong.harness.faults.interface import FaultStats, Kill
-from gong.harness.run.directory import RunDirectory
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import Observed
-from gong.harness.run.options import RunOptions
+from gong.harness.run.stored.directory import RunDirectory
 from gong.history import MISMATCH, Recorder
 from tests.support.prepared import result_of_run
 

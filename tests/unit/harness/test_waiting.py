@@ -8,8 +8,8 @@ from trio.testing import wait_all_tasks_blocked
 
 from gong.harness.cluster.leadership import wait_leaders
 from gong.harness.cluster.polling import QUIET_S
-from gong.harness.file_watch import watching_files
-from gong.harness.waiting import note_disturbance, notify, until
+from gong.harness.concurrency.waiting import note_disturbance, notify, until
+from gong.harness.files.watching import watching_files
 
 
 async def test_a_wait_ends_only_if_its_condition_still_holds(nursery):

@@ -12,7 +12,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from gong.harness.futures import first_done
+from gong.harness.concurrency.futures import first_done
 from gong.harness.store.simulation.campaigns.finished_seeds import FinishedSeeds
 from gong.harness.store.simulation.campaigns.seeds import run_seeds
 from gong.harness.store.simulation.campaigns.tally import Finished, Tally

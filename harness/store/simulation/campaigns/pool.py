@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from threading import Thread  # noqa: TID251 - for workers, in which no Trio runs but a simulated one
 from typing import ParamSpec, TypeVar
 
-from gong.harness.futures import uninterrupted
+from gong.harness.concurrency.futures import uninterrupted
 from gong.harness.store.simulation.simulators import SIMULATORS
 
 P = ParamSpec("P")

@@ -6,7 +6,7 @@ from concurrent.futures import Executor, Future
 from itertools import islice
 from typing import Final
 
-from gong.harness.futures import result_of
+from gong.harness.concurrency.futures import result_of
 from gong.harness.store.simulation.campaigns.seeds import run_world
 from gong.harness.store.simulation.judging.outcome import Failure, Outcome
 from gong.harness.store.simulation.worlds.world import World

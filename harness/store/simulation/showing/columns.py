@@ -11,10 +11,10 @@ A dotted lane is a host that is down. Everything after the lanes can be searched
 from collections.abc import Iterator
 from typing import Final
 
+from gong.harness.formatting.text import visible
 from gong.harness.simulation.programs.trace import Event
 from gong.harness.store.simulation.showing.story import Story
 from gong.harness.store.simulation.showing.words import moment_text, time_text, world_text
-from gong.harness.text import visible
 
 HEADING_EVERY: Final = 60
 """The number of lines between headings: about one screen."""

@@ -3,6 +3,7 @@
 from pathlib import Path
 from typing import Any, Final
 
+from gong.harness.formatting.text import visible
 from gong.harness.report.assembly import write_page
 from gong.harness.report.diagram import Dot, event_columns, render_diagram
 from gong.harness.store.simulation.showing.columns import lines
@@ -14,7 +15,6 @@ from gong.harness.store.simulation.showing.words import (
     world_text,
 )
 from gong.harness.store.simulation.worlds.world import FIRST_CLIENT, Fault, Kind
-from gong.harness.text import visible
 
 _LASTS_NOT: Final = frozenset(
     {Kind.FAIL_FSYNC, Kind.FAIL_READ, Kind.FLIP_BIT, Kind.CLOCK_STEP, Kind.CRASH_AT_FAILPOINT}

@@ -9,7 +9,7 @@ import pytest
 import gong
 from gong.harness.adapters.settings import Configurable
 from gong.harness.run.preparation import prepare_job
-from gong.harness.run.references import load_reference
+from gong.harness.run.user_tests.references import load_reference
 from tests.support import small_store
 
 
@@ -87,7 +87,7 @@ def decided(monkeypatch, tmp_path):
 
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sys, "path", [*sys.path])
-    monkeypatch.setattr(sys.modules["gong.harness.run.launch"], "perform", perform)
+    monkeypatch.setattr("gong.harness.run.launch.perform", perform)
     monkeypatch.setattr("gong.harness.search.running.Search.run", search)
     monkeypatch.setattr("random.SystemRandom.randrange", lambda self, stop: 7)
     return decide

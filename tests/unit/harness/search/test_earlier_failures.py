@@ -11,9 +11,9 @@ from trio.testing import MockClock
 
 import gong as package
 from gong.harness.faults.plan import Moment, PlannedFault, Step
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.preparation import prepare_job
 from gong.harness.run.result import RunResult
+from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import Scenario, _hurried, _overtime_s
 from tests.support import small_store

@@ -8,7 +8,7 @@ import pytest
 
 import gong
 from gong.harness.errors import UserCodeError
-from gong.harness.json_values import as_json_value
+from gong.harness.formatting.json_values import as_json_value
 from gong.harness.run.checks.invariants import check_invariants
 from gong.harness.workloads.effects import record_initial
 from gong.history import Ok

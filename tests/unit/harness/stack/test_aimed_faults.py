@@ -9,7 +9,7 @@ import gong
 from gong.harness.faults.aimed import aimed, confined_needs
 from gong.harness.faults.fault import Need
 from gong.harness.planning.faults import registry_for
-from gong.harness.run.application import Application
+from gong.harness.run.phases.application import Application
 from gong.harness.run.preparation import prepare
 from tests.support.pages import blocks, read
 

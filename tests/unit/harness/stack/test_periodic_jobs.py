@@ -5,7 +5,7 @@ import trio
 
 import gong
 from gong.harness.run.checks.invariants import Unconfirmed, check_invariants
-from gong.harness.run.quiet import Patience, wait_quiet
+from gong.harness.run.phases.quiet import Patience, wait_quiet
 from gong.harness.run.result import RunResult
 from gong.harness.search.tally import Tally
 from gong.history.history import history_of

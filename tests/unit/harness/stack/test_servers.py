@@ -7,7 +7,7 @@ import pytest
 import gong
 from gong.harness.cluster.network.call_names import Namer
 from gong.harness.cluster.network.call_texts import Reader
-from gong.harness.run.migrated_data import state_of
+from gong.harness.run.supervised.migrated_data import state_of
 from gong.harness.stack.handles import _multipart
 from gong.harness.stack.private_files import refused_writes
 from gong.harness.stack.stand_ins.provider_server import Ledger

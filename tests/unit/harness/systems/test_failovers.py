@@ -4,10 +4,10 @@ import pytest
 import trio
 
 import gong
-from gong.harness.run.directory import RunDirectory
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import Progress
-from gong.harness.run.options import RunOptions
 from gong.harness.run.runner import run_cluster
+from gong.harness.run.stored.directory import RunDirectory
 from tests.support.prepared import prepared
 
 

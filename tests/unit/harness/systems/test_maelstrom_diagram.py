@@ -9,9 +9,9 @@ from msgspec import Raw
 from gong.harness.adapters.maelstrom import journal
 from gong.harness.adapters.maelstrom.journal import JOURNAL, Journal, Message, read_journal
 from gong.harness.adapters.maelstrom.settings import Settings
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.maelstrom import diagram
 from gong.harness.run.result import RunResult
+from gong.harness.run.stored.directory import RunDirectory
 from gong.history import Recorder, load
 
 

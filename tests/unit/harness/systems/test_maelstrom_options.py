@@ -12,8 +12,8 @@ from gong.harness.adapters.maelstrom.topologies import TOPOLOGIES, topology
 from gong.harness.cli import maelstrom
 from gong.harness.errors import InputError
 from gong.harness.planning.episodes.maelstrom import plan_faults
-from gong.harness.run.directory import RunDirectory
 from gong.harness.run.preparation import prepare_replay
+from gong.harness.run.stored.directory import RunDirectory
 from tests.support.command_line import caller
 
 

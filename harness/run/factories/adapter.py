@@ -1,0 +1,265 @@
+"""An adapter as the system of a run: the options and the faults that it allows, and its cluster."""
+
+from collections.abc import AsyncIterator, Collection, Iterator, Mapping
+from contextlib import asynccontextmanager
+from functools import partial
+from random import Random, SystemRandom
+from typing import Any, ClassVar, Final
+
+import trio
+
+from gong.harness.adapters.maelstrom.adapter import Program
+from gong.harness.cluster.connections import watching_connections
+from gong.harness.cluster.hooks import NO_NETWORK, missing_hooks
+from gong.harness.cluster.hosts.network import open_hosts
+from gong.harness.cluster.hosts.shell import HostError
+from gong.harness.cluster.hosts.transport import find_transport, parse_hosts
+from gong.harness.cluster.in_image import image_of
+from gong.harness.cluster.interface import System
+from gong.harness.cluster.network.interface import Ability, Network
+from gong.harness.cluster.network.opening import Kind, open_network
+from gong.harness.cluster.nodes import SystemCluster, open_system
+from gong.harness.errors import InputError, as_input_error
+from gong.harness.faults.fault import Lacks, Need
+from gong.harness.faults.kinds import KINDS
+from gong.harness.faults.selection import SWARM
+from gong.harness.planning.declarations import Declared, declared_by
+from gong.harness.planning.faults import NO_CALLS, NO_MESSAGES, best_network, lacks_of_network
+from gong.harness.planning.options import RunOptions, validate
+from gong.harness.planning.recipes.repertoires import FOR_DATABASES
+from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
+from gong.harness.run.checks.first_loss import long_value_hints
+from gong.harness.run.checks.leftovers import leftover_hint
+from gong.harness.run.factories.assembly import assembly_for
+from gong.harness.run.factories.configuration import checked_as, complete_options, configure_adapter
+from gong.harness.run.factories.host_requirements import count_nodes, lacks_of_hosts
+from gong.harness.run.phases.adapter import AdapterRun, concurrency_of
+from gong.harness.run.system_under_test import RunContext, SystemFactory
+from gong.harness.run.user_tests.definition import Test
+from gong.harness.streams import stream
+from gong.harness.virtual.supervisor import why_no_sandbox
+
+_NOT_IN_MAELSTROM: Final = frozenset({Need.KILL, Need.DISK, Need.CLOCK, Ability.DUPLICATE})
+"""Correct Maelstrom nodes need not survive faults with these needs."""
+
+
+def _hints(run: EndedRun, value_bytes_max: int = System.value_bytes_max) -> Iterator[Finding]:
+    """A failure may have its cause in the test: in data from before the run, or in long values."""
+    # gong's disks begin empty, so unknown data on them is more likely to be damaged than old.
+    has_disks = any(Need.DISK in each.needs for each in run.observed.fault_stats.traits.values())
+    if run.is_violated and not has_disks:
+        yield from findings(Level.WARNING, [leftover_hint(run.history.operations)], IF_FAILED)
+    if run.options.write_once_keys and (run.is_violated or _has_failed(run)):
+        hints = long_value_hints(
+            run.history, has_server_failed=_has_failed(run), value_bytes_max=value_bytes_max
+        )
+        yield from findings(Level.NOTE, hints, IF_FAILED)
+
+
+def _has_failed(run: EndedRun) -> bool:
+    return bool(run.observed.stuck or run.observed.unexpected_ends)
+
+
+def _require_containers(adapter: System, given: Mapping[str, Any]) -> None:
+    if not adapter.implements("command"):
+        raise InputError("an adapter with an image needs a `command`")
+    if given.get("hosts"):
+        raise InputError("--hosts: an adapter with an image runs on this machine")
+    if problem := why_no_sandbox():
+        raise InputError(f"containers need namespaces of their own, but {problem}")
+
+
+class Adapted(SystemFactory):
+    """The system of a test that has an adapter."""
+
+    watches_hosts: ClassVar[bool] = True
+    """Whether gong tries the hosts before the run, and ends the run if one is lost, or if a
+    service connects to a server outside the test."""
+
+    def __init__(self, test: Test, adapter: System) -> None:
+        super().__init__(test)
+        self.adapter = adapter
+        self.checks = (partial(_hints, value_bytes_max=self.adapter.value_bytes_max),)
+        self.topology, self.run_class, _ = assembly_for(self.adapter)
+        self.operation_timeout_s = self.adapter.operation_timeout_s
+        self.cluster_sizes = self.adapter.cluster_sizes
+        if image := image_of(adapter):
+            self.images, self.needs_sandbox = image.find(adapter.versions), True
+        if isinstance(self.adapter, Program):
+            beyond = [name for name, kind in KINDS.items() if _NOT_IN_MAELSTROM & {*kind.needs}]
+            self.varied_faults = (SWARM, *(f"-{name}" for name in beyond))
+        else:
+            self.repertoire = FOR_DATABASES
+
+    def configure(self, given: Mapping[str, Any]) -> RunOptions:
+        """Use the adapter's recommendations, and as many nodes as there are hosts."""
+        adapter = self.adapter
+        recommended = {"replicas": adapter.nodes, **self.recommended}
+        if image_of(adapter):
+            _require_containers(adapter, given)
+        if given.get("hosts") not in (None, ()):
+            if "network" in given:
+                raise InputError("--network: with --hosts, the nodes use the network between them")
+            with as_input_error(InputError, where="--hosts"):
+                hosts = parse_hosts(given["hosts"])
+                recommended["replicas"] = count_nodes(adapter, len(hosts), given.get("replicas"))
+                find_transport(given.get("transport"))
+            given = {**given, "hosts": tuple(map(str, hosts))}
+        elif missing := adapter.missing():
+            raise InputError(missing)
+        options = complete_options(self.test, given, recommended, adapter)
+        self.apply(options)
+        return options
+
+    def apply(self, options: RunOptions) -> None:
+        """Give the adapter its settings and its isolation level."""
+        configure_adapter(self.adapter, options)
+        self.shares_servers = bool(options.hosts) or not self.adapter.implements("command")
+
+    @property
+    def recommended(self) -> Mapping[str, Any]:
+        """The adapter's recommendations, and its promise of progress."""
+        promise = {"progress_within_s": self.adapter.progress_within_s}
+        validate(promise)
+        return {**promise, **self.adapter.recommended}
+
+    def declared(self) -> Declared | None:
+        """Return what the adapter lets a search vary. Maelstrom nodes get Maelstrom's faults."""
+        return None if isinstance(self.adapter, Program) else declared_by(self.adapter)
+
+    def lacks(self, options: RunOptions, wanted: Kind | None, needs: Collection[object]) -> Lacks:
+        """Return what the adapter does not implement, and what its network or hosts cannot do."""
+        adapter = self.adapter
+        lacks: dict[Need | Ability, str] = {}
+        if not len(adapter.versions) == len(set(adapter.versions)) == 2:
+            lacks[Need.VERSIONS] = "the adapter must name an old and a new version in `versions`"
+        if not (adapter.implements("remove_node") and adapter.implements("add_node")):
+            lacks[Need.MEMBERSHIP] = "the adapter must implement `remove_node` and `add_node`"
+        if not adapter.implements("leads"):
+            lacks[Need.LEADER] = "the adapter does not implement `leads`, so the leader is unknown"
+        if adapter.implements("streams"):
+            lacks[Need.CHILDREN] = f"the nodes of {options.system} are killed as a whole; use kill"
+            lacks[Need.TERMINATE] = f"the nodes of {options.system} can only be killed; use kill"
+        if options.hosts and not (needs or self.watches_hosts):
+            return lacks
+        if options.hosts:
+            with as_input_error(InputError, where="--hosts"):
+                hosts, transport = parse_hosts(options.hosts), find_transport(options.transport)
+                return lacks | dict(
+                    lacks_of_hosts(hosts, transport, wants_cuts=Ability.CUT in needs)
+                )
+        lacks |= self._lacks_here(options, wanted)
+        if self.needs_sandbox and not options.virtual_time:
+            lacks[Need.CLOCK] = "gong can set the clocks of containers only in virtual time"
+        return lacks if isinstance(adapter, Program) else lacks | {Need.MESSAGES: NO_MESSAGES}
+
+    def _lacks_here(self, options: RunOptions, wanted: Kind | None) -> Lacks:
+        adapter = self.adapter
+        if not adapter.implements("command"):
+            if wanted:
+                raise InputError(f"--network: {NO_NETWORK}")
+            hooks = {Need.KILL: "kill", Need.PAUSE: "pause", Ability.CUT: "partition"}
+            no_hook = "the adapter has no `command`, and there is no hook for this fault"
+            reasons = {
+                need: missing_hooks(adapter, hooks[need]) if need in hooks else no_hook
+                for need in (*Need, *Ability)
+                if need is not Need.LEADER
+            }
+            return {need: reason for need, reason in reasons.items() if reason}
+        if not adapter.abilities:
+            return lacks_of_network(options, wanted)
+        if wanted:
+            raise InputError(f"--network: {options.system} has a network of its own")
+        absent = [ability for ability in Ability if ability not in adapter.abilities]
+        return {each: f"the adapter's network cannot {each.value}" for each in absent} | {
+            Need.CALLS: NO_CALLS
+        }
+
+    def network(self, needs: Collection[object]) -> Kind:
+        """Prefer namespaces, in which the nodes need not use gong's addresses for their peers."""
+        del needs
+        if self.adapter.abilities or not self.adapter.implements("command"):
+            return "direct"
+        return best_network()
+
+    def header(self, options: RunOptions) -> Mapping[str, Any]:
+        """Return the model, the declared reads, and the numbers of nodes and clients."""
+        workload = self.test.own_workload
+        header: dict[str, Any] = {
+            "model": checked_as(workload or options.workload),
+            "nodes": options.replicas,
+            "concurrency": concurrency_of(options),
+        }
+        if workload is not None and workload.reads is not None:
+            header["reads"] = list(workload.reads)
+        return header
+
+    @asynccontextmanager
+    async def open(self, context: RunContext) -> AsyncIterator[AdapterRun]:
+        """Create the cluster in the run directory."""
+        options = context.options
+        nodes, random = options.replicas, stream(options.seed, "network")
+        async with (
+            self._on_hosts(context)
+            if options.hosts
+            else self.adapter.network(nodes, random)
+            or open_network(options.network, nodes=nodes, random=random) as network,
+            open_system(
+                self.adapter,
+                directory=context.directory.path,
+                nodes=nodes,
+                names=self.node_names(options),
+                images=self.images,
+                # Ports are not generated from the seed, because runs with one seed must not share
+                # them. In a private network they are always the same, as migrated data needs.
+                random=Random(0) if options.virtual_time else SystemRandom(),
+                network=network,
+            ) as cluster,
+        ):
+            running, refusals = trio.CancelScope(), list[str]()
+
+            def note_refusal(node: int | None, problem: str) -> None:
+                refusals[:] = refusals or [problem]
+                if self.watches_hosts:
+                    running.cancel()
+                    if node is not None and cluster.is_up(node):
+                        cluster.kill(node)  # a crash at the refusal would count against it
+
+            try:
+                async with watching_connections(cluster, context.observed.warnings, note_refusal):
+                    with running:
+                        yield self._running(cluster, context)
+            except Exception as error:  # a test that drives the system by hand has met the refusal
+                for problem in refusals:
+                    error.add_note(problem)
+                raise
+            finally:
+                # Even an interrupted run must report a fault that it could not undo.
+                context.observed.add_problems([*refusals, *cluster.hook_errors])
+
+    def _running(self, cluster: SystemCluster, context: RunContext) -> AdapterRun:
+        return self.run_class(cluster, context, self.topology)
+
+    @asynccontextmanager
+    async def _on_hosts(self, context: RunContext) -> AsyncIterator[Network]:
+        """Connect to the hosts. If one is lost, cancel the block and make the run undecided."""
+        hosts, transport = parse_hosts(context.options.hosts), context.options.transport
+        network, wants_cuts = None, Ability.CUT in context.needs
+        try:
+            async with (
+                open_hosts(hosts, find_transport(transport), wants_cuts=wants_cuts) as network,
+                trio.open_nursery() as watching,
+            ):
+
+                async def end_run_on_trouble() -> None:
+                    await network.troubled.wait()
+                    watching.cancel_scope.cancel()
+
+                if self.watches_hosts:
+                    if wants_cuts and network.why_no_cuts:
+                        raise HostError(network.why_no_cuts)
+                    watching.start_soon(end_run_on_trouble)
+                yield network
+                watching.cancel_scope.cancel()
+        finally:
+            context.observed.add_problems(() if network is None else network.problems)

@@ -1,0 +1,145 @@
+"""A stack as the system of a run: its default options, its network and the faults that it allows."""
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from pathlib import Path
+from typing import Any, Final
+
+from gong.harness.cluster.network.opening import Kind
+from gong.harness.containers.images import are_chosen
+from gong.harness.errors import InputError, StartError, as_input_error
+from gong.harness.faults.fault import Lacks, Need
+from gong.harness.formatting.secret_values import Variable
+from gong.harness.planning.faults import OF_PACKETS
+from gong.harness.planning.options import RunOptions
+from gong.harness.planning.recipes.repertoires import FOR_STACKS
+from gong.harness.run.checks.application import (
+    check_calls,
+    check_recovery,
+    check_refusals,
+    check_roles,
+)
+from gong.harness.run.checks.findings import EndedRun, Finding, Level
+from gong.harness.run.factories.adapter import Adapted
+from gong.harness.run.phases.stack import StackRun
+from gong.harness.run.result import FindingKind
+from gong.harness.run.user_tests.definition import Test
+from gong.harness.stack.given_values import variables_of
+from gong.harness.stack.stack import Stack
+from gong.harness.virtual import supervisor
+from gong.harness.workloads.effects import Effects
+
+_REFUSED: Final = {
+    "hosts": "--hosts: a stack runs on this machine",
+    "progress_within_s": "--progress-within: a stack has no majority; use --max-unavailable",
+}
+_NOT_IN_STACKS: Final[Lacks] = {
+    Need.LEADER: "a stack has no leader; aim at a role, as in kill:ROLE",
+    Need.MEMBERSHIP: "the nodes of a stack are fixed",
+    Need.VERSIONS: "a stack has only one version",
+}
+_NOT_WITH_CONTAINERS_IN_REAL_TIME: Final[Lacks] = {
+    each: f"the links between containers cannot {each.value}" for each in OF_PACKETS
+}
+
+
+class Stacked(Adapted):
+    """The system of a test that has a `gong.Stack`."""
+
+    def __init__(self, test: Test, adapter: Stack) -> None:
+        read_again = adapter._gong_read_again  # noqa: SLF001 - subclasses own all other names
+        if read_again and not are_chosen(adapter.images):  # it was defined before the replay began
+            adapter = read_again()
+        super().__init__(test, adapter)
+        self.stack, self.images = adapter, adapter.images
+        self.needs_sandbox = adapter.has_containers
+        self.run_class = StackRun
+        self.repertoire = FOR_STACKS
+        self.checks = (
+            check_recovery,
+            check_refusals,
+            _check_stand_ins,
+            check_roles,
+            check_calls,
+            _remark_on_disks,
+            self._remark_on_images,
+        )
+
+    def configure(self, given: Mapping[str, Any]) -> RunOptions:
+        """Refuse the options of replicated systems."""
+        for name, problem in _REFUSED.items():
+            if given.get(name):
+                raise InputError(problem)
+        if given.get("replicas", self.adapter.nodes) != self.adapter.nodes:
+            raise InputError("--nodes: the `count` of each service decides the size of a stack")
+        if self.needs_sandbox:
+            if problem := supervisor.why_no_sandbox():
+                raise InputError(f"containers need namespaces of their own, but {problem}")
+            return super().configure({"virtual_time": not supervisor.why_not(), **given})
+        problem = self.stack.why_not_in_real_time()
+        if problem and not given.get("virtual_time", True):
+            raise InputError(problem)
+        return super().configure({**given, "virtual_time": True} if problem else given)
+
+    def _remark_on_images(self, _run: EndedRun) -> Iterator[Finding]:
+        deployment = self.stack.deployment
+        if deployment.roles and (differences := deployment.substitutions()):
+            yield Finding(Level.NOTE, differences)
+
+    def lacks(self, options: RunOptions, wanted: Kind | None, needs: Collection[object]) -> Lacks:
+        """Return what a stack does not have, and what its network cannot do."""
+        if self.needs_sandbox and not options.virtual_time:
+            if wanted == "namespaces":
+                raise InputError("--network namespaces: containers have a network of their own")
+            lacks = super().lacks(options, wanted or "proxies", needs)
+            return {**lacks, **_NOT_IN_STACKS, **_NOT_WITH_CONTAINERS_IN_REAL_TIME}
+        network = wanted or (None if options.virtual_time else self.network(needs))
+        return {**super().lacks(options, network, needs), **_NOT_IN_STACKS}
+
+    def network(self, needs: Collection[object]) -> Kind:
+        """Prefer proxies, because each service gets its addresses from gong."""
+        has_packet_faults = any(each in needs for each in OF_PACKETS)
+        return "namespaces" if has_packet_faults and not self.needs_sandbox else "proxies"
+
+    def variables(self) -> Iterable[Variable]:
+        """Return the variables, the commands and the accounts of all roles."""
+        return variables_of(self.stack)
+
+    def migration_sources(self) -> list[Path]:
+        """Ask the stack."""
+        return self.stack.migration_sources()
+
+    def fill_caches(self) -> None:
+        """Let the dependencies prepare their data."""
+        with as_input_error(StartError, where="cannot set up a dependency"):
+            self.stack.fill_caches()
+
+    def header(self, options: RunOptions) -> Mapping[str, Any]:
+        """Add the names of each role's nodes, and those of the dependencies."""
+        layout = self.topology.layout(options.replicas)
+        roles = {role: [layout.names[n - 1] for n in nodes] for role, nodes in layout.roles.items()}
+        return {
+            **super().header(options),
+            "roles": roles,
+            "dependencies": sorted(layout.dependencies),
+        }
+
+
+def _check_stand_ins(run: EndedRun) -> Iterator[Finding]:
+    """An effect whose ID a stand-in cannot find looks like a lost one."""
+    workload = run.test.own_workload
+    invariants = workload.invariants if workload else ()
+    counted = {each.effects for each in invariants if isinstance(each, Effects)}
+    for role, missed in run.observed.missed_ids.items():
+        if missed.is_all and role.replace("-", "_") in counted:
+            text = f"the test has a mistake: {missed.text}"
+            yield Finding(Level.MEANINGLESS, text, kind=FindingKind.MISTAKE, subject=role)
+        else:
+            yield Finding(Level.WARNING, missed.text, ["failed", "undecided"])
+
+
+def _remark_on_disks(run: EndedRun) -> Iterator[Finding]:
+    """Say what `all` leaves untested in a stack."""
+    traits = run.observed.fault_stats.traits.values()
+    if run.options.mixes_faults and not any(Need.DISK in each.needs for each in traits):
+        note = "Disk faults were not tested. To inject one, name it, as in power-cut:ROLE."
+        yield Finding(Level.NOTE, note, outcomes=["passed"], kind=FindingKind.COVERAGE)

@@ -1,0 +1,474 @@
+"""The phases of a run with an adapter: start its nodes, run the workload and the final reads."""
+
+import time
+from collections.abc import Sequence
+from contextlib import AbstractAsyncContextManager
+from dataclasses import replace
+from typing import Final
+
+import trio
+from msgspec import structs
+
+from gong.harness.cluster.clients import Client, closing_all
+from gong.harness.cluster.final_reads import read_each_node
+from gong.harness.cluster.interface import DEFECTS, MAIN, Node, System
+from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.cluster.polling import polling
+from gong.harness.cluster.terms import terms_of
+from gong.harness.planning.options import RunOptions
+from gong.harness.run.observations import DRAINING, Quiet
+from gong.harness.run.phases.leaders import recording_leaders
+from gong.harness.run.phases.loading import Loading
+from gong.harness.run.phases.maintenance import maintaining
+from gong.harness.run.phases.quiet import patience_for, results_of, wait_quiet
+from gong.harness.run.phases.value_probe import longest_value
+from gong.harness.run.system_under_test import NodePlace, RunContext
+from gong.harness.run.topology import Topology
+from gong.harness.streams import stream
+from gong.harness.user_code import with_place
+from gong.harness.workloads import (
+    Played,
+    Request,
+    Worker,
+    Workload,
+    WorkloadError,
+    play,
+)
+from gong.harness.workloads.custom import fitted
+from gong.harness.workloads.effects import record_initial
+from gong.harness.workloads.key_turnover import with_turnover
+from gong.harness.workloads.per_client import STANDBYS_PER_NODE, seeded, with_standbys
+from gong.harness.workloads.write_once import VALUE_BYTES
+from gong.history import Event, Ok, Recorder, Response
+
+HEAL_TIMEOUT_S: Final = 30.0
+"""The least time that nodes get to serve requests after healing, before the system is stuck."""
+_FIRST_WRITE_S: Final = 15.0
+"""A cluster that is healthy may still have to elect its first leader."""
+_READ_S: Final = 0.1
+"""The additional time for each final read. It is a guess; most reads take about 1 ms."""
+_HEALTH_PAUSE_S: Final = 0.1
+_UNUSED_PROCESS: Final = 2**31 - 1
+
+
+def concurrency_of(options: RunOptions) -> int:
+    """Return the number of clients: the regular ones, and each node's standbys and final reader."""
+    return options.clients + options.replicas * (STANDBYS_PER_NODE + 1)
+
+
+def heal_limit_s(system: System) -> float:
+    """Return how long the system may take to serve again after healing.
+
+    A system that is slow to start may be as slow to elect a leader.
+    """
+    return max(HEAL_TIMEOUT_S, system.start_timeout_s)
+
+
+class AdapterRun(Loading):
+    """The nodes of one run, and the clients of one load."""
+
+    def __init__(
+        self,
+        cluster: SystemCluster,
+        context: RunContext,
+        topology: Topology,
+        *,
+        served: set[int] | None = None,
+        processes: range | None = None,
+    ) -> None:
+        """Several loads on one cluster share `served`, and start their `processes` apart."""
+        super().__init__(context)
+        self.cluster = cluster
+        self.workload: Workload
+        """The workload as the client runs it. `fit` sets it."""
+        self._system, self._topology = cluster.system, topology
+        self._value_bytes_max = cluster.system.value_bytes_max
+        self._processes = processes or range(concurrency_of(context.options))
+        self._clients: list[Client] = []
+        self._regulars: list[Client] = []
+        self._initial_reads: Sequence[Event] = ()
+        self._early_error = ""
+        """How the final reads failed before the load, if that counts."""
+        self._served = set() if served is None else served
+        """The nodes whose clients had a request served before the first fault."""
+        context.observed.last_words = cluster.reported
+        context.observed.log_patterns = self._system.log_patterns
+
+    async def start(self) -> None:
+        """Start all nodes; raises StartError."""
+        try:
+            await self.cluster.start_all()
+        finally:
+            self._context.observed.program = self._program()
+
+    def _program(self) -> str:
+        return self.cluster.program
+
+    def watched(self) -> AbstractAsyncContextManager[None]:
+        """Record the changes of leader during the block."""
+        return recording_leaders(self.cluster, self._context)
+
+    async def wait_ready(self) -> str | None:
+        """Prepare the workload of the run. Return the reason if that fails."""
+        options, custom = self._context.options, self._context.test.own_workload
+        problem = await self.fit(custom or options.workload, keys=options.keys)
+        if problem is None and len(keys := self._write_once_keys(self.workload)) > 1:
+            await self._limit_values(keys[-1])
+        return problem or await self.read_initially()
+
+    async def read_initially(self) -> str | None:
+        """Perform the final reads before the load, to see which effects exist. Describe a bug in them.
+
+        Another error may only mean that there is no data yet, so it is kept for later.
+        """
+        if not self._topology.waits_for_quiet(self.workload):
+            return None
+        scratch = Recorder(None, keep_events=True)
+        client, errors = self._client(0).with_recorder(scratch), list[str]()
+
+        async def perform(request: Request) -> Response:
+            if not isinstance(response := await client.perform(request), Ok):
+                errors.append(f"the final read {request.f} failed with {response.error}")
+                trying.cancel()
+            return response
+
+        async with closing_all([client]):
+            with trio.move_on_after(HEAL_TIMEOUT_S) as trying:
+                await play(self.workload.final(()), [perform], random=stream(0, "initial reads"))
+        if problem := self._judge_initial_reads(client, "".join(errors[:1])):
+            return problem
+        if not trying.cancelled_caught and not errors:
+            # They stand in for the final reads, when the load may have retired their process.
+            self._initial_reads = [
+                structs.replace(e, process=_UNUSED_PROCESS) for e in scratch.events
+            ]
+        return record_initial(self.workload.invariants, scratch.events, self._context.recorder)
+
+    def _judge_initial_reads(self, client: Client, error: str) -> str | None:
+        """Ignore their errors, because a cluster may still be electing its first leader."""
+        del client, error
+        return None
+
+    async def _limit_values(self, spare_key: str) -> None:
+        """Restrict the write-once keys to what the adapter can store. A declared limit is trusted."""
+        is_declared = self._system.value_bytes_max != System.value_bytes_max
+        sizes = [0] if is_declared else sorted(set(VALUE_BYTES))
+        read, write = self.workload.operations[:2]
+        wait_s = min(_FIRST_WRITE_S, self._context.options.time_limit_s)
+        longest = await longest_value(
+            self.cluster, spare_key, sizes, read=read, write=write, wait_s=wait_s
+        )
+        if longest == sizes[-1]:
+            return
+        self._value_bytes_max = longest
+        self._context.observed.notes.append(
+            f"Before the load, gong tried to write the new key {spare_key} and read it back, "
+            "without success. The run therefore had no write-once keys, which look for lost "
+            "writes. The adapter may have a fixed set of keys, or the server may have served a "
+            "stale read."
+            if longest is None
+            else f"Values of {sizes[sizes.index(longest) + 1]:,} bytes were not tested, because "
+            "gong could not write one and read it back before the load. Set the adapter's "
+            "`value_bytes_max` to the length that the system supports."
+        )
+
+    async def fit(
+        self, workload: Workload | str, *, keys: int | None, nodes: Sequence[int] = ()
+    ) -> str | None:
+        """Fit the workload to the methods of a client. Return the reason if that fails.
+
+        A secondary may refuse to connect, so each of the nodes is tried, by default all.
+        """
+        problems = []
+        for node in nodes or self.cluster.nodes:
+            probe = self._client(0, self.cluster.client_places[node - 1])
+            try:
+                await self._fit_to(probe, workload, keys)
+            except WorkloadError as error:
+                return str(error)
+            except trio.TooSlowError:
+                limit_s = self._system.start_timeout_s
+                return (
+                    f"the {terms_of(self._system).system}'s client() took more than {limit_s:.0f} s"
+                )
+            except Exception as error:
+                problems.append(
+                    f"the {terms_of(self._system).system}'s client() raised {with_place(error)}"
+                )
+                if isinstance(error, DEFECTS):
+                    return problems[-1]
+            else:
+                return None
+            finally:
+                await probe.close()
+        return problems[0]
+
+    async def _fit_to(self, probe: Client, workload: Workload | str, keys: int | None) -> None:
+        with trio.fail_after(self._system.start_timeout_s):
+            methods = await probe.methods()
+            self._context.observed.client = (await probe.session()).made
+        if self._context.options.consistency == "causal" and workload == "kv":
+            # The check must know which write each result came from, which these leave open.
+            methods -= {"cas", "delete", "append"}
+        self.workload = fitted(workload, methods, keys=keys)
+        self._context.observed.asked = self.workload.operations
+
+    def _standbys(self) -> int:
+        """Return the number of spare clients, which can read from a node that a fault has cut off."""
+        options, workload = self._context.options, self.workload
+        # Without reads, standby clients would mostly add operations with unknown outcomes.
+        has_reads = any(map(workload.accesses.is_read, workload.operations))
+        is_useful = options.nemesis and workload.any_client and has_reads
+        return STANDBYS_PER_NODE * options.replicas if is_useful else 0
+
+    async def load(self) -> None:
+        """Run the workload's load at the rate given in the options."""
+        options, workload = self._context.options, self.workload
+        count = options.clients + self._standbys()
+        clients = [self._client(number) for number in range(count)]
+        self._regulars, load = clients[: options.clients], workload.load
+        if options.writes_per_key:
+            has_new_keys = (options.write_once_keys or 0) > 1 and self._value_bytes_max is not None
+            load = with_turnover(load, options.writes_per_key, has_new_keys=has_new_keys)
+        if workload.any_client:
+            load = seeded(load, seed=options.seed, clients=count)
+        load = self._with_write_once_keys(workload, load)
+        if count > options.clients:
+            nodes = [client.node.number for client in clients]
+            load = with_standbys(
+                load,
+                nodes=nodes,
+                timeout_s=self._system.operation_timeout_s,
+                accesses=workload.accesses,
+            )
+        async with closing_all(clients), maintaining(self.cluster, self._context, self._log):
+            await self._play_load(workload, load, [self._worker(client) for client in clients])
+
+    async def wait_serving(self) -> str | None:
+        """Wait until every node is healthy."""
+        await self.cluster.settle()
+        limit_s = self._heal_limits_s()[0] + self._backoff_s
+        healthy: list[int] = []
+        with trio.move_on_after(limit_s), polling(self.cluster.logs, _HEALTH_PAUSE_S) as pauses:
+            while len(healthy := await self.cluster.healthy()) < len(self.cluster.nodes):
+                if down := self._node_down():
+                    return down
+                await pauses.pause()
+            return None
+        return self._not_back(healthy, limit_s)
+
+    @property
+    def _backoff_s(self) -> float:
+        return self._context.observed.fault_stats.backoff_s
+
+    def _heal_limits_s(self) -> tuple[float, float]:
+        """Return the time that the nodes have to become healthy, and then to serve the final reads."""
+        limit_s = heal_limit_s(self._system)
+        return limit_s, limit_s
+
+    def _not_back(self, healthy: Sequence[int], limit_s: float) -> str:
+        names = [place.name for place in self.cluster.places if place.number in healthy]
+        said = (
+            f"not every node was healthy within {limit_s:.0f} s of healing the cluster; "
+            f"healthy nodes: {', '.join(names) or 'none'}"
+        )
+        advice = "if the system needs longer, raise the adapter's start_timeout_s"
+        return "; ".join((said, *(self._system.complaints() or [advice])))
+
+    def _node_down(self) -> str | None:
+        """Say which node has exited, if any. Waiting for it would be pointless."""
+        cluster = self.cluster
+        cluster.check_alive()
+        down = [
+            p.name
+            for p in cluster.places
+            if p.number in cluster.nodes and not cluster.is_up(p.number)
+        ]
+        return f"{down[0]} is not running" if down else None
+
+    async def read_finally(self, *, has_faults: bool = False) -> str | None:
+        """Read every key from each node, once the system has had the time that it needs to settle.
+
+        With `has_faults`, only healthy nodes are read, and they may be right not to respond.
+        """
+
+        async def read_all(client: Client) -> Played:
+            if self._node_down():
+                reading.cancel()
+            async with closing_all([client]):
+                played = await self._play_final(self.workload.final(busy), self._worker(client))
+            if not once or played.ok < played.failed + played.unknown:
+                return played
+            # There are many write-once keys, so the node's clients share them.
+            readers = [c for c in self._regulars if c.node.number == client.node.number] or [client]
+            async with closing_all(readers):
+                return await self._play_final(
+                    self.workload.final(once), *map(self._worker, readers)
+                )
+
+        reading = trio.CancelScope()
+        places = self._final_places()
+        limit_s = self._heal_limits_s()[1] + self._backoff_s + len(self._keys) * _READ_S
+        first = concurrency_of(self._context.options) - len(places)
+        clients = [self._client(first + number, place) for number, place in enumerate(places)]
+        has_secondaries = self._has_secondaries()
+        observed, results = self._context.observed, None
+        if self._topology.waits_for_quiet(self.workload):
+            observed.quiet = Quiet("cut short")
+            if not (has_faults or self.cluster.unexpected_ends):
+                observed.quiet, results = await self._wait_quiet(
+                    clients, limit_s, has_secondaries=has_secondaries
+                )
+        else:
+            await self._check_recovery()
+            if self.workload.settles:
+                await trio.sleep(self._system.settle_s + self._backoff_s)
+        once = [key for key in self._write_once_keys(self.workload) if key in self.played.keys]
+        busy = [key for key in self._keys if key not in once]
+        if has_faults:
+            healthy = await self.cluster.healthy()
+            clients = [client for client in clients if client.node.number in healthy]
+            for client in (*clients, *clients[: len(clients) > 1]):
+                with trio.move_on_after(limit_s):
+                    await read_all(client)
+            return None
+        recorded = len(self._context.recorder.events) if results else 0
+        with reading:
+            problem = await read_each_node(
+                clients,
+                read_all,
+                limit_s=limit_s,
+                has_secondaries=has_secondaries,
+                blamed=self._blamed,
+            )
+            has_changed = results and results_of(self._context.recorder.events[recorded:]) - results
+            if has_changed and observed.quiet and observed.quiet.ending == "quiet":
+                observed.quiet = replace(observed.quiet, ending="changing")
+            if any(client.defects for client in clients):
+                return None  # the verdict names the bug, and the nodes are not to blame
+            if problem and self._early_error:
+                observed.add_problems([f"even before any fault, {self._early_error}"])
+            return problem
+        return self._node_down()
+
+    async def _check_recovery(self) -> bool:
+        """Test the healed system, if the final reads do not. Return whether that gave it work."""
+        return False
+
+    def _has_secondaries(self) -> bool:
+        """Return whether some nodes refused their clients even before the first fault."""
+        return len(self._served) < len(self._final_places())
+
+    def _blamed(self, client: Client) -> str:
+        """Return the name of the node that has not served a client."""
+        return client.node.name
+
+    def _final_places(self) -> Sequence[Node]:
+        """Return the nodes whose clients read finally."""
+        return self.cluster.client_places
+
+    async def _wait_quiet(
+        self, readers: Sequence[Client], limit_s: float, *, has_secondaries: bool
+    ) -> tuple[Quiet | None, frozenset[str]]:
+        """Repeat the final reads with copies of these clients, which the history does not show."""
+        context = self._context
+
+        async def read() -> Sequence[Event] | None:
+            scratch = Recorder(None, time.monotonic_ns, keep_events=True)
+            copies = [each.with_recorder(scratch) for each in readers]
+
+            async def read_all(client: Client) -> Played:
+                reads = self.workload.final(self._keys)
+                return await play(
+                    reads, [client.perform], random=stream(context.options.seed, "reads")
+                )
+
+            async with closing_all(copies):
+                problem = await read_each_node(
+                    copies, read_all, limit_s=limit_s, has_secondaries=has_secondaries
+                )
+            return None if problem or self._node_down() else scratch.events
+
+        context.progress.phase = DRAINING
+        patience = patience_for(
+            self._system,
+            self._topology,
+            is_virtual=context.options.virtual_time,
+            backoff_s=self._backoff_s,
+        )
+        try:
+            return await wait_quiet(
+                read,
+                context.recorder.events,
+                self.workload,
+                patience,
+                self.cluster.advance_clocks,
+                when_idle=self._check_recovery,
+                initial_reads=self._initial_reads,
+            )
+        finally:
+            context.progress.phase = "final reads"
+
+    def end(self) -> None:
+        """Collect the unexpected server exits and the adapter bugs."""
+        self.cluster.check_alive()
+        observed = self._context.observed
+        observed.unexpected_ends += self.cluster.unexpected_ends
+        observed.unexpected_ends += self._system.complaints()
+        observed.notes += self.cluster.restart_notes()
+        observed.warnings += self.cluster.forced_stops.values()
+        found = [*self.cluster.defects, *(d for client in self._clients for d in client.defects)]
+        observed.defects += list(dict.fromkeys(found))[:3]  # clients repeat a bug with other values
+        for client in self._clients:
+            observed.tracebacks.update(client.tracebacks)
+        observed.add_problems(self.cluster.hook_errors)  # --keep gives its verdict now
+
+    def halt(self) -> None:
+        """Kill the servers, unless they exist apart from the run."""
+        if not self._system.implements("command"):
+            return
+        self.cluster.check_alive()
+        running = [node for node in self.cluster.nodes if self.cluster.is_up(node)]
+        for node in running:
+            self.cluster.pause(node)  # so that no node reacts to the end of another
+        for node in running:
+            self.cluster.kill(node)
+
+    def places(self) -> Sequence[NodePlace]:
+        """Return where each node is, with the address that clients use."""
+        cluster = self.cluster
+        if not self._system.implements("command"):
+            return [NodePlace(name=node.name) for node in cluster.places]
+        return [
+            NodePlace(
+                name=node.name,
+                address=node.address() if (node.number, MAIN) in cluster.ports else "has no port",
+                data=cluster.data(node),
+                log=str(cluster.logs / f"{node.name}.log"),
+                processes=cluster.processes(node.number),
+            )
+            for node in cluster.client_places
+        ]
+
+    def _client(self, number: int, place: Node | None = None) -> Client:
+        places, workload = self.cluster.client_places, self._context.test.own_workload
+        has_model = workload is None or workload.model is not None
+        client = Client(
+            self._system,
+            place or places[number % len(places)],
+            self._context.recorder,
+            number=self._processes[number],
+            concurrency=self._processes.stop,
+            converts=not has_model and self._topology.waits_for_quiet(workload),
+        )
+        self._clients.append(client)
+        return client
+
+    def _worker(self, client: Client) -> Worker:
+        async def perform(request: Request) -> Response:
+            response = await client.perform(request)
+            if isinstance(response, Ok) and not self._context.observed.fault_stats.faults:
+                self._served.add(client.node.number)
+            return response
+
+        return perform

@@ -1,0 +1,151 @@
+"""Run a workload's load and final reads with the clients of any kind of system."""
+
+from collections.abc import Sequence
+from contextlib import AbstractContextManager, nullcontext
+from typing import Any, Final
+
+import trio
+
+from gong.harness.cluster.interface import System
+from gong.harness.concurrency.waiting import note_disturbance
+from gong.harness.faults.cues import Cues
+from gong.harness.faults.interface import ClientBarrier
+from gong.harness.run.stored.changes import filtering_requests
+from gong.harness.run.system_under_test import RunContext
+from gong.harness.run.user_tests.references import PYTEST
+from gong.harness.streams import stream
+from gong.harness.workloads import Gate, Load, Played, Request, Worker, Workload, play, stagger
+from gong.harness.workloads.steering import steered
+from gong.harness.workloads.write_once import VALUE_BYTES, positions, with_writes, writes_of
+from gong.history import MISMATCH, Fail, Info, Ok, Response
+
+_STALL_S: Final = 0.3
+"""A request that takes longer may have waited for an election."""
+_FAR_KEY: Final = 10**8
+"""A load with appends keeps moving on to new keys, but does not get this far."""
+
+
+class Loading:
+    """The part of a `SystemUnderTest` that paces, stops and counts its requests."""
+
+    def __init__(self, context: RunContext) -> None:
+        self._context = context
+        self._rate = context.options.rate
+        self._value_bytes_max: int | None = System.value_bytes_max
+        """None if the system cannot store write-once keys."""
+        self._stop = trio.Event()
+        self._gate = Gate()
+        self.cues = Cues()
+        self.played = Played(keeps_latencies=False)  # the history has them
+
+    @property
+    def barrier(self) -> ClientBarrier:
+        """The barrier with which a fault makes clients send their requests at the same time."""
+        return self._gate
+
+    def stop_loading(self) -> None:
+        """Stop sending new requests."""
+        self._stop.set()
+
+    @property
+    def _keys(self) -> tuple[Any, ...]:
+        """The keys that the load has used."""
+        return tuple(self.played.keys)
+
+    async def _play_load(
+        self, workload: Workload, load: Load, workers: Sequence[Worker], *, counts: bool = True
+    ) -> None:
+        """Run `load`, a form of the workload's load, until it ends or is stopped.
+
+        Without `counts`, the workers count their operations themselves.
+        """
+        context, observed = self._context, self._context.observed
+        self._gate.steering.accesses = workload.accesses
+        with self._filtered([*map(self._counted, workers)] if counts else workers) as filtered:
+            await play(
+                self._paced(load),
+                filtered,
+                random=context.random,
+                stop=self._stop,
+                gate=self._gate,
+                log=self._log,
+                played=self.played,
+            )
+        if dropped := self.played.given_up:
+            observed.warnings.append(f"no client was free in time for {dropped:,} of the requests")
+        observed.asked = workload.operations or tuple(self.played.sent)
+        if not observed.asked:
+            observed.problem = observed.problem or "the load sent no request"
+        elif context.test.own_workload is not None:
+            sent = ", ".join(f"{f} ({count:,})" for f, count in self.played.sent.items())
+            observed.coverage_notes.append(f"The load sent these requests: {sent}.")
+
+    def _paced(self, load: Load) -> Load:
+        if not self._context.options.nemesis:
+            return stagger(load, rate=self._rate) if self._rate else load
+        is_pure = self._context.test.own_workload is None
+        return steered(load, self._gate.steering, rate=self._rate, is_pure=is_pure)
+
+    def _filtered(self, workers: Sequence[Worker]) -> AbstractContextManager[Sequence[Worker]]:
+        """In virtual time, leave out the requests that `gong shrink` has removed."""
+        run, progress = self._context.directory.path, self._context.progress
+        options = self._context.options
+        if not options.virtual_time or options.test == PYTEST:  # such a run cannot be shrunk
+            return nullcontext(workers)
+        return filtering_requests(
+            run,
+            workers,
+            played=self.played,
+            progress=progress,
+            stop=self._stop,
+            accesses=self._gate.steering.accesses,
+        )
+
+    def _write_once_keys(self, workload: Workload) -> list[str]:
+        """Return the keys. The last is a spare one, with which gong tries out an adapter."""
+        options = self._context.options
+        replaces_keys = "append" in workload.operations or options.writes_per_key
+        first = _FAR_KEY if replaces_keys else options.keys
+        return [f"k{first + number}" for number in range(options.write_once_keys or 0)]
+
+    def _with_write_once_keys(self, workload: Workload, load: Load) -> Load:
+        options, stats = self._context.options, self._context.observed.fault_stats
+        keys, limit = self._write_once_keys(workload)[:-1], self._value_bytes_max
+        if not keys or limit is None:
+            return load
+        read = workload.operations[0]
+        sizes = stream(options.seed, "sizes").choices(VALUE_BYTES, k=len(keys))
+        writes = [
+            (position, write)
+            for n, position in enumerate(positions(len(keys), options.time_limit_s, self._rate))
+            for write in writes_of(keys[n], n + 1, min(sizes[n], limit), workload.operations)
+        ]
+        return with_writes(
+            load, writes, read=read, clients=options.clients, recoveries=stats.restarts_s.__len__
+        )
+
+    async def _play_final(self, reads: Load, *workers: Worker) -> Played:
+        """Perform final reads with these clients."""
+        return await play(reads, [*map(self._counted, workers)], random=self._context.random)
+
+    def _log(self, line: str) -> None:
+        with (self._context.directory.path / "load.log").open("a") as file:
+            file.write(f"{line}\n")
+
+    def _counted(self, worker: Worker) -> Worker:
+        was_ok = True
+
+        async def perform(request: Request) -> Response:
+            nonlocal was_ok
+            began = trio.current_time()
+            response = await worker(request)
+            is_mismatch = isinstance(response, Fail) and response.error == MISMATCH
+            is_ok = isinstance(response, Ok) or is_mismatch
+            is_read = is_mismatch or self._gate.steering.accesses.is_read(request.f, request.value)
+            self._context.progress.count(is_ok, isinstance(response, Info), is_read=is_read)
+            if is_ok != was_ok or (is_ok and trio.current_time() - began > _STALL_S):
+                note_disturbance()
+            was_ok = is_ok
+            return response
+
+        return perform

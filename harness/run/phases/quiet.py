@@ -1,0 +1,217 @@
+"""Wait after healing until an application has finished its work, and only then read finally.
+
+gong repeats the final reads, without recording them, until their results have stopped changing. A
+pause proves little, because work may resume when a lease expires. gong therefore waits even if the
+invariants hold, and much longer before it believes that they do not. It stops at once for a
+violation that waiting cannot undo. If the results never stop changing, `periodic` decides which
+violations to believe.
+
+Some queues redeliver a job only after hours, which would take too long even in virtual time. Before
+gong reports missing work there, it advances the wall clocks of all nodes, and waits again.
+"""
+
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from math import inf
+from typing import Final, Literal
+
+import trio
+
+from gong.harness.cluster.client_assertions import reporting_assertions
+from gong.harness.cluster.interface import System
+from gong.harness.cluster.roles import stated_settle_s
+from gong.harness.run.checks.invariants import Complaint, first_look
+from gong.harness.run.observations import Quiet
+from gong.harness.run.phases.periodic import Persistence
+from gong.harness.run.topology import Topology
+from gong.harness.workloads import Workload
+from gong.history import Event, Invocation, Ok
+from gong.history.history import history_of
+
+_PAUSE_MIN_S: Final = 0.5
+_PAUSE_BUSY_S: Final = 30.0
+"""The bounds on the pause between two reads while the results keep changing."""
+_GROWTH: Final = {"holds": 3.0, "broken": 0.5}
+"""The pause between two reads, as a multiple of the time without a change. Effects stay, so a read
+at the end of the wait would suffice. The others only end it early, which is likely if work is missing."""
+
+
+@dataclass(frozen=True, slots=True)
+class Patience:
+    """How long gong waits."""
+
+    holds_s: float
+    """The time without a change after which it accepts that the invariants hold."""
+    broken_s: float
+    """The time without a change after which it accepts that they are broken."""
+    drain_limit_s: float
+    """The time after healing at which a further change makes the run undecided."""
+    advances_s: tuple[float, ...] = ()
+    """The offsets that the clocks get in turn, while the invariants remain broken."""
+    settle_s: float | None = None
+    """What the system states, so that the verdict can quote it."""
+
+
+_REAL: Final = Patience(holds_s=5.0, broken_s=60.0, drain_limit_s=180.0)
+_VIRTUAL: Final = Patience(holds_s=45.0, broken_s=900.0, drain_limit_s=1800.0)
+"""Many queues redeliver after 30 s. RQ, with its defaults, may need more than 13 minutes."""
+_ADVANCES_S: Final = (3600.0, 12 * 3600.0)
+"""Celery on Redis redelivers after an hour, and others after four. The smaller step comes first,
+because a needlessly large one would also expire idempotency keys."""
+_AFTER_ADVANCE_S: Final = 120.0
+"""Celery looks for expired tasks every 100 s."""
+
+
+def patience_for(
+    system: System, topology: Topology, *, is_virtual: bool, backoff_s: float = 0.0
+) -> Patience:
+    """Return the defaults, with what the system states instead, and with time for a backoff."""
+    default = _VIRTUAL if is_virtual else _REAL
+    settle_s = stated_settle_s(system)
+    limit_s = topology.drain_limit_s
+    return Patience(
+        holds_s=default.holds_s if settle_s is None else settle_s,
+        broken_s=(default.broken_s if settle_s is None else settle_s) + backoff_s,
+        drain_limit_s=(limit_s or max(default.drain_limit_s, 3 * (settle_s or 0))) + backoff_s,
+        advances_s=_ADVANCES_S
+        if is_virtual and settle_s is None and topology.advances_clocks
+        else (),
+        settle_s=settle_s,
+    )
+
+
+def results_of(events: Sequence[Event]) -> frozenset[str]:
+    """Return the results of these reads in a form that ignores the order of rows."""
+
+    def plain(value: object) -> object:
+        return sorted(map(repr, value)) if isinstance(value, list) else value
+
+    return frozenset(repr((e.f, e.key, plain(e.value))) for e in events if isinstance(e, Ok))
+
+
+async def wait_quiet(
+    read: Callable[[], Awaitable[Sequence[Event] | None]],
+    before: Sequence[Event],
+    workload: Workload,
+    patience: Patience,
+    advance_clocks: Callable[[float], None],
+    *,
+    when_idle: Callable[[], Awaitable[bool]] | None = None,
+    initial_reads: Sequence[Event] = (),
+) -> tuple[Quiet | None, frozenset[str]]:
+    """Return how the wait ended, and the last results. Without final reads, there is no wait.
+
+    `read` performs the final reads and returns their events, or None if they cannot be completed.
+    `before` has the events of the run so far. `when_idle` is awaited once, when the invariants hold
+    and the results have not changed between two reads. It returns whether it has added to `before`.
+    `initial_reads` are the final reads as they were performed before the load, if they all succeeded.
+    """
+    wait, persistence = _Wait(patience, advance_clocks), Persistence()
+    known: frozenset[str] | None = None
+    while True:
+        wait.asked_at = trio.current_time()
+        if (events := await read()) is None:
+            return wait.ended("cut short"), frozenset()
+        if not events:
+            if when_idle:
+                await when_idle()
+            return None, frozenset()
+        if known != (known := results_of(events)):
+            complaints = await _look_at(before, events, workload)
+            wait.note_change(is_broken=bool(complaints))
+            if any(each.is_permanent for each in complaints):
+                return wait.ended("cut short"), known
+            persistence.note(complaints, events, wait.asked_at)
+            if wait.is_past_limit or wait.has_awaited_advance:
+                empty = await _look_at(before, initial_reads, workload) if initial_reads else None
+                lasting = persistence.lasting(wait.asked_at - patience.broken_s, empty)
+                is_over = not wait.advance() if lasting else wait.is_past_limit
+                if is_over:
+                    return wait.ended("changing", lasting), known
+        elif when_idle and not wait.is_broken:
+            if await when_idle():
+                known = None
+                wait.note_new_work()
+            when_idle = None
+        elif wait.is_quiet and not (wait.is_broken and wait.advance()):
+            return wait.ended("quiet"), known
+        await wait.pause()
+
+
+class _Wait:
+    """The times and the deadlines of one wait."""
+
+    def __init__(self, patience: Patience, advance_clocks: Callable[[float], None]) -> None:
+        self._patience, self._advance_clocks = patience, advance_clocks
+        self._began = self._changed_at = self._advanced_at = trio.current_time()
+        self._quiet_at, self._limit = inf, self._began + patience.drain_limit_s
+        self._advances_s, self._advanced_s = iter(patience.advances_s), 0.0
+        self.asked_at = self._began
+        """When the latest reads began."""
+        self.is_broken = False
+
+    @property
+    def is_quiet(self) -> bool:
+        return self.asked_at >= self._quiet_at
+
+    @property
+    def is_past_limit(self) -> bool:
+        return self.asked_at > self._limit
+
+    @property
+    def has_awaited_advance(self) -> bool:
+        """Whether the application has had the time to react to a step of its clocks."""
+        return self._advanced_s > 0 and self.asked_at > self._advanced_at + _AFTER_ADVANCE_S
+
+    def note_change(self, *, is_broken: bool) -> None:
+        self._changed_at, self.is_broken = trio.current_time(), is_broken
+        patience_s = self._patience.broken_s if is_broken else self._patience.holds_s
+        self._quiet_at = self._changed_at + patience_s
+
+    def note_new_work(self) -> None:
+        self._changed_at, self._quiet_at = trio.current_time(), inf
+        self._limit = self._changed_at + self._patience.drain_limit_s
+
+    def advance(self) -> bool:
+        """Take the next step of the clocks, and return whether there was one."""
+        if (offset_s := next(self._advances_s, None)) is None:
+            return False
+        self._advance_clocks(offset_s - self._advanced_s)
+        self._advanced_s, self._advanced_at = offset_s, self.asked_at
+        self._quiet_at = self.asked_at + _AFTER_ADVANCE_S
+        self._limit = self.asked_at + self._patience.drain_limit_s
+        return True
+
+    async def pause(self) -> None:
+        """Wait until the next reads are due."""
+        now, growth = trio.current_time(), _GROWTH["broken" if self.is_broken else "holds"]
+        pause_s = max(
+            _PAUSE_MIN_S,
+            growth * (now - max(self._changed_at, self._advanced_at)),
+            min((now - self._began) / 20, _PAUSE_BUSY_S),
+        )
+        await trio.sleep_until(min(now + pause_s, self._quiet_at))
+
+    def ended(
+        self, how: Literal["quiet", "changing", "cut short"], lasting: Sequence[Complaint] = ()
+    ) -> Quiet:
+        return Quiet(
+            how,
+            waited_s=self.asked_at - self._began,
+            unchanged_s=max(0.0, self.asked_at - self._changed_at),
+            advanced_s=self._advanced_s,
+            settle_s=self._patience.settle_s,
+            lasting=frozenset((each.invariant, each.message) for each in lasting),
+        )
+
+
+async def _look_at(
+    before: Sequence[Event], reads: Sequence[Event], workload: Workload
+) -> frozenset[Complaint]:
+    numbered = enumerate((*before, *reads), start=1)
+    load_size = sum(isinstance(each, Invocation) for each in before)
+    trial = history_of(numbered, source=None, format="gong", warnings=(), ranked_by_time=False)
+    with reporting_assertions(None):  # the work may not be done yet
+        look = partial(first_look, trial, workload.invariants, load_size=load_size)
+        return await trio.to_thread.run_sync(look, abandon_on_cancel=True)

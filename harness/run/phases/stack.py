@@ -1,0 +1,160 @@
+"""What the run of a stack adds to that of any adapter: the application must show that it recovers."""
+
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Final
+
+import trio
+
+from gong.harness.cluster.clients import Client, closing_all
+from gong.harness.cluster.interface import Node
+from gong.harness.cluster.network.proxies import Proxies
+from gong.harness.cluster.nodes import SystemCluster
+from gong.harness.cluster.roles import CLIENTS_ROLE
+from gong.harness.errors import StartError
+from gong.harness.run.observations import MissedIds
+from gong.harness.run.phases.application import ApplicationRun
+from gong.harness.run.phases.masked_outages import masked_outages
+from gong.harness.run.phases.quiet import patience_for
+from gong.harness.run.phases.recovery import Recovery, answer_of
+from gong.harness.run.system_under_test import RunContext
+from gong.harness.run.topology import Topology
+from gong.harness.stack.stack import Stack
+from gong.harness.stack.stand_ins.recording import StandIn, records_in, remarks_in
+from gong.harness.timeline.faults import faults_of
+from gong.harness.workloads import Load, Request, Worker, play
+from gong.history import Response, load
+
+_LAST_CALLS, _COUNT_EVERY_S = 600, 2.3
+_PATIENCE_MAX_S: Final = 300.0
+"""Failing requests cost CPU time, so gong sends them for less time than it waits for lost work."""
+_DAMAGED: Final = (OSError, ValueError)
+"""A disk fault may damage the file of a stand-in. The clients' reads report that."""
+
+
+class StackRun(ApplicationRun):
+    """The services of one run, and the clients of its load."""
+
+    def __init__(self, cluster: SystemCluster, context: RunContext, topology: Topology) -> None:
+        super().__init__(cluster, context, topology)
+        self._layout = layout = cluster.layout
+        self._recovery = Recovery()
+        self._entries = [role for caller, role in layout.calls if caller == CLIENTS_ROLE]
+        self._stuck: str | None = None
+        self._received_before: dict[str, int] = {}
+        """The number of records that each stand-in had when the load began."""
+
+    async def load(self) -> None:
+        """Leave out what the stand-ins have received so far, such as a mail to a new user."""
+        for role, _, node in self._stand_ins():
+            with suppress(*_DAMAGED):
+                self._received_before[role] = len(records_in(node.data))
+        await super().load()
+
+    def _stand_ins(self) -> Iterator[tuple[str, StandIn, Node]]:
+        assert isinstance(self._system, Stack)
+        for role, part in self._system._parts.items():  # noqa: SLF001
+            if isinstance(part, StandIn):
+                yield role, part, self.cluster.places[self._layout.roles[role][0] - 1]
+
+    def _review_stand_ins(self) -> None:
+        observed = self._context.observed
+        for role, stand_in, node in self._stand_ins():
+            if role not in self._received_before:
+                continue
+            with suppress(*_DAMAGED):
+                observed.warnings += (f"{role} {each}" for each in remarks_in(node.data))
+                records = records_in(node.data)[self._received_before[role] :]
+                if missed := stand_in.without_id(records):
+                    text = f"{role} {stand_in.describe_missed(missed, total=len(records))}"
+                    observed.missed_ids[role] = MissedIds(text, is_all=len(missed) == len(records))
+
+    def _paced(self, load: Load) -> Load:
+        return super()._paced(self._recovery.following(load))
+
+    def _worker(self, client: Client) -> Worker:
+        worker, stats = super()._worker(client), self._context.observed.fault_stats
+        route = tuple(self._layout.partner(client.node.number, role) for role in self._entries)
+
+        async def perform(request: Request) -> Response:
+            response = await worker(request)
+            answer = answer_of(response, client.last_error)
+            self._recovery.note(response, answer, route=route, has_faults=bool(stats.faults))
+            return response
+
+        return perform
+
+    async def read_finally(self, *, has_faults: bool = False) -> str | None:
+        """Also report a node that has not come back from a repeated outage."""
+        async with trio.open_nursery() as following:
+            following.start_soon(self._follow_last_calls)
+            problem = await super().read_finally(has_faults=has_faults)
+            following.cancel_scope.cancel()
+        return self._stuck or problem
+
+    async def _follow_last_calls(self) -> None:
+        """Record the work after healing, such as a retry, but not all the polls of a long wait."""
+        if isinstance(network := self.cluster.network, Proxies) and (calls := network.calls):
+            limit = calls.seen.total() + _LAST_CALLS
+            while calls.seen.total() < limit:  # noqa: ASYNC110 - calls are counted in batches
+                await trio.sleep(_COUNT_EVERY_S)
+            network.stop_following_calls()
+            if calls.journal:
+                calls.journal.is_complete = False
+
+    async def _check_recovery(self) -> bool:
+        context, recovery, system = self._context, self._recovery, self._system
+        if not context.observed.fault_stats.faults or recovery.rest is None:
+            return False
+        self._stuck = await self._repeat_masked_outages()
+        if self._stuck:
+            return True
+        patience = patience_for(system, self._topology, is_virtual=context.options.virtual_time)
+        wait_s = patience.settle_s or min(patience.broken_s, _PATIENCE_MAX_S)
+        probes = recovery.probes(
+            trio.current_time(), system.start_timeout_s + wait_s + self._backoff_s
+        )
+        async with closing_all(self._regulars):
+            workers = [self._counted(self._worker(client)) for client in self._regulars]
+            await play(probes, workers, random=context.random, log=self._log, played=self.played)
+        context.observed.unserved += recovery.unserved()
+        return True
+
+    async def _repeat_masked_outages(self) -> str | None:
+        """Return the problem if a node does not come back."""
+        context, layout = self._context, self._layout
+        faults = faults_of(load(context.directory.history))
+        network = self.cluster.network
+        stored = (
+            network.connected & {*layout.possible_links} if isinstance(network, Proxies) else ()
+        )
+        outages = masked_outages(layout, faults, context.observed.fault_stats.traits, stored)
+        if not (described := outages.describe(layout)):
+            return None
+        context.recorder.annotate("nemesis", "repeat-outages", {"outages": described})
+        context.observed.notes.append(
+            "A restart can hide that a service never reconnects, so gong repeated these outages "
+            f"after healing: {described}."
+        )
+        try:
+            await outages.repeat(self.cluster)
+        except StartError as error:
+            return str(error)
+        return await self.wait_serving()
+
+    def end(self) -> None:
+        """Also note the roles to which no service has connected, if the network shows that."""
+        super().end()
+        self._review_stand_ins()
+        observed = self._context.observed
+        assert isinstance(self._system, Stack)
+        if observed.problem:
+            observed.add_problems([*self._system.dead_ends()])
+        else:
+            observed.warnings += self._system.dead_ends()
+        layout, network = self._layout, self.cluster.network
+        if isinstance(network, Proxies):
+            used = {layout.role_of(target) for source, target in network.connected if source}
+            used.update(self._entries)
+            called = dict.fromkeys(role for _, role in layout.calls)
+            self._context.observed.unused = [role for role in called if role not in used]

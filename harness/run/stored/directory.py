@@ -1,0 +1,197 @@
+"""The run directory, whose files are written in an order that survives a crash.
+
+    runs/<workload>-<utc time>-<seed>/
+        run.json         options, versions and machine; written before anything starts
+        plan.json        the planned faults; written again if the run lengthens them
+        history.jsonl    written during the run
+        logs/            one file for each server process
+        assertions.jsonl what the servers reported through the Antithesis SDKs, if anything
+        calls.json       the calls between the services of an application
+        virtual-time/    for a run in virtual time, what a replay starts from and is compared with
+        result.json      written after the check
+        report.html      built from the files above; `gong report` rebuilds it
+    runs/latest          a link to the newest run
+
+A crash during the check therefore loses neither the options nor the history.
+"""
+
+import os
+import platform
+import re
+import shutil
+from collections.abc import Mapping
+from dataclasses import asdict, replace
+from datetime import UTC, datetime
+from hashlib import sha256
+from importlib.metadata import version
+from pathlib import Path
+from typing import Any, TypeVar
+
+import msgspec
+
+from gong.harness.errors import as_input_error
+from gong.harness.faults.plan import Plan
+from gong.harness.files.stored_json import read_json
+from gong.harness.planning.options import RunOptions
+from gong.harness.run.result import RunResult
+from gong.harness.run.stored.relocation import Relocation, relocation_for
+
+_Stored = TypeVar("_Stored")
+
+
+class _StoredRun(msgspec.Struct):
+    options: RunOptions
+    directory: Path | None = None
+
+
+class _StoredPlan(msgspec.Struct):
+    faults: Plan
+
+
+class _StoredInputs(msgspec.Struct):
+    plan: Plan
+
+
+def _checksum(faults: object) -> str:
+    return sha256(msgspec.json.encode(faults, order="sorted")).hexdigest()[:16]
+
+
+def _name_of(options: RunOptions) -> str:
+    """Return the name of the workload, or that of its test if the user has not named it."""
+    if options.workload != "custom":
+        return options.workload
+    for reference in options.workload_file, options.test:
+        if found := re.search(r"([^/]+)\.py(?::(?:test|workload)|(:\w+))?$", reference or ""):
+            name = found[1] + (found[2] or "")
+            break
+    else:
+        running = re.match(r"[^\[]*::(\w+)", os.environ.get("PYTEST_CURRENT_TEST", ""))
+        name = running[1] if running else "test"
+    return re.sub(r"\W", "-", name)[:40]
+
+
+def _new_directory(out: Path, name: str) -> Path:
+    path = out / name
+    for number in range(2, 1000):  # two runs of one seed within a second
+        try:
+            path.mkdir(parents=True)
+            break
+        except FileExistsError:
+            path = out / f"{name}-{number}"
+    return path
+
+
+class RunDirectory:
+    """One run's files. `create` makes a new one."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+
+    @classmethod
+    def create(cls, options: RunOptions, *, model: str = "kv") -> "RunDirectory":
+        """Create the directory, write `run.json`, and point `latest` at it.
+
+        `model` names the model against which the history will be checked.
+        """
+        started = datetime.now(UTC)
+        name = f"{_name_of(options)}-{started:%Y%m%dT%H%M%SZ}-{options.seed}"
+        run = cls(_new_directory(options.out, name))
+        run._write("run.json", run._description(options, model, started))
+        run._link_latest()
+        return run
+
+    @property
+    def history(self) -> Path:
+        """The history file."""
+        return self.path / "history.jsonl"
+
+    @property
+    def virtual_inputs(self) -> Path:
+        """The file from which a run in virtual time was started."""
+        return self.path / "virtual-time" / "inputs.json"
+
+    def write_plan(self, plan: Plan) -> None:
+        """Store the plan of faults."""
+        self._write("plan.json", {"faults": plan, "checksum": _checksum(msgspec.to_builtins(plan))})
+
+    def read_plan(self) -> Plan | None:
+        """Return the stored plan, or None if the run is older than plans. Raises InputError."""
+        if not (self.path / "plan.json").exists():
+            return None
+        return self._read("plan.json", _StoredPlan).faults
+
+    def has_edited_plan(self) -> bool:
+        """Return whether the plan of a run in virtual time has been edited. Raises InputError."""
+        if (plan := self.read_plan()) is None or not self.virtual_inputs.exists():
+            return False
+        stored = self._read("plan.json", dict[str, Any])
+        if "checksum" in stored:
+            return bool(stored["checksum"] != _checksum(stored["faults"]))
+        if self.virtual_inputs.with_name("changes.json").exists():
+            return False  # earlier versions stored no checksum, and shrinking has changed this plan
+        first = self._read(str(self.virtual_inputs.relative_to(self.path)), _StoredInputs).plan
+        return sorted(each.seed for each in plan) != sorted(each.seed for each in first)
+
+    def relocation(self) -> Relocation:
+        """Return the run's working directory, and where its test is now. Raises InputError."""
+        stored = self._read("run.json", _StoredRun)
+        return relocation_for(self.path, stored.options, stored.directory or Path.cwd())
+
+    def read_options(self) -> RunOptions:
+        """Return the stored options, with the present paths of their files. Raises InputError."""
+        options = self.relocation().options(self._read("run.json", _StoredRun).options)
+        # The disks of earlier versions lost everything that POSIX allows.
+        has_model = "disk_model" in self._read("run.json", dict[str, Any])["options"]
+        return options if has_model else replace(options, disk_model="posix")
+
+    def read_result(self) -> RunResult:
+        """Return the stored result. Raises InputError."""
+        with as_input_error(msgspec.ValidationError, where=str(self.path / "result.json")):
+            return RunResult.of(self._read("result.json", dict[str, Any]))
+
+    def write_result(self, result: RunResult) -> None:
+        """Store the object that `gong run --json` prints."""
+        self._write("result.json", result.as_json())
+
+    def move_into(self, out: Path) -> "RunDirectory":
+        """Move the directory within its file system, and point `latest` in `out` at it."""
+        moved = RunDirectory(_new_directory(out, self.path.name))
+        self.path.replace(moved.path)
+        moved._link_latest()
+        return moved
+
+    def remove_data(self) -> None:
+        """Remove the replicas' data directories, which are not needed after a run has passed."""
+        shutil.rmtree(self.path / "data", ignore_errors=False)
+
+    def _write(self, name: str, content: Mapping[str, Any]) -> None:
+        text = msgspec.json.format(msgspec.json.encode(content, enc_hook=str), indent=2)
+        (self.path / name).write_bytes(text + b"\n")
+
+    def _read(self, name: str, kind: type[_Stored]) -> _Stored:
+        return read_json(self.path / name, kind, expected="a run directory as gong writes it")
+
+    @staticmethod
+    def _description(options: RunOptions, model: str, started: datetime) -> dict[str, Any]:
+        return {
+            "options": asdict(options),
+            "directory": os.fsencode(Path.cwd()).decode(errors="replace"),
+            "model": model,
+            "started": started.isoformat(),
+            "versions": {
+                "gong": version("gong"),
+                "python": platform.python_version(),
+                "trio": version("trio"),
+            },
+            "machine": {
+                "system": platform.platform(),
+                "processors": os.cpu_count(),
+            },
+        }
+
+    def _link_latest(self) -> None:
+        link = self.path.parent / "latest"
+        fresh = self.path.parent / f".latest-{os.getpid()}"
+        fresh.unlink(missing_ok=True)
+        fresh.symlink_to(self.path.name)
+        fresh.replace(link)

@@ -1,0 +1,145 @@
+"""Read the options and the plan with which a stored run is repeated."""
+
+import os
+import shlex
+from collections.abc import Mapping
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any, Final
+
+from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST, OWN, SYSTEMS
+from gong.harness.errors import InputError
+from gong.harness.faults.plan import Plan
+from gong.harness.formatting.text import visible
+from gong.harness.planning.options import OPTIONS, OWN_OPTIONS
+from gong.harness.run.result import RunResult
+from gong.harness.run.stored import secret_settings
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.user_tests.references import is_compose_file, is_reference
+
+_PLAN_OPTIONS: Final = ("seed", "replicas", "nemesis", "nemesis_interval_s", "overlap")
+"""A replay that changes one of these options gets a new plan."""
+_LENGTH_MAX_S: Final = 600.0
+"""A stored fault may last this long even in a shorter run, because a slow failover lengthens it."""
+
+
+def replayed_options(run: Path, given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the stored options, with those in `given` replaced. Raises InputError."""
+    stored = asdict(RunDirectory(run).read_options())
+    return restated(stored | {"out": run.resolve().parent}, given)
+
+
+def project_of(run: Path, given: Mapping[str, Any]) -> Path | None:
+    """Return the directory of a run's test, or None if its replay stays in the current one.
+
+    A replay stays if `given` names files, because their paths may be relative.
+    """
+    project = RunDirectory(run).relocation().new
+    names_files = "system" in given or any(is_reference(str(each)) for each in given.values())
+    return None if project == Path.cwd() or names_files else project
+
+
+def restated(options: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, Any]:
+    """Turn the complete options of a run into what a user would give, and then apply `given`."""
+    stored = dict(options)
+    if stored["network"] == "direct":  # this is a result of the other options, and not a choice
+        del stored["network"]
+    stored["write_once_keys"] = stored["write_once_keys"] or 0  # earlier versions had none
+    if "keys" in given:
+        del stored["write_once_keys"]
+    if given.keys() & {"nemesis", "replicas"}:
+        stored["drawn_faults"] = ()
+    if "workload" in given:
+        del stored["workload_file"]
+    for name in OWN_OPTIONS:  # other systems refuse these
+        if stored[name] == OPTIONS[name].default or given.get("system", stored["system"]) != OWN:
+            del stored[name]
+    return stored | dict(given)
+
+
+def replayed_plan(run: Path, options: Mapping[str, Any], plan: Plan | None) -> Plan | None:
+    """Return `plan` or else the stored one, or None if a new one is needed. Raises InputError."""
+    directory = RunDirectory(run)
+    stored = directory.read_options()
+    if plan is None and all(options[name] == getattr(stored, name) for name in _PLAN_OPTIONS):
+        plan = directory.read_plan()
+    if plan is None:
+        return None
+    limit_s = options["time_limit_s"]
+    longest_s = max(_LENGTH_MAX_S, limit_s, stored.time_limit_s, stored.nemesis_interval_s or 0)
+    for number, fault in enumerate(plan, start=1):
+        if not fault.length_s <= longest_s:
+            raise InputError(
+                f"{run / 'plan.json'}: fault {number} lasts {fault.length_s:g} s; expected at most "
+                f"{longest_s:g} s"
+            )
+    # A fault that the run did not get to would choose new crash points or calls.
+    aimed = {fault.kind for fault in plan if fault.points}
+    plan = tuple(fault for fault in plan if fault.points or fault.kind not in aimed)
+    return tuple(
+        fault.fixed()
+        for fault in plan
+        if limit_s >= stored.time_limit_s or fault.start_s <= limit_s
+    )
+
+
+def why_no_fix(original: Path, result: RunResult) -> str | None:
+    """Warn against taking a replay that has passed for a fix, if its run has failed."""
+    if result.outcome != "passed" or not (original / "result.json").exists():
+        return None
+    if result.virtual_time and result.virtual_time.replay == "identical":
+        return None
+    if RunDirectory(original).read_result().outcome != "failed":
+        return None
+    name = shlex.quote(str(original))
+    return (
+        "This pass shows no fix, because the replay took another course than the run that failed. "
+        f"To try its steps under many schedules:\ngong run --replay {name} --search 120"
+    )
+
+
+def replay_notices(run: Path, given: Mapping[str, Any]) -> list[str]:
+    """Say which files and commands a replay will run, without loading any. Raises InputError."""
+    options = replayed_options(run, given)
+    stored = {name: value for name, value in options.items() if value and name not in given}
+    names = [stored.get(name, "") for name in ("test", "system", "workload_file", "protocol")]
+    actions = [
+        _code_of(name)
+        for name in (
+            *names,
+            *filter(is_reference, stored.get("nemesis", ())),
+            *stored.get("fault_files", ()),
+        )
+    ]
+    if "hosts" in stored:
+        actions.append(f"run commands on {', '.join(stored['hosts'])}")
+    if "transport" in stored:
+        actions.append(f"run the command {stored['transport']}")
+    if "settings" in stored:  # some settings of a database are commands
+        shown = ", ".join(map(secret_settings.masked, stored["settings"]))
+        actions.append(f"start servers with the settings {shown}")
+    notices = [f"Replaying {run} will {action}" for action in dict.fromkeys(actions) if action]
+    notices += (
+        f"The run has not stored the secret in {each}. Unless the test has that setting, pass its "
+        f"value in the variable {variable}, or the servers get the asterisks"
+        for each in filter(secret_settings.is_masked, stored.get("settings", ()))
+        if (variable := secret_settings.variable_for(each)) not in os.environ
+    )
+    if stored.get("nemesis") and RunDirectory(run).read_plan() is None:
+        notices.append(
+            f"{run} has no stored plan, so the faults have the same kinds and interval, but may "
+            "hit other nodes"
+        )
+    return [visible(notice) for notice in notices]
+
+
+def _code_of(name: str) -> str | None:
+    """Say what code is run to resolve a name, or return None if gong has the name built in."""
+    if name.startswith((f"{MAELSTROM}:", f"{MAELSTROM_TEST}:")):
+        return f"run the program {name.partition(':')[2]}"
+    if is_compose_file(name):
+        return f"run the containers of {Path(name).absolute()}"
+    place = name if name.endswith(".py") else name.rpartition(":")[0]
+    if place.endswith(".py"):
+        return f"run the Python file {Path(place).absolute()}"
+    return f"import the Python module {place}" if place and place not in SYSTEMS else None

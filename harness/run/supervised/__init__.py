@@ -1,0 +1,4 @@
+"""Perform a run in a process under the supervisor, in virtual time or in namespaces of its own.
+
+Start with `parent`, which starts `child`.
+"""

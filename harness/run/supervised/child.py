@@ -1,0 +1,193 @@
+"""The process that performs a run under the supervisor, and what it exchanges with its parent.
+
+It binds the run that `Inputs` describes, calls the ordinary runner, and leaves what it has observed in
+the run directory. Everything that it reads can change the course of the run, so it reads nothing
+that differs between a run and its replay.
+"""
+
+import os
+import pickle  # noqa: TID251 - it passes objects between a parent and its child, and is never kept
+import sys
+from contextlib import suppress
+from dataclasses import asdict, dataclass
+from datetime import date
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+import trio
+
+from gong.harness.concurrency.quick_exit import quick_exit
+from gong.harness.errors import InputError
+from gong.harness.faults.plan import Plan
+from gong.harness.faults.traits import Traits
+from gong.harness.files.full_disk import full_disk_error
+from gong.harness.planning.options import RunOptions
+from gong.harness.run.checks.mistakes import ClientOutline
+from gong.harness.run.job import RunSpec
+from gong.harness.run.observations import Observed, Progress
+from gong.harness.run.preparation import PreparedRun, bind, load_system
+from gong.harness.run.runner import run_cluster
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.run.supervised.migration_child import migrate_if_wanted
+from gong.harness.run.user_tests.pickling import unpickled_test
+from gong.harness.run.user_tests.references import UNNAMED
+from gong.harness.virtual.supervisor import MOUNT_POINT, is_supervised
+from gong.harness.virtual.usage import create_mark
+from gong.node.runtime.descriptors import raise_limit
+
+_DIRECTORY: Final = RunDirectory(MOUNT_POINT)
+FOLDER: Final = _DIRECTORY.virtual_inputs.parent.name
+"""The folder of a run directory that has the inputs and the following files."""
+TEST: Final = "test.pickle"
+"""A test that has no name under which it could be loaded."""
+PROGRESS: Final = "progress.json"
+ENDING: Final = "ending.pickle"
+
+_PROGRESS_EVERY_S: Final = 0.5
+_PROGRESS_PAUSE_MAX_S: Final = 20.0
+_PROGRESS_SHARE: Final = 0.05
+"""The pause grows by this share of the elapsed time, so that long waits stay cheap."""
+_PROGRESS_BYTES: Final = 4096
+"""The file is padded and overwritten, because truncating it makes ext4 write it to the disk."""
+
+
+class Dated(msgspec.Struct, frozen=True, kw_only=True):
+    """The part of `Inputs` that a replay keeps even if it has other options."""
+
+    day: date = date(2027, 1, 1)
+    """The day on which the wall clock starts. Earlier versions always used the default."""
+    import_path: tuple[str, ...] = ()
+    """The further entries of `sys.path` that the user's code may need."""
+
+
+class Inputs(Dated, frozen=True, kw_only=True):
+    """What decides the course of a run, apart from programs, files and the environment."""
+
+    options: RunOptions
+    plan: Plan
+    """The plan as it was at the start. The run may lengthen the faults in `plan.json`."""
+    kinds: tuple[str, ...]
+
+
+class Shown(msgspec.Struct, frozen=True, kw_only=True):
+    """The part of `Progress` that the parent displays."""
+
+    loaded_s: float | None
+    faults: dict[str, int]
+    figures: dict[str, Any]
+
+
+@dataclass(frozen=True, slots=True)
+class Ending:
+    """What the checks need from this process."""
+
+    observed: Observed
+    system_state: object = None
+
+
+class _Pickler(pickle.Pickler):
+    """Marks the strings that mention the run directory, whose path is another outside the run."""
+
+    def persistent_id(self, obj: object) -> str | None:
+        return obj if type(obj) is str and str(MOUNT_POINT) in obj else None
+
+
+def read_progress(directory: Path) -> Shown | None:
+    """Return how far a run has come, or None if it has not begun or has ended."""
+    with suppress(FileNotFoundError, msgspec.DecodeError):  # the process may be writing it
+        return msgspec.json.decode((directory / FOLDER / PROGRESS).read_bytes(), type=Shown)
+    return None
+
+
+def read_ending(directory: Path) -> Ending | None:
+    """Return and remove what the process has left, or return None if it did not get that far."""
+
+    class Unpickler(pickle.Unpickler):
+        def persistent_load(self, pid: str) -> str:
+            return pid.replace(str(MOUNT_POINT), str(directory))
+
+    path = directory / FOLDER / ENDING
+    if not path.exists():
+        return None
+    with path.open("rb") as file:
+        ending: Ending = Unpickler(file).load()
+    path.unlink()
+    return ending
+
+
+def _bind(folder: Path) -> PreparedRun:
+    inputs = msgspec.json.decode(
+        _DIRECTORY.virtual_inputs.read_bytes(), type=Inputs, dec_hook=lambda kind, text: kind(text)
+    )
+    sys.path += [entry for entry in inputs.import_path if entry not in sys.path]
+    spec = RunSpec(options=inputs.options, plan=inputs.plan, kinds=inputs.kinds)
+    test = unpickled_test((folder / TEST).read_bytes()) if spec.options.test == UNNAMED else None
+    system, _ = load_system(asdict(spec.options), test)
+    return bind(spec, system)
+
+
+async def _run(run: PreparedRun, folder: Path) -> Observed:
+    progress = Progress()
+
+    async def publish(file: int) -> None:
+        names = ("phase", "ok", "failed", "unknown", "leader")
+        began = trio.current_time()
+        while True:
+            shown = Shown(
+                loaded_s=trio.current_time() - progress.started_at if progress.started_at else None,
+                faults=progress.fault_stats.faults,
+                figures={name: getattr(progress, name) for name in names},
+            )
+            os.pwrite(file, msgspec.json.encode(shown).ljust(_PROGRESS_BYTES), 0)
+            pause_s = _PROGRESS_EVERY_S + _PROGRESS_SHARE * (trio.current_time() - began)
+            await trio.sleep(min(pause_s, _PROGRESS_PAUSE_MAX_S))
+
+    with (folder / PROGRESS).open("wb") as published:
+        async with trio.open_nursery() as publishing:
+            publishing.start_soon(publish, published.fileno())
+            observed = await run_cluster(run, _DIRECTORY, progress)
+            publishing.cancel_scope.cancel()
+    return observed
+
+
+def _without_live_objects(observed: Observed) -> Observed:
+    """Replace the client and the faults, which may hold anything, by what the checks read of them."""
+    observed.client = ClientOutline(observed.client)
+    for kind, fault in observed.fault_stats.traits.items():
+        observed.fault_stats.traits[kind] = traits = Traits()
+        vars(traits).update({name: getattr(fault, name, kind) for name in Traits.__annotations__})
+    return observed
+
+
+def main() -> None:
+    """Perform the run whose directory is at `MOUNT_POINT`."""
+    try:
+        _perform()
+    except Exception as error:
+        if not full_disk_error(error):
+            raise
+        quick_exit(1)  # the parent finds the disk full too, and reports that
+
+
+def _perform() -> None:
+    raise_limit()
+    if migrate_if_wanted():
+        quick_exit(0)
+    create_mark()
+    folder = MOUNT_POINT / FOLDER
+    try:
+        run = _bind(folder)
+    except InputError as why:
+        where = "virtual time" if is_supervised() else "its own namespaces"
+        ending = Ending(Observed(problem=f"the run cannot start in {where}: {why}"))
+    else:
+        # Servers would see the cache of a module that a client imports appear, but not in a replay.
+        sys.dont_write_bytecode = True
+        ending = Ending(
+            _without_live_objects(trio.run(_run, run, folder)), run.system.state_for_checks()
+        )
+    with (unfinished := folder / f"{ENDING}.new").open("wb") as file:
+        _Pickler(file).dump(ending)
+    unfinished.replace(folder / ENDING)
+    quick_exit(0)
