@@ -17,7 +17,7 @@ DRAWN: Final = "drawn"
 RECIPE: Final = "focus"
 """The subject for recipes, under the name that stored runs and the JSON output have for it."""
 _LINKS: Final = "links between nodes"
-FATIGUE: Final = 1 / 30
+_FATIGUE: Final = 1 / 30
 """The factor by which a value becomes less likely for each round that it is ahead. A strict rotation
 would give the same value to all runs that start at the same time."""
 _ROUNDS_MAX: Final = 10
@@ -54,7 +54,7 @@ class Memory:
         rounds = {value: tries[value] / weight for value, weight in weights.items()}
         least = min(rounds.values())
         return {
-            value: weight * FATIGUE ** min(rounds[value] - least, _ROUNDS_MAX)
+            value: weight * _FATIGUE ** min(rounds[value] - least, _ROUNDS_MAX)
             for value, weight in weights.items()
         }
 

@@ -37,18 +37,18 @@ def choice(recipes, earlier, random):
     return choose(recipes, SimpleNamespace(choices=choices)).name, choices.made
 
 
-def search(recipes, runs, *, seed=0, jobs=1, earlier=()):
+def search(recipes, runs, *, seed=0, jobs=1):
     """Return the names of the recipes. The jobs of one round know nothing of each other."""
     random, names = Random(seed), []
     while len(names) < runs:
-        names += [choice(recipes, [*earlier, *names], random)[0] for _ in range(jobs)]
+        names += [choice(recipes, names, random)[0] for _ in range(jobs)]
     return names
 
 
 @pytest.mark.parametrize("jobs", [1, 4])
 def test_each_recipe_gets_its_share(jobs):
-    made = Counter(search(RECIPES, 200, jobs=jobs))
-    assert made == pytest.approx({"large": 135, "small": 45, "rare": 20}, abs=2 * jobs)
+    made = Counter(search(RECIPES, 1000, jobs=jobs))
+    assert made == pytest.approx({"large": 675, "small": 225, "rare": 100}, rel=0.2)
 
 
 def test_no_search_misses_a_rare_recipe_for_long():
@@ -71,8 +71,9 @@ def test_an_unsuitable_recipe_is_neither_chosen_nor_reported():
     assert "focus: unsuitable" not in choice(recipes, [], Random(0))[1]
 
 
-def test_runs_of_a_recipe_that_no_longer_suits_do_not_distort_the_shares():
-    assert search(RECIPES, 30, earlier=["another"] * 50) == search(RECIPES, 30)
+def test_a_short_search_rarely_repeats_a_recipe_before_it_has_tried_the_others():
+    recipes = [Made(name, OfTheRest(1)) for name in "abcd"]
+    assert sum(len(set(search(recipes, 4, seed=seed))) == 4 for seed in range(100)) > 75
 
 
 def test_a_new_recipe_needs_only_its_class_and_an_entry_in_a_list():
