@@ -10,6 +10,7 @@ namespace gong::orders { void bind(nanobind::module_& m); }
 namespace gong::search { void bind(nanobind::module_& m); }
 namespace gong::sweeps { void bind(nanobind::module_& m); }
 namespace gong::transactions { void bind(nanobind::module_& m); }
+namespace gong::versions { void bind(nanobind::module_& m); }
 namespace gong::zones { void bind(nanobind::module_& m); }
 // clang-format on
 
@@ -22,5 +23,6 @@ NB_MODULE(_native, m) {
   gong::search::bind(m);
   gong::sweeps::bind(m);
   gong::transactions::bind(m);
+  gong::versions::bind(m);
   gong::zones::bind(m);
 }

@@ -13,6 +13,7 @@ class RevisionedKeys(VersionedStore):
     """All keys share one sequence of revisions, as in etcd."""
 
     name = "revisioned-kv"
+    shares_versions = True
 
     def partition(self, operation: Operation) -> Hashable:
         """Return None, because the revisions order the writes of all keys."""

@@ -104,6 +104,8 @@ class VersionedStore(Model):
     operations: ClassVar[tuple[str, ...]] = ("put", "get", "cas", "set", "read", "write")
     without_argument = READS
     state_noun = "store"
+    shares_versions: ClassVar[bool] = False
+    """Whether all keys share one sequence of versions."""
     initial: State = (_Clock(0), _Entry(None, 0), frozenset())
     """The clock, the entry of the keys that were never written, and the entries of the others."""
 
