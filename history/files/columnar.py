@@ -1,6 +1,6 @@
 """Feed a file to a native reader, which either produces columns or gives up.
 
-The native readers handle the common cases of three formats, and never accept what the Python
+The native readers handle the common cases of several formats, and never accept what the Python
 readers reject. On anything else they give up, and the Python reader starts again from the
 beginning. Only the Python reader therefore words errors, and a file means the same whichever reader
 takes it.
