@@ -84,6 +84,16 @@ class Columns:
         """All texts, concatenated."""
         return self.native.text_bytes
 
+    # Creating a view of a native array takes longer than decoding a value, so these two are kept.
+
+    @cached_property
+    def _pairs(self) -> "memoryview[int]":
+        return self.native.pairs
+
+    @cached_property
+    def _text_ends(self) -> "memoryview[int]":
+        return self.native.text_ends
+
     def value(self, word: int) -> Value:
         """Decode a word. Equal lists may be returned as the same object."""
         kind, number = word & 3, word >> 2
@@ -94,7 +104,7 @@ class Columns:
                 self._texts[number] = self._decoded(number)
             return self._texts[number]
         if kind == PAIR:
-            pairs = self.native.pairs
+            pairs = self._pairs
             return [self.value(pairs[2 * number]), self.value(pairs[2 * number + 1])]
         return _CONSTANTS[word]
 
@@ -221,7 +231,7 @@ class Columns:
         return shard, number
 
     def _decoded(self, number: int) -> Value:
-        ends = self.native.text_ends
+        ends = self._text_ends
         begin = ends[number - 1] if number else 0
         return self._decode(self.text_bytes[begin : ends[number]])
 
