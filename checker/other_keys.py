@@ -22,6 +22,7 @@ from gong.checker.model import Model
 from gong.checker.supplements import allowance_s
 from gong.checker.values import token, value_of
 from gong.checker.verdict import NotLinearizable, Undecided, ViolatedKeys
+from gong.checker.versioned.native import order_natively
 from gong.history import History, Operation, Outcome
 from gong.history.columns import OUTCOMES, Columns
 
@@ -107,14 +108,25 @@ class _Count:
 
     def key_by_key(self) -> None:
         """Check each remaining key as a history of its own."""
-        operations = self._history.operations
-        if len(operations) <= _LISTED_MAX:
-            operations = list(watched(operations))
         parts = [indices for key, indices in self._parts().items() if key not in self.violated]
+        parts = self._not_ordered_by_versions(parts)
+        operations = self._history.operations
+        if parts and len(operations) <= _LISTED_MAX:
+            operations = list(watched(operations))
         for done, indices in enumerate(watched(sorted(parts, key=len))):
             part = [structs.replace(operations[i], index=n) for n, i in enumerate(watched(indices))]
             share = (self.meter.left_s() or 0.0) / min(_SHARES_MAX, len(parts) - done)
             self._check(part, share)
+
+    def _not_ordered_by_versions(self, parts: list[list[int]]) -> list[list[int]]:
+        """Count the keys that the native order by versions shows to be valid, and return the rest."""
+        native = order_natively(self._history, self._model)
+        if native is None:
+            return parts
+        left = set(native.left)
+        rest = [indices for indices in parts if indices[0] in left]
+        self.valid += len(parts) - len(rest)
+        return rest
 
     def _check(self, part: Sequence[Operation], seconds: float) -> None:
         if all(operation.outcome is not Outcome.OK for operation in part):

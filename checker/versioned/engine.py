@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from functools import cache
 from itertools import repeat
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from gong.checker.columnar.operations import Order, picked
 from gong.checker.engine import Ordered, Task, Violated
@@ -14,21 +14,17 @@ from gong.checker.verdict import Statistics
 from gong.checker.versioned.anomalies import find_anomaly
 from gong.checker.versioned.native import order_natively
 from gong.checker.versioned.order import find_order
-from gong.checker.versioned.stores import VersionedStore
 from gong.checker.versioned.versions import VersionedModel, Versions
 from gong.checker.witness import interleave, merge, validate_order
 from gong.history import Operation
 from gong.history.columns import NOWHERE, OUTCOMES, OperationsView
-
-if TYPE_CHECKING:
-    from gong.checker._native import OrderedByVersions
 
 LABEL: Final = "versions"
 
 
 def run(task: Task) -> Ordered | Violated | None:
     """Check every object of the history, in C++ if possible. Each order is replayed."""
-    native = _order_natively(task)
+    native = order_natively(task.history, task.model)
     if native is None:
         return _check(task, _operations(task, range(len(task.history.operations))), decided=0)
     order = Order(native.order)
@@ -40,13 +36,6 @@ def run(task: Task) -> Ordered | Violated | None:
     calls, _, _ = task.columns.points
     merged = interleave((one, map(calls.__getitem__, one)) for one in (order, rest.order))
     return Ordered(tuple(merged), rest.statistics)
-
-
-def _order_natively(task: Task) -> "OrderedByVersions | None":
-    operations = task.history.operations
-    if isinstance(operations, OperationsView) and isinstance(task.model, VersionedStore):
-        return order_natively(operations.columns, task.model)
-    return None
 
 
 def _check(task: Task, operations: Iterable[Operation], decided: int) -> Ordered | Violated | None:

@@ -3,13 +3,16 @@
 import os
 from collections import Counter
 from random import Random
+from time import monotonic
 
 import pytest
 from msgspec.structs import replace
 
 import gong
+from gong.checker.budget import Budget
 from gong.checker.columnar.operations import IS_NATIVE, View
 from gong.checker.errors import OperationError
+from gong.checker.other_keys import with_violated_keys
 from gong.checker.search.partition import partition
 from gong.checker.versioned.native import order_natively
 from gong.checker.versioned.order import find_order
@@ -67,7 +70,7 @@ def test_verdicts_and_counterexamples_are_those_of_python(name):
 def test_nearly_every_object_that_python_orders_is_ordered_natively(name):
     model, in_python, missed = gong.find_model(name), 0, 0
     for seed, history in histories(name, most=80):
-        native = order_natively(on_columns(history).columns, model)
+        native = order_natively(on_columns(history), model)
         left = set(native.left)
         decided = [operation for operation in history if operation.index not in left]
         assert validate_order(decided, model, native.order) is None, seed
@@ -77,6 +80,22 @@ def test_nearly_every_object_that_python_orders_is_ordered_natively(name):
                 in_python += 1
                 missed += part[0].index in left
     assert missed < in_python // 50
+
+
+def test_the_keys_with_a_violation_are_counted_as_in_python(name):
+    model, counts = gong.find_model(name), set()
+    for seed, history in histories(name, most=14):
+        history = with_wrong_result(history, Random(-seed))  # noqa: PLW2901 - a second one
+        verdict = gong.check(history, model, shrink=False)
+        if isinstance(verdict, gong.NotLinearizable):
+            # A long time since the start gives the count as much time.
+            ours, expected = (
+                with_violated_keys(one, verdict, model, budget=Budget(), started=monotonic() - 600)
+                for one in (on_columns(history), History(operations=history))
+            )
+            assert ours.keys == expected.keys, seed
+            counts.add(ours.keys)
+    assert len(counts) > 2 or model.shares_versions
 
 
 def test_the_replay_accepts_no_order_that_python_rejects(name):
