@@ -84,6 +84,14 @@ def write_once(path: Path, lines: Iterator[str]) -> None:
             file.writelines(lines)
 
 
+def write_sessions(path: Path, size: int) -> None:
+    """Write a valid history of 100 sessions in Plume's format."""
+    database = Database(
+        has_lists=False, clients=100, keys=10_000, writes_per_key=None, length_max=15, unknown=0
+    )
+    write_once(path, plume_lines(database.run(size)))
+
+
 def steps_of(setting: str, size: int, *, has_lists: bool) -> Iterator[Step]:
     is_stale = setting == "one-stale-read"
     yield from Database("serializable" if is_stale else setting, has_lists).run(size)
@@ -147,11 +155,8 @@ def levels(args: argparse.Namespace, directory: Path) -> None:
             print(
                 f"| {size} on {keys} {name} keys | {measure(path, REGISTERS.name)} | |", flush=True
             )
-    database = Database(
-        has_lists=False, clients=100, keys=10_000, writes_per_key=None, length_max=15, unknown=0
-    )
     path = directory / "sessions.txt"
-    write_once(path, plume_lines(database.run(125_000)))
+    write_sessions(path, 125_000)
     for level, theirs in AWDIT_LEVELS.items():
         other = f"{run(args.awdit, 'check', '-i', theirs, path)[1]:.2f}" if args.awdit else ""
         print(
