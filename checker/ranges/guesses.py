@@ -53,6 +53,14 @@ class Search:
 
     def run(self, tally: Tally) -> None:
         """Report a mismatch that no choice of writes avoids, or that the search gave up."""
+        try:
+            self._search(tally)
+        finally:
+            # The options refer back to this search, and would keep all records in memory.
+            for guess in self._guesses:
+                guess.options = iter(())
+
+    def _search(self, tally: Tally) -> None:
         replay = self._replay
         steps_max = _STEPS_MIN + _STEPS_PER_STOP * len(replay.stops)
         while (obstacle := replay.advance()) is not None:

@@ -76,7 +76,17 @@ class ScheduleSearch:
         self._is_queued = [True] * len(self._keys)
 
     def run(self, steps_max: float) -> list[int] | Proof | None:
-        """Return a schedule, a proof that there is none, or None if the steps run out."""
+        """Return a schedule, a proof that there is none, or None if the steps run out.
+
+        A search can run only once.
+        """
+        try:
+            return self._search(steps_max)
+        finally:
+            # They refer back to this search, and the garbage collector is paused during a check.
+            del self._assumptions
+
+    def _search(self, steps_max: float) -> list[int] | Proof | None:
         for problem in self._missed_writes() if self._checks_views else self._conflicts():
             check_limits()
             if self._assumptions.steps > steps_max:
