@@ -117,9 +117,11 @@ def decide(job: Job, system: SystemFactory, given: Mapping[str, Any]) -> RunSpec
 
 
 def bind(spec: RunSpec, system: SystemFactory) -> PreparedRun:
-    """Give the system its options, and find the kinds of fault by their names. Raises InputError."""
+    """Find the kinds of fault by their names. Raises InputError.
+
+    The system already has the options, either from `decide` or from its method `apply`.
+    """
     options = spec.options
-    system.apply(options)
     registry = registry_for(options, system.test.own_faults, system.topology)
     plan = upgraded(spec.plan, registry)
     registry = with_needs_of(plan, registry, options.replicas)

@@ -124,6 +124,7 @@ def _bind(folder: Path) -> PreparedRun:
     spec = RunSpec(options=inputs.options, plan=inputs.plan, kinds=inputs.kinds)
     test = unpickled_test((folder / TEST).read_bytes()) if spec.options.test == UNNAMED else None
     system, _ = load_system(asdict(spec.options), test)
+    system.apply(spec.options)
     return bind(spec, system)
 
 
