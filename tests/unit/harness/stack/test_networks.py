@@ -6,7 +6,7 @@ import pytest
 
 from gong.harness.errors import InputError
 from gong.harness.stack.attachment import assign_addresses
-from gong.harness.stack.compose.files import Project
+from gong.harness.stack.compose.files import Project, files_at
 from gong.harness.stack.compose.networks import attachment_of, subnets_of
 
 NETWORKS = "networks: {front: , back: {ipam: {config: [{subnet: 'fd00::/64'}, {subnet: %s}]}}}"
@@ -14,7 +14,7 @@ NETWORKS = "networks: {front: , back: {ipam: {config: [{subnet: 'fd00::/64'}, {s
 
 def assigned(tmp_path, services, subnet="172.18.5.0/24"):
     (file := tmp_path / "compose.yaml").write_text(f"services: {{{services}}}\n{NETWORKS % subnet}")
-    project = Project([file], {})
+    project = Project(files_at(file, {}), {})
     counts = {name: each.scale for name, each in project.containers.items()}
     attachments = {name: found for name in counts if (found := attachment_of(name, project))}
     return assign_addresses(counts, attachments, subnets_of(project))
