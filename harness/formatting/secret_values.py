@@ -21,7 +21,7 @@ Variable: TypeAlias = tuple[str, str]
 _LENGTH_MIN: Final = 6
 _RANDOM_LENGTH_MIN: Final = 16
 _CERTAIN_NAME: Final = re.compile(
-    r"(?i)(pass(word|wd|phrase|code)?|.pwd|secret|token|credentials?|masterauth"
+    r"(?i)(pass(word|wd|phrase|code)?|.(?<!old)pwd|secret|token|credentials?|masterauth"
     r"|(api|access|secret|private)[_-]?key)$"
 )
 _LIKELY_NAME: Final = re.compile(
@@ -42,6 +42,7 @@ _ISSUED: Final = re.compile(
     r"|glpat-|xox[abp]-|SG\.|AKIA|AIza|eyJ)[\w.-]{16,}"
 )
 """The keys of well-known providers, and JSON Web Tokens."""
+_SHORT_TOKEN: Final = re.compile(r"(?=.*\d)(?=.*[a-zA-Z])[a-zA-Z\d]{10,}")
 _ASSIGNMENT: Final = re.compile(
     r"""(?x) (?: (?<![\w.-]) ([\w.-]+) (?: = | ":\s*(?=") ) | (?<!\S) (--[\w.-]+) \s+ (?!-) )
     (?= (?: "([^"]*)" | '([^']*)' | ([^\s&;]+) ) )"""
@@ -140,8 +141,11 @@ def _secrets_in(name: str, value: str) -> Iterator[str]:
     for user, password, path in _URL.findall(value):
         yield from (password, unquote(password))
         # A webhook has its token in the path, and Sentry has it in the place of the user.
-        parts = (user, *path.split("/")) if value.startswith("http") else ()
-        yield from (each for each in parts if len(each) >= _RANDOM_LENGTH_MIN)
+        if value.startswith("http"):
+            yield from () if password else (user,)
+            for part in (user, *path.split("/")):
+                if len(part) >= _RANDOM_LENGTH_MIN or _SHORT_TOKEN.fullmatch(part):
+                    yield part
 
 
 def _spellings(secret: str) -> Iterator[str]:

@@ -8,6 +8,7 @@ from os import PathLike
 from pathlib import Path
 from typing import Any, Final
 
+from gong.harness.containers.images import ImageSource, source_of
 from gong.harness.errors import InputError
 from gong.harness.planning.options import ALIASES
 from gong.harness.run.user_tests.definition import Test
@@ -32,7 +33,7 @@ class Client(gong.StackClient):
     def stored(self):  # the ID of each effect
         return {read}
 
-stack = gong.Stack.from_compose({path!r}, images=True, client=Client)
+stack = gong.Stack.from_compose({path!r}, images={images!r}, client=Client)
 orders = gong.Workload(
     lambda context: gong.Request("order", value=context.serial),
     invariants=gong.exactly_once("order", "stored"),
@@ -62,8 +63,8 @@ def template_test(
     options["images"] = images if isinstance(images, bool) else base / images
     stack = TemplateStack.from_compose(base / path, **options)
     if not stack.commands:
-        path = os.path.relpath(base / path)
-        starter = _starter(Stack.from_compose(Path(path).absolute(), **options), path)
+        path, source = os.path.relpath(base / path), source_of(images, base)
+        starter = _starter(Stack.from_compose(Path(path).absolute(), **options), path, source)
         raise InputError(
             f"no container of {path} has a test template in {DIRECTORY}, so gong needs a test in "
             "Python. Save this one as app_test.py, adapt its two methods, and run `gong run "
@@ -80,7 +81,7 @@ def test_of_file(path: str) -> Test:
     return template_test(Path(path).absolute())
 
 
-def _starter(stack: Stack, path: str) -> str:
+def _starter(stack: Stack, path: str, source: ImageSource | None) -> str:
     """Return a short test for the services of a stack."""
     layout, servers = stack.layout, stack.deployment.like
     services = [role for role in layout.roles if role not in layout.dependencies]
@@ -89,4 +90,5 @@ def _starter(stack: Stack, path: str) -> str:
     for role, server in servers.items():
         if isinstance(server, Postgres | MariaDB):
             read = f"self.{role.replace('-', '_')}.query({_QUERY})"
-    return _STARTER.format(api=api, read=read, path=path)
+    images = os.path.relpath(source) if isinstance(source, Path) else True
+    return _STARTER.format(api=api, read=read, path=path, images=images)

@@ -17,6 +17,8 @@ from gong.harness.templates.commands import (
 )
 
 _HELPER: Final = "helper_"
+_START_BYTES: Final = 256
+"""Linux reads no more of a script's first line."""
 _EXECUTABLE: Final = 0o111
 
 
@@ -64,6 +66,8 @@ def _why_no_command(kind: Kind | None, start: bytes, mode: int) -> str:
         return "is not executable; run `chmod +x` on it"
     if not start.startswith((b"#!", b"\x7fELF")):
         return "is not a program; begin a script with a line such as #!/bin/sh"
+    if start.startswith(b"#!") and start.partition(b"\n")[0].endswith(b"\r"):
+        return "has Windows line ends, so Linux cannot find its interpreter; convert them to LF"
     return ""
 
 
@@ -90,11 +94,11 @@ def _entries(container: Container, directory: PurePosixPath) -> list[PurePosixPa
 def _start_and_mode(container: Container, path: PurePosixPath) -> tuple[bytes, int]:
     source = _source_of(container, path)
     if isinstance(source, File):
-        return source.contents[:4], source.mode
+        return source.contents[:_START_BYTES], source.mode
     if source is None or not source.is_file():
         return b"", 0
     with source.open("rb") as file:
-        return file.read(4), source.stat().st_mode
+        return file.read(_START_BYTES), source.stat().st_mode
 
 
 def _source_of(container: Container, path: PurePosixPath) -> Path | File | None:

@@ -39,7 +39,7 @@ class _Peers(Application):
         """Aim the faults of `all` at whole containers, because most of their many links are idle."""
         registry, layout = super().kinds(kinds, options), self._stack.layout
         for name, kind in registry.items():
-            has_no_target = Need.CALLS in kind.needs and len(layout.names) == 1
+            has_no_target = len(layout.names) < (2 if Need.CALLS in kind.needs else kind.nodes_min)
             if (":" in name and "@" not in name) or has_no_target:
                 registry[name] = variant(kind, in_all=False)
             elif Placement.EVERY_ROUND in kind.placement:  # commands are too rare for so many turns

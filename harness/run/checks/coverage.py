@@ -228,7 +228,8 @@ def _unstopped(timeline: Timeline) -> set[str]:
 
     A hook may do nothing, and a signal to a wrapper such as `docker run` misses the server.
     """
-    faults = [f for f in timeline.faults if f.is_crash or f.is_pause]
+    stops = [f for f in timeline.faults if f.is_crash or f.is_pause]
+    faults = [f for f in stops if not f.declared.stops_gradually]  # a server may drain for long
     served: dict[object, list[tuple[float, float]]] = {}
     for each in timeline.history.operations if faults else ():
         if each.outcome is Outcome.OK:

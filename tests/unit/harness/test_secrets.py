@@ -138,3 +138,13 @@ async def test_a_login_is_in_no_name_and_no_record(tmp_path, dialogue):
     stored = f"{calls.seen} {(tmp_path / CALLS_FILE).read_text()}"
     assert "hunter" not in stored
     assert "later" in stored
+
+
+def test_short_tokens_in_urls_are_secret_and_the_previous_directory_is_not():
+    variables = {
+        "OLDPWD": "/home/user/project",
+        "DBPWD": "made-up-password",
+        "DSN": "https://madeupkey@errors.example/1",
+        "HOOK": "https://hooks.example/services/madeup77777",
+    }
+    assert secrets_among(variables.items()) == ["made-up-password", "madeup77777", "madeupkey"]

@@ -139,6 +139,7 @@ def test_commands_come_from_images_links_and_mounts(load, tmp_path):
         (entry(f"{V1}/t/anytime_a", SCRIPT, mode=0o644), "anytime_a in client is not executable"),
         (entry(f"{V1}/t/driver_a", SCRIPT), "driver_a in client has an unknown prefix; expected"),
         (entry(f"{V1}/t/anytime_a", "true", mode=0o755), "is not a program; begin a script"),
+        (entry(f"{V1}/t/anytime_a", "#!/bin/sh\r\n"), "has Windows line ends"),
         (symlink(f"{V1}/t/anytime_a", "/nowhere"), "link to a file that does not exist"),
         (entry(f"{V1}/t/first_a", SCRIPT), "the template t needs a driver"),
     ],
@@ -155,7 +156,7 @@ def test_a_file_without_templates_gets_a_test_that_loads(load, tmp_path, monkeyp
     starter = str(refusal.value).partition("\n\n")[2]
     assert 'self.web_api.post("/orders"' in starter
     names = {"__name__": "app_test"}
-    exec(starter.replace("images=True", "images='images'"), names)
+    exec(starter, names)
     assert [*names["test"].system.layout.roles] == ["worker", "web-api"]
 
 
