@@ -116,6 +116,14 @@ def test_a_cold_page_cache_gives_the_same_run_with_gongs_disk(supervised, tmp_pa
         assert supervised(*command, program.name) == warm
 
 
+@pytest.mark.parametrize("access", ["read", "mmap"])
+def test_the_eviction_of_pages_of_gongs_disk_does_not_change_a_run(supervised, tmp_path, access):
+    if problem := mount.why_not(tmp_path):
+        is_missing(problem)
+    command = (sys.executable, "-c", WITH_DISK, INSIDE, INSIDE, *PROGRAMS, "evicted_pages", access)
+    assert supervised(*command, "1") == supervised(*command, "0")
+
+
 def test_gongs_disk_does_not_show_the_free_space_of_the_machine(supervised, tmp_path):
     if problem := mount.why_not(tmp_path):
         is_missing(problem)

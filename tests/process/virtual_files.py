@@ -278,5 +278,28 @@ def cold_pages(path):
     print(time.monotonic_ns())
 
 
+def evicted_pages(access, should_evict):
+    """Read a file while a child writes another. The supervisor does not see the eviction in between."""
+    size, page = 1 << 18, mmap.PAGESIZE
+    Path("table").write_bytes(b"\1" * size)
+    table = os.open("table", os.O_RDWR)
+    pages = mmap.mmap(table, size)
+    address = ctypes.c_void_p(ctypes.addressof(ctypes.c_char.from_buffer(pages)))
+    is_cached = ctypes.create_string_buffer(1)
+    evictions = 0
+    with subprocess.Popen(["sh", "-c", "for i in $(seq 50); do echo $i >> log; done"]):
+        for offset in range(0, size, 4 * page):
+            if int(should_evict):
+                pages.madvise(mmap.MADV_DONTNEED)
+                os.posix_fadvise(table, 0, 0, os.POSIX_FADV_DONTNEED)
+                assert LIBC.mincore(address, ctypes.c_size_t(page), is_cached) == 0
+                evictions += is_cached.raw == b"\0"
+            data = os.pread(table, 1, offset) if access == "read" else pages[offset : offset + 1]
+            assert data == b"\1"
+            print(os.fstat(table).st_size, time.monotonic_ns())  # a read expires the attributes
+            time.sleep(0.0001)
+    assert bool(evictions) == bool(int(should_evict))
+
+
 if __name__ == "__main__":
     globals()[sys.argv[1]](*sys.argv[2:])

@@ -4,6 +4,10 @@
 // the running thread has fallen asleep, asks the kernel to stop it as soon as it wakes up, and runs other threads.
 // After each turn it waits until every such thread has either stopped or is asleep again.
 // A device announces each request with SIGIO, so a file system that is not used costs nothing.
+//
+// Whether an access needs a request depends on the pages, names and attributes that the kernel has evicted. The
+// schedule must therefore not depend on requests. gong's disk responds within the turn of its caller, and other threads
+// run first only if a fault delays the response.
 #include <sys/ptrace.h>
 #include <sys/sysmacros.h>
 #include <sys/wait.h>
@@ -39,7 +43,8 @@ constexpr Time kWakeUpTime = 200 * kMicrosecond;
 constexpr Time kUnknownLockTime = 5 * kSecond;
 std::set<std::string> learned_lock_waits;
 
-volatile sig_atomic_t has_new_request = 0;  // since the running thread was resumed
+volatile sig_atomic_t has_new_request = 0;          // since the running thread was resumed
+volatile sig_atomic_t has_unannounced_request = 0;  // since the last call of `announce_requests`
 
 bool mentions(const std::string& function, std::span<const std::string_view> parts) {
   return std::ranges::any_of(parts, [&](std::string_view part) { return function.find(part) != std::string::npos; });
@@ -91,6 +96,8 @@ std::string context_switches(const Thread& thread) {
 // depends on the kernel's cache, so the other threads must not run in the meantime.
 bool outlasts_real_disks(const World& world, const Thread& thread, const std::string& function) {
   const Call& call = thread.call;
+  // gong's disk waits for itself only when it tells the kernel to drop a file from the cache.
+  if (thread.process->is_disk && call.file != FileKind::kFuseDevice) return false;
   const long number = std::atol(thread.proc("syscall").c_str());
   const bool is_call_on_disk = call.status && call.status->is_on_disk && number == call.registers.number();
   if (is_call_on_disk && is_lock_wait(function)) return true;
@@ -115,6 +122,7 @@ void add_device(World& world, const std::shared_ptr<Process>& server, int descri
   struct sigaction action{};
   action.sa_handler = [](int) {
     has_new_request = 1;
+    has_unannounced_request = 1;
     alert_watchdog();
   };
   sigaction(SIGIO, &action, nullptr);
@@ -122,6 +130,18 @@ void add_device(World& world, const std::shared_ptr<Process>& server, int descri
   check(fcntl(*copy, F_SETOWN, getpid()), "watch a file system");
   check(fcntl(*copy, F_SETFL, fcntl(*copy, F_GETFL) | O_ASYNC), "watch a file system");
   world.devices.push_back({server, descriptor, std::move(copy)});
+  server->is_disk = server->node.empty();
+}
+
+void announce_requests(World& world) {
+  if (!has_unannounced_request) return;
+  has_unannounced_request = 0;
+  for (const Device& device : world.devices) {
+    if (!device.server->is_disk || !has_requests(device)) continue;
+    for (const auto& thread : world.threads) {
+      if (thread->process == device.server && thread->call.file == FileKind::kFuseDevice) wake(world, *thread);
+    }
+  }
 }
 
 void forget_requests(World& world) {

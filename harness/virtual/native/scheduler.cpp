@@ -48,6 +48,7 @@ bool wake_ready_threads(World& world) {
   descriptors.clear();
   owners.clear();
   for (const auto& thread : world.threads) {
+    if (thread->process->is_disk && thread->call.file == FileKind::kFuseDevice) continue;  // see `announce_requests`
     for (const Watched& watched : thread->watched) {
       descriptors.push_back({*watched.copy, watched.events, 0});
       owners.push_back(thread.get());
@@ -59,6 +60,15 @@ bool wake_ready_threads(World& world) {
     if (descriptors[index].revents != 0) wake(world, *owners[index]);
   }
   return ready > 0;
+}
+
+Thread* ready_thread_of_disk(World& world) {
+  announce_requests(world);
+  for (const auto& thread : world.threads) {
+    const bool is_candidate = thread->process->is_disk && thread->place != Thread::Place::kGone;
+    if (is_candidate && due(world, *thread) <= world.now()) return thread.get();
+  }
+  return nullptr;
 }
 
 Refusal deadlock(const World& world) {
@@ -99,10 +109,13 @@ void stop_run(World& world) {
 
 }  // namespace
 
-// Only the processes of nodes have a clock, so the runner, its clients and the disks never stall.
-bool is_starved(const Process& process) { return process.clock != nullptr && process.clock->stall_one_in > 0; }
+// Only the processes of nodes stall. The runner and its clients have no clock, and a disk only borrows its caller's.
+bool is_starved(const Process& process) {
+  return process.clock != nullptr && process.clock->stall_one_in > 0 && !process.is_disk;
+}
 
 Time cost_of(Thread& thread, Cost cost) {
+  if (thread.process->is_disk && cost != Cost::kSpin) return 0;  // the caller has paid, but polling must let time pass
   Random& random = thread.timing;
   Time time = cost == Cost::kSync   ? random.between(200 * kMicrosecond, 3 * kMillisecond)
               : cost == Cost::kSend ? random.between(20 * kMicrosecond, 300 * kMicrosecond)
@@ -120,7 +133,20 @@ void wake(World& world, Thread& thread) {
   if (!thread.is_blocked) return;
   thread.is_blocked = false;
   thread.watched.clear();
-  thread.ready_at = world.now() + thread.timing.between(5 * kMicrosecond, 100 * kMicrosecond);
+  if (thread.process->is_disk) {
+    thread.ready_at = 0;  // it runs before all threads that are overdue
+  } else {
+    thread.ready_at = world.now() + thread.timing.between(5 * kMicrosecond, 100 * kMicrosecond);
+  }
+}
+
+void serve_disks(World& world) {
+  settle_threads_in_kernel(world);
+  if (world.devices.empty()) return;
+  while (Thread* thread = ready_thread_of_disk(world)) {
+    run_thread(world, *thread);
+    settle_threads_in_kernel(world);
+  }
 }
 
 void run_until_root_exits(World& world) {
@@ -134,7 +160,9 @@ void run_until_root_exits(World& world) {
     Thread* next = nullptr;
     Time time = std::min(next_timer(world), next_delivery(world));
     for (const auto& thread : world.threads) {
-      if (const Time candidate = due(world, *thread); candidate < time) time = candidate, next = thread.get();
+      // A disk wins a tie, because it would otherwise run during the other thread's turn only after an eviction.
+      const Time candidate = due(world, *thread);
+      if (candidate < time || (candidate == time && thread->process->is_disk)) time = candidate, next = thread.get();
     }
     if (has_run_since_poll && time > polled_at + kPollInterval) {
       polled_at = world.now();
@@ -157,7 +185,7 @@ void run_until_root_exits(World& world) {
       move_traffic(world);
     }
     has_run_since_poll = true;
-    settle_threads_in_kernel(world);
+    serve_disks(world);
     forward_file_events(world.files);
     std::erase_if(world.threads, [](const auto& thread) { return thread->place == Thread::Place::kGone; });
   }

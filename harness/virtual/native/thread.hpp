@@ -48,6 +48,7 @@ struct Process {
   SignalAction fault_action;   // of SIGSEGV
   std::shared_ptr<ContainerProcesses> container;
   bool has_spun = false;
+  bool is_disk = false;               // it serves one of gong's disks; see `serve_disks`
   bool is_setting_up = false;         // its calls on files depend on the machine, and must not change the schedule
   bool has_signal_driven_io = false;  // its node has asked a descriptor to send signals
 

@@ -56,8 +56,8 @@ class Turn {
       if (thread_.spin.is_suspected && (preempt(world_, thread_) || thread_.place == Place::kInKernel)) return;
       const std::optional<int> status =
           thread_.unhandled_status ? std::exchange(thread_.unhandled_status, {}) : resume();
-      if (!status) return leave_in_kernel(world_, thread_);
-      if (!on_stop(*status)) return;
+      const bool goes_on = status ? on_stop(*status) : await_response();
+      if (!goes_on) return;
     }
     thread_.ready_at = world_.now() + 10 * kMillisecond;
   }
@@ -79,7 +79,7 @@ class Turn {
     if (action.kind == Action::Kind::kBlock) {
       thread_.is_blocked = true;
       thread_.ready_at = action.retry_at;
-      thread_.latency = thread_.timing.between(50 * kMicrosecond, kTimerSlackMax);
+      thread_.latency = thread_.process->is_disk ? 0 : thread_.timing.between(50 * kMicrosecond, kTimerSlackMax);
       thread_.spins = 0;
       thread_.spin = {};
       return false;
@@ -124,6 +124,25 @@ class Turn {
       if (id == thread_.id) return status;
       if (WIFSTOPPED(status)) ptrace(PTRACE_CONT, id, 0, 0);
     }
+  }
+
+  // Lets gong's disks serve a thread that waits for a device, and returns whether the turn goes on. In that case,
+  // everything is as if the kernel had found the answer in its cache.
+  bool await_response() {
+    leave_in_kernel(world_, thread_);
+    if (thread_.process->is_disk) return false;
+    const bool is_msync = std::atol(thread_.proc("syscall").c_str()) == SYS_msync;
+    const ClockPage clock = *world_.clock;
+    serve_disks(world_);
+    *world_.clock = clock;
+    if (thread_.place != Place::kElsewhere) return false;
+    if (is_msync) {  // the filter does not stop at this call, so it has not cost anything yet
+      thread_.ready_at = world_.now() + cost_of(thread_, Cost::kSync);
+      return false;
+    }
+    // An attempt ends with an interruption in any case. Any other thread would not have stopped here.
+    if (thread_.unhandled_status == kInterrupted && !call_.finish) thread_.unhandled_status.reset();
+    return true;
   }
 
   // The kernel sends SIGBUS only if a page is still unreadable at its second attempt, which the interruption in
@@ -263,7 +282,8 @@ class Turn {
   World& world_;
   Thread& thread_;
   Call& call_;
-  bool is_step_ = thread_.place == Place::kAtCall;  // the call with which the turn begins is a step of the trace
+  // The call with which the turn begins is a step of the trace.
+  bool is_step_ = thread_.place == Place::kAtCall && !thread_.process->is_disk;
   int stops_ = 0, file_stops_ = 0, getcpu_calls_ = 0;
   bool stalls_at_read_ = false;
   int signal_ = 0;  // is delivered when the thread is resumed
@@ -317,7 +337,7 @@ void run_thread(World& world, Thread& thread) {
   thread.watched.clear();
   *world.clock = {world.now(), world.now() + kTurnTime - 1, world.wall_offset(process), free_reads(thread), 0};
   Turn(world, thread).run();
-  world.time += kTurnTime;
+  if (!process.is_disk) world.time += kTurnTime;
   if (process.clock != nullptr && world.clock->wall_was_read) process.clock->was_read = 1;
 }
 

@@ -84,6 +84,8 @@ struct World {
 
 // scheduler.cpp
 void run_until_root_exits(World& world);
+// Runs the threads of gong's disks until all of them wait. That takes no time, and leaves no trace.
+void serve_disks(World& world);
 // Lets a thread run after the time that waking up takes.
 void wake(World& world, Thread& thread);
 
@@ -139,6 +141,8 @@ void add_device(World& world, const std::shared_ptr<Process>& server, int descri
 // Must be called before a thread is resumed.
 void forget_requests(World& world);
 bool waits_for_device(World& world, const Thread& running);
+// Wakes the threads of gong's disks for which a request has come.
+void announce_requests(World& world);
 void leave_in_kernel(World& world, Thread& thread);
 void settle_threads_in_kernel(World& world);
 
