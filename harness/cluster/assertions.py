@@ -31,7 +31,8 @@ _SET_UP: Final = "setup-complete"
 """This empty file shows that a program has reported `setup_complete`."""
 _INFIX: Final = ".sdk-output-"
 _ASSERTION: Final = "antithesis_assert"
-_SETUP: Final = re.compile(rb'"antithesis_setup"\s*:.*"status"\s*:\s*"complete"')
+_SETUP: Final = re.compile(rb'"antithesis_setup"\s*:(.*"status"\s*:)?\s*"complete"')
+"""The SDK for JavaScript sends the status itself, and the others send an object."""
 _GUIDANCE: Final = b'{"antithesis_guidance"'
 _BATCH_S: Final = 0.1
 """The least time between two reads, because the logs in the same directory may change all the time."""

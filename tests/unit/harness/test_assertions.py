@@ -7,7 +7,12 @@ from dataclasses import replace
 import pytest
 import trio
 
-from gong.harness.cluster.assertions import collecting_assertions, output_file, read_assertions
+from gong.harness.cluster.assertions import (
+    collecting_assertions,
+    is_set_up,
+    output_file,
+    read_assertions,
+)
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from tests.support.prepared import result_of_run
@@ -131,3 +136,19 @@ async def test_guidance_does_not_fill_the_disk(run, autojump_clock):
             file.write(line("Reachable", "10", True))
         assert output(run).stat().st_blocks * 512 < 100_000
         assert [int(each.message) for each in read_assertions(run.path)] == list(range(11))
+
+
+@pytest.mark.parametrize(
+    ("event", "is_complete"),
+    [
+        ({"details": None, "status": "complete"}, True),
+        ("complete", True),
+        ({"status": "no"}, False),
+    ],
+    ids=["most SDKs", "JavaScript", "another status"],
+)
+async def test_the_end_of_the_set_up_is_noticed(tmp_path, event, is_complete):
+    async with collecting_assertions(tmp_path):
+        output = output_file(tmp_path / "logs" / "n1.log", 1)
+        output.write_text(json.dumps({"antithesis_setup": event}) + "\n")
+    assert is_set_up(tmp_path) == is_complete
