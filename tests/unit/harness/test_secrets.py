@@ -142,7 +142,7 @@ async def test_a_login_is_in_no_name_and_no_record(tmp_path, dialogue):
 
 def test_short_tokens_in_urls_are_secret_and_the_previous_directory_is_not():
     variables = {
-        "OLDPWD": "/home/user/project",
+        "OLDPWD": "/srv/projects",
         "DBPWD": "made-up-password",
         "DSN": "https://madeupkey@errors.example/1",
         "HOOK": "https://hooks.example/services/madeup77777",
