@@ -220,10 +220,10 @@ def choices():
     print(os.stat("/proc/self").st_mtime, os.ttyname(os.openpty()[1]))
 
 
-def temporary_files():
-    """Use the entries of the machine's /tmp whose names start with the argument."""
-    old = {kind: Path(f"{sys.argv[2]}-{kind}") for kind in ("socket", "pid", "log", "full")}
-    new = Path(f"{sys.argv[2]}-new")
+def temporary_files(prefix):
+    """Use the entries of the machine's /tmp whose names start with the prefix."""
+    old = {kind: Path(f"{prefix}-{kind}") for kind in ("socket", "pid", "log", "full")}
+    new = Path(f"{prefix}-new")
     with new.open("w") as file:
         new.rename("moved").rename(new).rename("moved")
         file.write("written later")
