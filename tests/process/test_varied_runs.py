@@ -140,12 +140,12 @@ class Unreadable(gong.Fault):
 
 
 class Refused(Ticking):
-    """It takes a priority-inheriting futex, which virtual time does not support."""
+    """It calls FUTEX_WAIT_REQUEUE_PI, which virtual time does not support."""
 
     futex = 98 if platform.machine() == "aarch64" else 202
     program = (
         "from ctypes import *; c = CDLL(None); "
-        f"c.syscall({futex}, byref(c_int()), 6, 0, 0); c.pause()"
+        f"c.syscall({futex}, byref(c_int()), 11, 1, 0); c.pause()"
     )
 
 
