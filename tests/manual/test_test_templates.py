@@ -38,7 +38,7 @@ def test_the_example_loses_notes_until_it_writes_through(tmp_path, image_cache, 
         Env=[f"PYTHONHOME={sys.base_prefix}", "PYTHONPATH=/sdk"],
     )
     libraries = sysconfig.get_path("stdlib"), f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}"
-    volumes = {"volumes": [f"{sdk}:/sdk/antithesis:ro", *(f"{at}:{at}:ro" for at in libraries)]}
+    volumes = {"volumes": [f"{Path(sdk).parent}:/sdk:ro", *(f"{at}:{at}:ro" for at in libraries)]}
     override = {"services": {"notes": volumes, "client": volumes}}
     (tmp_path / "compose.override.yaml").write_text(json.dumps(override))
 
@@ -55,4 +55,7 @@ def test_the_example_loses_notes_until_it_writes_through(tmp_path, image_cache, 
     monkeypatch.setenv("WRITE_THROUGH", "1")
     fixed = run()
     assert fixed["outcome"] == "passed", fixed["reason"]
-    assert fixed["satisfied"] == ["a request fails"]
+    assert (
+        "and 0 of them are missing"
+        in (tmp_path / "runs/latest/logs/client.commands.log").read_text()
+    )
