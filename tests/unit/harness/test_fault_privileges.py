@@ -61,6 +61,7 @@ HOMONYMS = {
     "report/page.py": {"calls"},
     "report/run.py": {"calls"},
     "run/checks/application.py": {"calls"},
+    "search/replaced_calls.py": {"calls"},
 }
 """Here these words are the actions that any fault can store at a call, and a field of the result."""
 OLD_KINDS = (
