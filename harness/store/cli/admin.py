@@ -67,6 +67,8 @@ class _Admin:
     shard: int = 0
     others: Contact | None = None
     """The replicas that have responded so far, in case the one the user named is being removed."""
+    has_requested: bool = False
+    """Whether a request for a change has been sent."""
 
     async def look(self) -> View:
         """Return the current state of the shard.
@@ -153,7 +155,7 @@ def status(*, as_json: bool) -> ExitCode:
         click.echo(json.dumps(all_to_json(views)) if as_json else "\n".join(all_to_lines(views)))
         return ExitCode.VALID
 
-    return _run(show, changes_cluster=False)
+    return _run(show)
 
 
 @command.command("check", epilog="Example: gong admin check --endpoints 127.0.0.1:7412")
@@ -185,7 +187,7 @@ def check(context: click.Context, *, as_json: bool) -> ExitCode:
             (c for c in (ExitCode.NOT_VALID, ExitCode.UNDECIDED) if c in codes), ExitCode.VALID
         )
 
-    return _run(compare, changes_cluster=False)
+    return _run(compare)
 
 
 @command.command("add", epilog="Example: gong admin add 4 127.0.0.1:7442")
@@ -297,7 +299,7 @@ async def _change(
         if leader is not None and _is_idle(leader):
             if has_begun and any(info.replica == replica for info in leader.members) == is_added:
                 break
-            has_begun |= await _request(leader, request, has_begun=has_begun)
+            has_begun |= await _request(admin, leader, request, has_begun=has_begun)
         await trio.sleep(_POLL_INTERVAL_S)
     done = f"replica {replica} is {'a' if is_added else 'no longer a'} member"
     named = ", ".join(str(info.replica) for info in leader.members)
@@ -330,16 +332,21 @@ async def _transfer(admin: _Admin, target: ReplicaId) -> None:
             elif ballot not in asked:
                 # Under load, even a target that keeps up has only what the leader had a moment ago.
                 has_caught_up = view.statuses[target].chosen_upto >= previous_slot
-                if has_caught_up and await _request(leader, target, has_begun=bool(asked)):
+                if has_caught_up and await _request(admin, leader, target, has_begun=bool(asked)):
                     asked.add(ballot)
             previous_slot = leader.chosen_upto
         await trio.sleep(_POLL_INTERVAL_S)
 
 
 async def _request(
-    leader: StatusReply, request: AddRequest | RemoveRequest | ReplicaId, *, has_begun: bool
+    admin: _Admin,
+    leader: StatusReply,
+    request: AddRequest | RemoveRequest | ReplicaId,
+    *,
+    has_begun: bool,
 ) -> bool:
     """Send a request, and return whether the leader may have accepted it."""
+    admin.has_requested = True
     reply = await request_change(Address.parse(leader.client_address), "", request)
     if reply is None or not reply.problem:
         return True
@@ -358,20 +365,17 @@ async def _look_again(admin: _Admin, *, has_begun: bool) -> View:
         return View((), {})
 
 
-def _run(
-    work: Callable[[_Admin], Awaitable[ExitCode]], *, changes_cluster: bool = True
-) -> ExitCode:
+def _run(work: Callable[[_Admin], Awaitable[ExitCode]]) -> ExitCode:
     options = options_of(click.get_current_context())
     admin = _Admin(options.contact(), options.shard)
 
     async def within_time() -> ExitCode:
         with trio.move_on_after(options.timeout_s):
             return await work(admin)
-        advice = (
-            "the change may still take effect, so check `gong admin status`"
-            if changes_cluster
-            else "pass a longer --timeout"
-        )
+        if admin.has_requested:
+            advice = "the change may still take effect, so check `gong admin status`"
+        else:
+            advice = "nothing was changed; pass a longer --timeout"
         click.echo(f"gong: unknown: timed out after {options.timeout_s:g} s; {advice}", err=True)
         return ExitCode.UNDECIDED
 

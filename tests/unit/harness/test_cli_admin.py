@@ -307,6 +307,22 @@ async def test_only_a_removal_that_leaves_a_live_majority_is_allowed(third, scri
             await admin._require_majority_without(admin._Admin(MASTER), healthy)
 
 
+@pytest.mark.parametrize(
+    ("third", "advice"), [("dead", "nothing was changed"), ("follows", "may still take effect")]
+)
+def test_a_timeout_says_whether_a_change_was_requested(third, advice, script, monkeypatch, capsys):
+    async def find(_):
+        await trio.lowlevel.checkpoint()
+        return Found("multipaxos", (Located((), None),))
+
+    monkeypatch.setattr(Contact, "find", find)
+    script([three(third)], [""] * 100)
+    with pytest.raises(SystemExit) as ended:
+        main(["admin", "--endpoints", NOBODY, "--timeout", "0.5", "remove", "2"])
+    assert ended.value.code == 2
+    assert advice in capsys.readouterr().err
+
+
 async def test_a_removal_waits_a_moment_for_the_links_of_a_new_leader(script, autojump_clock):
     looks = [three("cut off"), three("cut off"), three(), AWAY]
     script(looks, [])
