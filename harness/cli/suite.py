@@ -1,6 +1,6 @@
 """`gong suite`: run a matrix of systems, workloads, faults and seeds."""
 
-from collections.abc import Mapping
+from collections.abc import Sequence
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
@@ -152,21 +152,22 @@ def command(
     for option, path in (("--junit", junit), ("--markdown", markdown)):
         if path is not None and not path.parent.is_dir() and path.parent != out:
             raise InputError(f"{option}: {path.parent} is not a directory")
-    cells = {cell.name: _job_of(cell) for cell in definition.cells}
+    shown = [cell.name for cell in definition.masked().cells]
+    cells = [*map(_job_of, definition.cells, shown)]
     with ExitStack() as stack:
         if scheduler is None:
-            workers, shares_servers = None, _check(cells)
+            workers, shares_servers = None, _check(cells, shown)
         else:
-            names = dict.fromkeys(name for job in cells.values() for name in names_in(job))
+            names = dict.fromkeys(name for job in cells for name in names_in(job))
             workers = stack.enter_context(connect(scheduler, names, send))
-            portable = {name: portable_job(job) for name, job in cells.items()}
-            shares_servers = result_of(workers.submit(_check, portable))
+            portable = [*map(portable_job, cells)]
+            shares_servers = result_of(workers.submit(_check, portable, shown))
         perform, jobs = place_runs(workers, jobs, shares_servers=shares_servers)
         suite = stack.enter_context(open_suite(out, definition, resumes=resume))
         _announce(suite, jobs)
         run = partial(execute, jobs=jobs, on_run=partial(_show, suite), keep_passed=keep_passed)
         try:
-            trio.run(run, suite, [*cells.values()], perform)
+            trio.run(run, suite, cells, perform)
         except WorkLost as error:
             click.echo(f"gong: {error}", err=True)
         result = suite.result
@@ -194,7 +195,7 @@ def _run_options() -> dict[str, click.Option]:
     }
 
 
-def _job_of(cell: Cell) -> Job:
+def _job_of(cell: Cell, shown_name: str) -> Job:
     """Read a cell's options, which have the names and the notation of flags. Raises InputError."""
     arguments = []
     for name, values in cell.options.items():
@@ -203,14 +204,14 @@ def _job_of(cell: Cell) -> Job:
                 arguments.append(f"--{name}" if value else f"--no-{name}")
             else:
                 arguments.append(f"--{name}={value}")
-    with as_input_error(InputError, where=cell.name):
+    with as_input_error(InputError, where=shown_name):
         return Job(options=given_by(arguments))
 
 
-def _check(cells: Mapping[str, Job]) -> bool:
+def _check(cells: Sequence[Job], names: Sequence[str]) -> bool:
     """Refuse a cell that `gong run` would refuse. Return whether any uses shared servers."""
     shares_servers = False
-    for name, job in cells.items():
+    for job, name in zip(cells, names, strict=True):
         with as_input_error(InputError, where=name):
             shares_servers |= prepare_job(job).shares_servers
     return shares_servers

@@ -3,7 +3,7 @@
 import re
 import tomllib
 from codecs import BOM_UTF16_BE, BOM_UTF16_LE
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from math import prod
 from pathlib import Path
@@ -14,6 +14,7 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from gong.harness.errors import InputError
+from gong.harness.formatting.secret_values import Secrets, masking_errors, secrets_among
 from gong.harness.planning.options import OPTIONS, flag_of
 
 Scalar: TypeAlias = str | int | float | bool
@@ -46,6 +47,23 @@ class Definition(Struct, frozen=True, kw_only=True):
     rounds: int | None = 1
     """None runs rounds until the budget is used up."""
     budget_s: float | None = None
+
+    def masked(self) -> "Definition":
+        """Return the definition as it may be stored and shown, without the secrets in its options."""
+        secrets = Secrets(secrets_among(_variables(cell.options for cell in self.cells)))
+        return msgspec.convert(secrets.masked_json(msgspec.to_builtins(self)), Definition)
+
+
+def _variables(tables: Iterable[Mapping[str, Scalar | list[Scalar]]]) -> Iterator[tuple[str, str]]:
+    """Yield the name and the value of each option. A setting has a name of its own."""
+    for options in tables:
+        for name, values in options.items():
+            for value in map(str, values if isinstance(values, list) else [values]):
+                if name == "setting":
+                    setting, _, text = value.partition("=")
+                    yield setting, text
+                else:
+                    yield name, value
 
 
 class SuiteFile(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, rename="kebab"):
@@ -131,6 +149,7 @@ def _parse(text: str) -> dict[str, Any]:
         if not (place := re.search(r"at line (\d+), column \d+\)$", str(error))):
             raise
         line = text.split("\n")[int(place[1]) - 1]
+        line = Secrets(secrets_among([("", line)])).masked_text(line)
         raise ValueError(f"{error}: {line[:100]!r}; expected TOML") from error
 
 
@@ -164,10 +183,11 @@ def define(file: SuiteFile, given: Table) -> Definition:
     named = {_name(options, varying): options for options in combinations}
     for pattern in file.expect_failure:
         if not any(_matches(pattern, name) for name in named):
-            raise InputError(
-                f"expect-failure: {pattern!r} matches no cell; expected words of a cell's name, "
-                f"such as {next(iter(named))!r}"
-            )
+            with masking_errors(_variables(combinations)):
+                raise InputError(
+                    f"expect-failure: {pattern!r} matches no cell; expected words of a cell's "
+                    f"name, such as {next(iter(named))!r}"
+                )
     cells = tuple(
         Cell(
             name=name,

@@ -112,11 +112,17 @@ class SuiteDirectory:
 
 @contextmanager
 def open_suite(out: Path, definition: Definition, *, resumes: bool) -> Iterator[SuiteDirectory]:
-    """Continue the newest suite in `out` with this definition if it is unfinished, or start one."""
+    """Continue the newest suite in `out` with this definition if it is unfinished, or start one.
+
+    The directory has the definition without its secrets.
+    """
+    definition = definition.masked()
     if resumes:
         with closing(_idle_suites(out)) as suites:
-            suite = next((each for each in suites if each.state.definition == definition), None)
+            same = (each for each in suites if each.state.definition.masked() == definition)
+            suite = next(same, None)
             if suite is not None and not suite.state.is_complete:
+                suite.state.definition = definition  # version 0.4.0 stored the secrets
                 yield suite
                 return
     seeds = definition.seeds or (SystemRandom().randrange(1_000_000),)

@@ -183,6 +183,23 @@ def test_each_test_file_gets_cells_of_its_own(runs, gong):
     assert "expected one TOML file" in gong("suite", "s.toml", "t.toml").err
 
 
+def test_a_secret_reaches_the_runs_but_no_file_and_no_output(runs, gong):
+    first, second = "requirepass=tangerine-4711", "requirepass=pineapple-0815"
+    Path("s.toml").write_text(f'[options]\nsystem = "sqlite"\nsetting = ["{first}", "{second}"]')
+    runs.interrupt_at = 1
+    interrupted = gong("suite", "s.toml", "--jobs=1")
+    runs.interrupt_at = None
+    resumed = gong("suite", "s.toml", "--jobs=1", "--json")
+    assert "Resuming after 1 run" in resumed.err
+    assert [each["settings"] for each in runs.calls] == [(first,), (second,)]
+    Path("bad.toml").write_text(f'[options]\nsetting = ["{first}" "]')
+    refused = gong("suite", "bad.toml")
+    texts = [file.read_text() for file in Path("runs").rglob("*") if file.is_file()]
+    texts += [each.out + each.err for each in (interrupted, resumed, refused)]
+    assert "requirepass=**************" in resumed.out
+    assert not [text for text in texts if "tangerine" in text or "pineapple" in text]
+
+
 def test_workers_get_relative_paths_to_tests_and_faults(runs, tmp_path):
     job = Job(
         options={"test": f"{tmp_path}/a.py", "nemesis": f"kill,{tmp_path}/a.py:Cut", "tls": True}
