@@ -31,6 +31,7 @@ _OF_A_CHECK = (
     "arguments",
     "workload",
     "search",
+    "cpu",
     "jobs",
     "scheduler",
     "send",

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
+from math import inf
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -22,6 +23,7 @@ from gong.harness.run.job import Job
 from gong.harness.run.result import CODES
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.parent import import_path_of
+from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.planning import try_check, try_out
 from gong.harness.search.replaced_calls import ReplacedCalls, calls_in
 from gong.harness.search.retries import Retry
@@ -35,7 +37,7 @@ from gong.harness.workers.placement import place_runs
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 
-_ONLY_FOR_A_SEARCH: Final = ("jobs", "scheduler", "failures", "keep_going")
+_ONLY_FOR_A_SEARCH: Final = ("cpu", "jobs", "scheduler", "failures", "keep_going")
 _NOT_FOR_A_SEARCH: Final = ("keep", "conformance", "test_count")
 _OF_THE_PLAN: Final = ("nemesis", "nemesis_interval_s", "overlap")
 
@@ -52,6 +54,12 @@ def search_options(command: _Command) -> _Command:
         type=click.Path(file_okay=False, path_type=Path),
         metavar="DIR",
         help="Store each failure of a search in this directory, and try the stored ones first.",
+    )(command)
+    command = click.option(
+        "--cpu",
+        type=SECONDS,
+        metavar="SECONDS",
+        help="Also end a search when all of its processes together have used this much CPU time.",
     )(command)
     return click.option(
         "--search",
@@ -83,6 +91,7 @@ def perform_search(
 ) -> ExitCode:
     """Search with these options of a run, or with the steps of `replay`, and print the result."""
     params, checked = context.params, None
+    meter = CpuMeter(has_remote_runs=params["scheduler"] is not None)
     options = {name: value for name, value in given.items() if value is not None}
     out = options.pop("out", OPTIONS["out"].default)
     if replay is None:
@@ -114,7 +123,11 @@ def perform_search(
             local_jobs=processors() if trial.is_virtual else None,
         )
         tally = Tally(
-            first_seed=trial.seed, limit_s=params["search"], keeps_going=params["keep_going"]
+            first_seed=trial.seed,
+            limit_s=_real_time_limit_s(context),
+            cpu_limit_s=params["cpu"] or inf,
+            keeps_going=params["keep_going"],
+            meter=meter,
         )
         result = Search(
             perform=perform,
@@ -131,6 +144,12 @@ def perform_search(
     if params["as_json"] and result.replay:
         click.echo(f"  replay       {result.replay}", err=True)
     return CODES[result.outcome]
+
+
+def _real_time_limit_s(context: click.Context) -> float:
+    """The default time of `gong search` must not cut short a budget of CPU time."""
+    is_default = context.get_parameter_source("search") is click.core.ParameterSource.DEFAULT
+    return inf if is_default and context.params["cpu"] else float(context.params["search"])
 
 
 def _to_check(run: Path, given: dict[str, Any], *, is_local: bool) -> tuple[Retry, dict[str, Any]]:

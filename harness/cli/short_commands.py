@@ -37,7 +37,8 @@ def _options_of_run(*, without: str, shown: Collection[str]) -> list[click.Param
     "search",
     epilog=_SEARCH_EPILOG,
     params=_options_of_run(
-        without="search", shown=("system", "failures", "keep_going", "jobs", "scheduler", "send")
+        without="search",
+        shown=("system", "cpu", "failures", "keep_going", "jobs", "scheduler", "send"),
     ),
 )
 @click.argument("file", required=False, metavar="[FILE.py[:NAME] | FILE.yaml]")
@@ -49,7 +50,7 @@ def _options_of_run(*, without: str, shown: Collection[str]) -> list[click.Param
     default=120,
     show_default=True,
     metavar="S",
-    help="How long to search, in real time.",
+    help="How long to search, in real time. With --cpu, the default does not apply.",
 )
 def search(**parameters: Any) -> ExitCode:  # noqa: ANN401 - those of `gong run`
     """Try one seed after another on all cores, until a run fails or the time is over.
@@ -62,7 +63,7 @@ def search(**parameters: Any) -> ExitCode:  # noqa: ANN401 - those of `gong run`
 @click.command(
     "replay",
     epilog=_REPLAY_EPILOG,
-    params=_options_of_run(without="replay", shown=("search", "own_environment")),
+    params=_options_of_run(without="replay", shown=("search", "cpu", "own_environment")),
 )
 @click.argument(
     "replay", metavar="RUN", type=click.Path(exists=True, file_okay=False, path_type=Path)

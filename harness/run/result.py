@@ -168,6 +168,8 @@ class Searched(Struct, frozen=True, kw_only=True):
     """The number of runs that have finished."""
     undecided: int
     """How many of them were undecided."""
+    unfinished: int = 0
+    """The number of further runs that were in progress when the search ended."""
     first_seed: int
     """The seeds of the runs count up from this one, which `--seed` sets."""
     seconds: float
@@ -181,7 +183,8 @@ class Searched(Struct, frozen=True, kw_only=True):
     faults: int = 0
     """The totals of all runs."""
     cpu_s: dict[str, float] = {}
-    """In virtual time, the real CPU time of the "system", the "clients" and "gong"."""
+    """The real CPU time of the whole search, divided between the "system", the "clients", "gong",
+    "runs in real time" and "unfinished runs"."""
     failures: list[DistinctFailure] = []
     """The `anomaly`, the `subject`, the number of `runs`, the kept `run` and the stored `file` of each
     kind of failure."""
@@ -257,6 +260,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     healing_s: float = 0.0
     checking_s: float = 0.0
     """The lengths of healing with the final reads, and of the check."""
+    cpu_s: float = 0.0
+    """In a search or a suite, the real CPU time of all processes of the run."""
     findings: list[Found] = []
     """All that the result shows, with the most serious first. That one has decided the outcome."""
     failures: list[str] = []

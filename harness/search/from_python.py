@@ -18,6 +18,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.pickling import pickled_test
 from gong.harness.run.user_tests.references import UNNAMED
+from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.planning import try_out
 from gong.harness.search.running import Search
 from gong.harness.search.stored import read_failures
@@ -30,6 +31,7 @@ def search(
     test: Test,
     seconds: float,
     *,
+    cpu: float | None = None,
     out: str | PathLike[str] | None = None,
     failures: str | PathLike[str] | None = None,
     keep_going: bool = False,
@@ -44,6 +46,7 @@ def search(
     Args:
         test: the test.
         seconds: the real time after which the search ends.
+        cpu: the CPU time in seconds, of all its processes together, after which the search also ends.
         out: the directory in which a failed run is kept, by default `runs`.
         failures: a directory in which each failure is stored. Those in it are tried first.
         keep_going: whether to go on after a failure, and keep one run of each kind.
@@ -55,7 +58,8 @@ def search(
         InputError: the test cannot start, for example because its server is not installed.
     """
     refuse_misplaced_call("gong.search")
-    _validate(test, seconds, jobs)
+    _validate(test, seconds, cpu, jobs)
+    meter = CpuMeter()
     changed = replace(test, **changes)
     job = job_for(test, changed, changes).with_options(vary=changed.vary is not False)
     if job.options["test"] is None:  # the test has no objects, so its options describe it
@@ -77,7 +81,13 @@ def search(
             perform=perform,
             job=job,
             trial=trial,
-            tally=Tally(first_seed=trial.seed, limit_s=seconds, keeps_going=keep_going),
+            tally=Tally(
+                first_seed=trial.seed,
+                limit_s=seconds,
+                cpu_limit_s=cpu or inf,
+                keeps_going=keep_going,
+                meter=meter,
+            ),
             jobs=jobs,
             out=Path(out or OPTIONS["out"].default),
             failures=folder,
@@ -89,10 +99,12 @@ def search(
     return FinishedRun(directory, result.as_json(), CODES[result.outcome])
 
 
-def _validate(test: object, seconds: object, jobs: object) -> None:
+def _validate(test: object, seconds: object, cpu: object, jobs: object) -> None:
     if not isinstance(test, Test):
         raise InputError(f"gong.search: test is {test!r}; expected a gong.Test")
     if not (isinstance(seconds, int | float) and 0 < seconds < inf):
         raise InputError(f"gong.search: seconds is {seconds!r}; expected a finite number above 0")
+    if cpu is not None and not (isinstance(cpu, int | float) and 0 < cpu < inf):
+        raise InputError(f"gong.search: cpu is {cpu!r}; expected a finite number above 0")
     if jobs is not None and not (isinstance(jobs, int) and jobs > 0):
         raise InputError(f"gong.search: jobs is {jobs!r}; expected an integer above 0")

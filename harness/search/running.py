@@ -14,6 +14,7 @@ import msgspec
 import trio
 from msgspec.structs import replace
 
+from gong.harness.concurrency.futures import processors
 from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.errors import InputError, WorkLost, as_input_error
 from gong.harness.report import write_run_report
@@ -29,6 +30,7 @@ from gong.harness.workers.placement import Performer
 from gong.node.runtime.nursery import bare_errors
 
 _NO_START: Final = "a server did not start in virtual time, but did without it"
+_CPU_POLL_S: Final = 0.25
 _STORED_SHARE: Final = 0.5
 _STORED_RUNS_MAX: Final = 30
 """Stored failures get this share of the time, but at least one run each, and at most so many."""
@@ -84,33 +86,25 @@ class Search:
         return result
 
     async def _try_seeds(self, out: Path, show: Callable[[], Awaitable[None]]) -> None:
-        tally, trial = self.tally, self.trial
-        seeds, began = count(tally.first_seed), trio.current_time()
+        tally = self.tally
+        seeds, began, may_end = count(tally.first_seed), trio.current_time(), trio.Event()
 
         async def work(number: int) -> None:
             # A run in real time needs two cores.
             while not (self._why_real_time and number % 2):
-                is_virtual, seed = trial.is_virtual and not self._why_real_time, next(seeds)
-                job = self.job.with_options(virtual_time=is_virtual, seed=seed)
-                if retry := self._next_retry(trio.current_time() - began):
-                    job = retry.next_job(job)
-                else:
-                    job = job.with_options(already_tried=tuple(tally.tried))
-                job = dataclasses.replace(job, report="never")
-                result = await self.perform(job, out)
-                if is_virtual and not retry and (sign := self._sign_for_real_time(result)):
-                    if real := await self._in_real_time(sign, result, job, out):
-                        result = real
-                    elif self._why_real_time:
-                        continue  # another job has made the change
-                for unneeded in tally.add(seed, result, retry):
-                    if unneeded.run is not None:
-                        shutil.rmtree(out / Path(unneeded.run).name, ignore_errors=True)
+                await self._try_seed(next(seeds), out, elapsed_s=trio.current_time() - began)
                 if self._may_end():
-                    working.cancel_scope.deadline = began + tally.limit_s
-                if tally.is_over:
+                    may_end.set()
+                is_used_up = tally.used_share(trio.current_time() - began) >= 1
+                if tally.is_over or (is_used_up and may_end.is_set()):
                     working.cancel_scope.cancel()
                 await trio.lowlevel.checkpoint()
+
+        async def end_at_limit() -> None:
+            await may_end.wait()
+            with trio.move_on_at(began + tally.limit_s):
+                await self._wait_cpu_limit()
+            working.cancel_scope.cancel()
 
         def interrupt(number: int) -> None:
             tally.problem, self.signal = "the search was interrupted", number
@@ -119,10 +113,42 @@ class Search:
             with bare_errors(WorkLost, InputError):
                 async with until_signal(interrupt), trio.open_nursery() as working:
                     working.start_soon(show)
+                    working.start_soon(end_at_limit)
                     for number in range(self.jobs):
                         working.start_soon(work, number)
         finally:
             tally.seconds = trio.current_time() - began
+
+    async def _try_seed(self, seed: int, out: Path, *, elapsed_s: float) -> None:
+        """Perform a new run or the steps of an earlier failure, and add the result to the tally."""
+        is_virtual = self.trial.is_virtual and not self._why_real_time
+        job = self.job.with_options(virtual_time=is_virtual, seed=seed)
+        if retry := self._next_retry(elapsed_s):
+            job = retry.next_job(job)
+        else:
+            job = job.with_options(already_tried=tuple(self.tally.tried))
+        job = dataclasses.replace(job, report="never")
+        result = await self._perform(job, out)
+        if is_virtual and not retry and (sign := self._sign_for_real_time(result)):
+            if real := await self._in_real_time(sign, result, job, out):
+                result = real
+            elif self._why_real_time:
+                return  # another job has made the change
+        for unneeded in self.tally.add(seed, result, retry):
+            if unneeded.run is not None:
+                shutil.rmtree(out / Path(unneeded.run).name, ignore_errors=True)
+
+    async def _perform(self, job: Job, out: Path) -> RunResult:
+        self.tally.unfinished += 1
+        result = await self.perform(job, out)
+        self.tally.unfinished -= 1
+        self.tally.add_cost(result)
+        return result
+
+    async def _wait_cpu_limit(self) -> None:
+        """Look again as soon as all processors together could have used up the rest."""
+        while (rest_s := self.tally.cpu_limit_s - self.tally.meter.total_s()) > 0:  # noqa: ASYNC110
+            await trio.sleep(max(_CPU_POLL_S, rest_s / processors()))
 
     def _may_end(self) -> bool:
         """Even a short search finishes one run for each stored failure, and one of its own."""
@@ -152,7 +178,7 @@ class Search:
             if self._why_real_time or sign in self._compared:
                 return None
             self._compared.add(sign)
-            real = await self.perform(job.with_options(virtual_time=False), out)
+            real = await self._perform(job.with_options(virtual_time=False), out)
             is_refused = sign is FindingKind.NEEDS_REAL_TIME
             if not (is_refused or real.ok):
                 return None
@@ -161,7 +187,7 @@ class Search:
 
     def _next_retry(self, elapsed_s: float) -> Retry | None:
         """Return the earlier failure that the next run tries, or None for a new run."""
-        most = _STORED_RUNS_MAX if elapsed_s < _STORED_SHARE * self.tally.limit_s else 1
+        most = _STORED_RUNS_MAX if self.tally.used_share(elapsed_s) < _STORED_SHARE else 1
         waiting = [r for r in self.trial.retries if r.started < most and not r.outcomes["failed"]]
         return self.checked or min(waiting, key=lambda retry: retry.started, default=None)
 

@@ -1,9 +1,10 @@
 """Add up what the runs of a search have covered, and decide its outcome."""
 
 import re
-from collections import Counter, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from math import inf
 from pathlib import Path
 from typing import Any, Final
 
@@ -15,6 +16,7 @@ from gong.harness.run.checks.application import untried_calls
 from gong.harness.run.result import FindingKind, Found, RunResult, Searched, same_failure
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import read_progress
+from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.retries import Retry
 
 _REMEMBERED_MAX: Final = 2000
@@ -71,6 +73,11 @@ class Tally:
 
     first_seed: int
     limit_s: float
+    cpu_limit_s: float = inf
+    """The search ends when it has used up either its real time or its CPU time."""
+    meter: CpuMeter = field(default_factory=CpuMeter)
+    unfinished: int = 0
+    """The number of runs that have started and not finished."""
     keeps_going: bool = False
     failures: list[Failure] = field(default_factory=list)
     seconds: float = 0.0
@@ -82,7 +89,7 @@ class Tally:
     tried: deque[str] = field(default_factory=lambda: deque(maxlen=_REMEMBERED_MAX))
     folder: Path | None = None
     """The directory of the runs that are in progress."""
-    _cpu_s: dict[str, float] = field(default_factory=dict)
+    _cpu_s: defaultdict[str, float] = field(default_factory=lambda: defaultdict(float))
     _sums: Counter[str] = field(default_factory=Counter)
     _empty_runs: int = 0
     _votes: Counter[str] = field(default_factory=Counter)
@@ -119,6 +126,27 @@ class Tally:
     def _is_hopeless(self) -> bool:
         return self._empty_runs == self.runs >= _EMPTY_RUNS_MAX
 
+    def used_share(self, elapsed_s: float) -> float:
+        """Return the share of its real time or its CPU time that the search has used, whichever is more."""
+        return max(elapsed_s / self.limit_s, self.meter.total_s() / self.cpu_limit_s)
+
+    def add_cost(self, result: RunResult) -> None:
+        """Count the CPU time of a run that has finished, even if its result is of no use."""
+        self.meter.add_run(result.cpu_s)
+        if result.virtual_time is not None:
+            for part, seconds in result.virtual_time.cpu_s.items():
+                self._cpu_s[part] += seconds
+        elif result.cpu_s:
+            self._cpu_s["runs in real time"] += result.cpu_s
+
+    def _cpu_parts(self) -> dict[str, float]:
+        """Divide the CPU time of the whole search."""
+        parts = self._cpu_s.copy()
+        parts["gong"] += self.meter.own_s()
+        if (rest_s := self.meter.total_s() - sum(parts.values())) > 0:
+            parts["unfinished runs" if self.unfinished else "gong"] += rest_s
+        return {part: round(seconds, 3) for part, seconds in parts.items()}
+
     def add(self, seed: int, result: RunResult, retry: Retry | None = None) -> list[RunResult]:
         """Count a run. Return the runs whose directories are no longer needed."""
         self.outcomes[result.outcome] += 1
@@ -129,8 +157,6 @@ class Tally:
             result = _as_retried(result, retry)
         self.faults.update(result.faults)
         self.virtual_s += result.virtual_time.seconds if result.virtual_time else 0.0
-        for part, seconds in result.virtual_time.cpu_s.items() if result.virtual_time else ():
-            self._cpu_s[part] = round(self._cpu_s.get(part, 0) + seconds, 3)
         made = [name for name, was_made in result.choices.items() if was_made]
         self._choices = result.choices | self._choices | dict.fromkeys(made, True)
         self.tried += (*result.tried, *made)
@@ -195,6 +221,7 @@ class Tally:
         searched = Searched(
             runs=self.runs,
             undecided=self.outcomes["undecided"],
+            unfinished=self.unfinished,
             first_seed=self.first_seed,
             seconds=round(self.seconds, 1),
             virtual_seconds=round(self.virtual_s, 1),
@@ -202,7 +229,7 @@ class Tally:
             saw_leader=self._saw_leader,
             operations=self._sums["operations"],
             faults=self.faults.total(),
-            cpu_s=self._cpu_s,
+            cpu_s=self._cpu_parts(),
         )
         if deciding is not None:
             gave_up = f"The search gave up, because its first {self.runs} runs were all undecided."
@@ -250,8 +277,14 @@ class Tally:
         ]
         if not self.runs:
             parts = [_first_run(self.folder)]
-        limit = f" of {self.limit_s:g}" if elapsed_s <= self.limit_s else ""
-        return f"searching, {elapsed_s:.0f}{limit} s: {', '.join(parts)}"
+        used = f"{_of_limit(elapsed_s, self.limit_s)} s"
+        if self.cpu_limit_s < inf:
+            used += f", {_of_limit(self.meter.total_s(), self.cpu_limit_s)} CPU s"
+        return f"searching, {used}: {', '.join(parts)}"
+
+
+def _of_limit(used_s: float, limit_s: float) -> str:
+    return f"{used_s:.0f} of {limit_s:g}" if used_s <= limit_s < inf else f"{used_s:.0f}"
 
 
 def _is_unconfirmed(result: RunResult) -> bool:

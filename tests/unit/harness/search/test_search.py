@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import subprocess
 import sys
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from trio.testing import MockClock
 
 from gong.harness.run.preparation import prepare
 from gong.harness.run.result import FindingKind, RunResult
+from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.tally import Tally
 from tests.support import small_store
 from tests.support.command_line import caller
@@ -186,7 +188,45 @@ def test_a_search_says_where_its_cpu_time_went(runs, gong):
     runs.fields = lambda seed: {"virtual_time": {"digest": "d", "cpu_s": cpu_s}}
     runs.interrupts = True
     done = gong("run", "--search=60", "--seed=1", "--jobs=1", "--no-virtual-time", "--faults=kill")
-    assert "CPU time     10.0 s: system 50%, clients 10%, gong 40%" in done.out
+    assert "CPU time     10." in done.out
+    parts = json.loads(gong(*SEARCH, "--search=60", "--json").out)["search"]["cpu_s"]
+    assert (parts["system"], parts["clients"]) == (5, 1)
+    assert parts["gong"] > 4
+
+
+@pytest.mark.parametrize("command", [("run", "--search=60"), ("search",)])
+def test_a_search_ends_when_its_runs_have_used_its_cpu_time(runs, gong, command):
+    runs.fields = lambda seed: {"cpu_s": 100.0}
+    done = gong(*command, *SEARCH[1:], "--cpu=250", "--json")
+    assert (done.code, json.loads(done.out)["runs"]) == (0, 3)
+
+
+def test_a_run_in_progress_counts_towards_the_cpu_time(runs, gong, monkeypatch):
+    async def burning(job, out):
+        if job.options["seed"] == 2:
+            monkeypatch.setattr("gong.harness.search.cpu_meter.tree_cpu_s", lambda pid: 1e6)
+            await trio.sleep_forever()
+        return await runs(job, out)
+
+    monkeypatch.setattr("gong.harness.workers.placement.run_in_child", burning)
+    searched = json.loads(gong("search", *SEARCH[1:], "--cpu=1000", "--json").out)["search"]
+    assert (searched["runs"], searched["unfinished"]) == (1, 1)
+    assert searched["cpu_s"]["unfinished runs"] > 1000
+
+
+@pytest.mark.skipif(not Path("/proc/thread-self/children").exists(), reason="needs Linux's /proc")
+def test_the_meter_counts_a_grandchild_that_is_still_running():
+    burn = "import time\nwhile time.process_time() < 0.1: pass\nprint(flush=True)\ninput()"
+    meter = CpuMeter()
+    command = ["sh", "-c", '"$0" -S -c "$1"; exit', sys.executable, burn]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
+        shell.stdout.readline()
+        assert meter.total_s() - meter.own_s() > 0.05
+        shell.communicate(b"\n")
+
+
+def test_a_limit_of_cpu_time_needs_a_search(gong):
+    assert "--cpu applies to the runs of a search" in gong("run", "--cpu=5").err
 
 
 def test_a_search_shows_the_progress_of_its_first_run(tmp_path):
