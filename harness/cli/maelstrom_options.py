@@ -61,7 +61,7 @@ def read_settings(
     if "consistency_models" in binding.settings:
         named = ",".join(_split(options["consistency_models"]))
         settings = replace(settings, consistency_models=levels(named, binding.workload.model))
-    run = as_options(settings)
+    run: dict[str, Any] = dict(as_options(settings))
     if "key_count" not in binding.settings:
         del run["keys"]
     if {ALL, SWARM} & {*settings.nemesis}:

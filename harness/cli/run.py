@@ -21,6 +21,7 @@ from gong.harness.cli.run_options import (
     run_options,
 )
 from gong.harness.cli.search import is_search, perform_search, search_options
+from gong.harness.planning.options import PartialOptions, partial_options
 from gong.harness.run.display import kept_cluster, summary
 from gong.harness.run.job import Job
 from gong.harness.run.launch import FinishedRun, launch, launch_and_keep
@@ -96,7 +97,7 @@ def perform(
     searches = is_search(context)
     if conformance:
         return check_conformance(context, options, as_json=as_json)
-    given = given_in(context)
+    given = partial_options(given_in(context))
     if file is not None:
         if "test" in given:
             raise click.UsageError("name the test either as an argument or with --test")
@@ -113,7 +114,7 @@ def perform(
     return perform_and_announce(run, keep=keep, announce=partial(announce, as_json=as_json)).code
 
 
-def _enter_project(context: click.Context, run: Path, given: dict[str, Any]) -> Path:
+def _enter_project(context: click.Context, run: Path, given: PartialOptions) -> Path:
     """Change to the directory of a run's test, unless `given` names files. Return the run's path."""
     if context.params["search"] is not None:
         parent = run.resolve().parent

@@ -12,7 +12,16 @@ from click.core import ParameterSource
 from gong.harness.cli.common_options import list_option
 from gong.harness.cli.numbers import POSITIVE, SECONDS
 from gong.harness.errors import InputError
-from gong.harness.planning.options import COMMON, OPTIONS, RUNS, SECTIONS, TYPES, flags_of
+from gong.harness.planning.options import (
+    COMMON,
+    OPTIONS,
+    RUNS,
+    SECTIONS,
+    TYPES,
+    PartialOptions,
+    flags_of,
+    partial_options,
+)
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
@@ -75,10 +84,10 @@ def parser() -> click.Command:
     return click.command("run")(run_options(*ALL_OPTIONS)(lambda: None))
 
 
-def given_by(arguments: Sequence[str]) -> dict[str, Any]:
+def given_by(arguments: Sequence[str]) -> PartialOptions:
     """Return the options of a run that these arguments set. Raises InputError."""
     try:
-        return given_in(parser().make_context("run", list(arguments)))
+        return partial_options(given_in(parser().make_context("run", list(arguments))))
     except click.UsageError as error:
         raise InputError(error.format_message()) from error
 

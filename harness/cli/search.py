@@ -17,7 +17,7 @@ from gong.harness.cli.numbers import SECONDS
 from gong.harness.cli.scheduler import connect, scheduler_options
 from gong.harness.concurrency.futures import processors, result_of
 from gong.harness.exit_codes import ExitCode
-from gong.harness.planning.options import OPTIONS, flags_of
+from gong.harness.planning.options import OPTIONS, flags_of, partial_options
 from gong.harness.run.display import show_line, summary
 from gong.harness.run.job import Job
 from gong.harness.run.result import CODES
@@ -101,7 +101,7 @@ def perform_search(
     else:
         checked, options = _to_check(replay, options, is_local=params["scheduler"] is None)
     stored = read_failures(params["failures"]) if params["failures"] else {}
-    job = Job(options=options)
+    job = Job(options=partial_options(options))
     trying = partial(try_check, retry=checked) if checked else partial(try_out, stored=stored)
     with ExitStack() as stack:
         if params["scheduler"] is None:

@@ -4,12 +4,13 @@ Each kind of system lists its steps. A step sees what the earlier ones have draw
 options. It never overrules the user.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, Final, TypeAlias
+from typing import Final, TypeAlias, Unpack
 
 from gong.harness.planning.declarations import Declared
 from gong.harness.planning.memory import Choices
+from gong.harness.planning.options import PartialOptions, without
 from gong.harness.planning.system import PlannedSystem
 
 _SETTING_SHARES: Final = (0.0, 0.5, 0.5)
@@ -24,11 +25,11 @@ class Draft:
     """A varied run whose options are not yet complete."""
 
     system: PlannedSystem
-    given: Mapping[str, Any]
+    given: PartialOptions
     """The options of the user and of the test."""
-    chosen: Mapping[str, Any]
+    chosen: PartialOptions
     """The given options, and those that have been drawn so far."""
-    recommended: Mapping[str, Any]
+    recommended: PartialOptions
     declared: Declared | None
     """The declarations from before any draw. Afterwards, the adapter takes drawn settings for fixed."""
     choices: Choices
@@ -41,9 +42,9 @@ class Draft:
             return ()
         return self.declared.workloads
 
-    def unless_chosen(self, **options: object) -> dict[str, Any]:
+    def unless_chosen(self, **options: Unpack[PartialOptions]) -> PartialOptions:
         """Return those of the options that have no value yet."""
-        return {name: value for name, value in options.items() if name not in self.chosen}
+        return without(options, self.chosen.keys())
 
     def settings_with(self, share: float) -> tuple[str, ...] | None:
         """Draw this share of the declared settings. Return all settings, or None if none was drawn."""
@@ -60,10 +61,10 @@ class Draft:
         return (*drawn, *fixed) if drawn else None
 
 
-Step: TypeAlias = Callable[[Draft], Mapping[str, Any]]
+Step: TypeAlias = Callable[[Draft], PartialOptions]
 
 
-def draw_size(draft: Draft) -> Mapping[str, Any]:
+def draw_size(draft: Draft) -> PartialOptions:
     """Draw the number of nodes, if the system has several sizes and the hosts do not decide it."""
     sizes = draft.system.cluster_sizes
     if not sizes or draft.given.get("hosts"):
@@ -71,7 +72,7 @@ def draw_size(draft: Draft) -> Mapping[str, Any]:
     return draft.unless_chosen(replicas=draft.choices.random.choice(sizes))
 
 
-def draw_mix(draft: Draft) -> Mapping[str, Any]:
+def draw_mix(draft: Draft) -> PartialOptions:
     """Decide between the faults that the adapter recommends and all that the system should survive."""
     if "nemesis" in draft.given:
         return {}
@@ -85,20 +86,20 @@ def draw_mix(draft: Draft) -> Mapping[str, Any]:
     return {"nemesis": draft.system.varied_faults}
 
 
-def draw_workload(draft: Draft) -> Mapping[str, Any]:
+def draw_workload(draft: Draft) -> PartialOptions:
     """Take the declared workloads in turn."""
     if not draft.workloads:
         return {}
     return {"workload": draft.choices.pick("workload", draft.workloads)}
 
 
-def draw_settings(draft: Draft) -> Mapping[str, Any]:
+def draw_settings(draft: Draft) -> PartialOptions:
     """Change some of the declared settings."""
     settings = draft.settings_with(draft.choices.random.choice(_SETTING_SHARES))
     return {"settings": settings} if settings else {}
 
 
-def fit_size(draft: Draft) -> Mapping[str, Any]:
+def fit_size(draft: Draft) -> PartialOptions:
     """Replace a drawn size of one node if the test presumes that other nodes take over."""
     if "replicas" in draft.given or "replicas" not in draft.chosen:
         return {}

@@ -1,15 +1,16 @@
 """Declare each option of a run once, with its type, its default, its range and its help.
 
 `gong.Test`, the flags of `gong run`, suites and `run.json` all derive from these declarations.
+A new field also needs a line in `PartialOptions`.
 """
 
 import re
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field, fields
+from dataclasses import asdict, dataclass, field, fields
 from math import inf
 from pathlib import Path
 from random import SystemRandom
-from typing import Any, Final, Literal
+from typing import Any, Final, Literal, Self, TypedDict, cast
 
 import msgspec
 
@@ -306,6 +307,16 @@ class RunOptions(Options):
                 value = declared.default() if callable(declared.default) else declared.default
             object.__setattr__(self, name, tuple(value) if isinstance(value, list) else value)
 
+    @classmethod
+    def of(cls, chosen: "PartialOptions") -> Self:
+        """Return the chosen options, with the defaults of all others."""
+        values: dict[str, Any] = dict(chosen)
+        return cls(**values)
+
+    def as_partial(self) -> "PartialOptions":
+        """Return all options in the form in which a job asks for them."""
+        return partial_options(asdict(self))
+
     @property
     def named_faults(self) -> tuple[str, ...]:
         """The faults that were requested by name. A run proves little unless it injects each."""
@@ -320,6 +331,70 @@ class RunOptions(Options):
     def limits_downtime(self) -> bool:
         """Whether faults are delayed so that the system serves for half of the run."""
         return self.mixes_faults and self.nemesis_interval_s is None and not self.vary
+
+
+class PartialOptions(TypedDict, total=False):
+    """Some of the fields of `RunOptions`, such as those that a user gave or that a search has drawn.
+
+    A missing option is still open, whereas None is a decision: `rate=None` overrides a recommended
+    rate. Python cannot derive this type from a dataclass, so a test keeps the two in agreement.
+    """
+
+    replicas: int
+    time_limit_s: float
+    seed: int
+    virtual_time: bool
+    vary: bool
+    clients: int
+    keys: int
+    rate: float | None
+    commands: Sequence[str]
+    isolation: str | None
+    nemesis_interval_s: float | None
+    overlap: bool | None
+    network: Literal["direct", "proxies", "namespaces"]
+    disk_model: Literal["ext4", "posix"]
+    consistency: str | None
+    max_unavailable_s: float | None
+    progress_within_s: float | None
+    known_failure: str | None
+    fail_fast: bool
+    hosts: str | Sequence[str]
+    transport: str | None
+    protocol: str
+    shards: int
+    coordination: Literal["fast", "durable"] | None
+    tls: bool
+    system: str
+    workload: str
+    nemesis: str | Sequence[str]
+    settings: tuple[str, ...]
+    images: str | None
+    test: str | None
+    out: Path
+    image_ids: tuple[tuple[str, str], ...]
+    write_once_keys: int | None
+    workload_file: str | None
+    fault_files: tuple[str, ...]
+    drawn_faults: tuple[str, ...]
+    writes_per_key: int | None
+    maintenance: tuple[str, ...]
+    maintenance_interval_s: float | None
+    choices: tuple[tuple[str, bool], ...]
+    already_tried: tuple[str, ...]
+
+
+def partial_options(values: Mapping[str, object]) -> PartialOptions:
+    """Copy options whose names are known only at run time, such as those of flags or of a file.
+
+    This checks nothing. `validate` does so later, when the system has said which ranges apply.
+    """
+    return cast("PartialOptions", dict(values))
+
+
+def without(options: PartialOptions, names: Collection[str]) -> PartialOptions:
+    """Return a copy of the options in which these are open."""
+    return partial_options({name: value for name, value in options.items() if name not in names})
 
 
 TYPES: Final[Mapping[str, Any]] = {each.name: each.type for each in fields(RunOptions)}

@@ -1,7 +1,7 @@
 """What planning has to know about the system under test. `SystemFactory` implements and documents it."""
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import Any, Protocol
+from typing import Protocol
 
 from gong.harness.cluster.network.opening import Kind as NetworkKind
 from gong.harness.cluster.roles import Layout
@@ -9,7 +9,7 @@ from gong.harness.faults.fault import Kind, Lacks
 from gong.harness.faults.plan import Plan
 from gong.harness.planning.declarations import Declared
 from gong.harness.planning.episodes.plans import Settings
-from gong.harness.planning.options import RunOptions
+from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.workloads import Workload
 
 
@@ -55,13 +55,13 @@ class PlannedSystem(Protocol):
         """How its nodes relate to each other."""
 
     @property
-    def recommended(self) -> Mapping[str, Any]:
+    def recommended(self) -> PartialOptions:
         """The options that its adapter recommends."""
 
     def declared(self) -> Declared | None:
         """Return what the adapter lets a search vary, or None if the system has its own load."""
 
-    def configure(self, given: Mapping[str, Any]) -> RunOptions:
+    def configure(self, given: PartialOptions) -> RunOptions:
         """Validate and complete the options."""
 
     def lacks(

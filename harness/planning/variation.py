@@ -1,13 +1,12 @@
 """Draw from the seed the options that a run with `--vary` was not given."""
 
-from collections.abc import Mapping
 from dataclasses import asdict, replace
-from typing import Any, Protocol
+from typing import Protocol
 
 from gong.harness.planning.chooser import choose
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.memory import Choices, Memory
-from gong.harness.planning.options import OPTIONS, validate
+from gong.harness.planning.options import OPTIONS, PartialOptions, partial_options, validate
 from gong.harness.planning.recipe import Repertoire
 from gong.harness.planning.situation import situation_of
 from gong.harness.planning.system import PlannedSystem
@@ -20,28 +19,28 @@ class VariedSystem(PlannedSystem, Protocol):
     repertoire: Repertoire
 
 
-def varied(given: Mapping[str, Any], system: VariedSystem) -> dict[str, Any]:
+def varied(given: PartialOptions, system: VariedSystem) -> PartialOptions:
     """Return `given` with the options that the seed decides. Raises InputError.
 
     The options of a stored run are returned as they are, because they are complete.
     """
     if not given.get("vary") or "drawn_faults" in given:
-        return dict(given)
+        return given
     validate({"seed": given.get("seed")})
     seed = OPTIONS["seed"].default() if given.get("seed") is None else given["seed"]
     choices = Choices(stream(seed, "variation"), Memory(given.get("already_tried", ())))
     draft = Draft(
         system=system,
         given=given,
-        chosen={**given, "seed": seed},
+        chosen=given | {"seed": seed},
         recommended=system.recommended,
         declared=system.declared(),
         choices=choices,
     )
     for step in system.repertoire.steps:
-        draft = replace(draft, chosen={**draft.chosen, **step(draft)})
+        draft = replace(draft, chosen=draft.chosen | step(draft))
 
     situation = situation_of(draft, system.repertoire.mix)
     drawn = choose(system.repertoire.recipes, situation).draw(situation)
     decided = {name: value for name, value in asdict(drawn).items() if value is not None}
-    return {**draft.chosen, **decided, "choices": tuple(choices.made.items())}
+    return draft.chosen | partial_options(decided) | {"choices": tuple(choices.made.items())}

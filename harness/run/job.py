@@ -6,10 +6,10 @@ Both are plain data, so another process or machine can receive them.
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Literal, Self, TypeAlias
+from typing import Literal, Self, TypeAlias, Unpack
 
 from gong.harness.faults.plan import Plan
-from gong.harness.planning.options import RunOptions
+from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.run.stored.changes import Changes
 
 Reporting: TypeAlias = Literal["always", "unless-passed", "never"]
@@ -20,8 +20,8 @@ Reporting: TypeAlias = Literal["always", "unless-passed", "never"]
 class Job:
     """A request for one run. `gong.harness.run.preparation.decide` chooses what it leaves open."""
 
-    options: Mapping[str, Any] = field(default_factory=dict)
-    """Fields of `RunOptions`, which override those of the test and of a replayed run. They include
+    options: PartialOptions = field(default_factory=PartialOptions)
+    """These options override those of the test and of a replayed run. They include
     the reference to the test, the seed, and what the earlier runs of a search have tried."""
     cleared: tuple[str, ...] = ()
     """The fields of the test that count as not given."""
@@ -43,9 +43,9 @@ class Job:
     """Whether the result names the kinds of fault that the options ask for, but the plan lacks."""
     report: Reporting = "always"
 
-    def with_options(self, **options: object) -> Self:
+    def with_options(self, **options: Unpack[PartialOptions]) -> Self:
         """Return the job with these options added or replaced."""
-        return replace(self, options={**self.options, **options})
+        return replace(self, options=self.options | options)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -26,7 +26,7 @@ from gong.harness.files.full_disk import (
     watch_space,
 )
 from gong.harness.formatting.secret_values import Secrets
-from gong.harness.planning.options import ALIASES
+from gong.harness.planning.options import ALIASES, without
 from gong.harness.report import write_run_report
 from gong.harness.run.display import show_progress, showing_phase, summary
 from gong.harness.run.job import Job, Reporting
@@ -130,7 +130,7 @@ def job_for(test: Test, changed: Test, changes: Iterable[str]) -> Job:
     """Return the job that names `test`, and turns it into `changed` by replacing these fields."""
     fields = [ALIASES.get(name, name) for name in changes]
     names = {"nemesis" if name == "faults" else name for name in fields}
-    given = {name: value for name, value in changed.options.items() if name in names}
+    given = without(changed.options, changed.options.keys() - names)
     is_stored = all(any(part is each for each in test.objects) for part in changed.objects)
     given["test"] = ((is_stored and reference_to(test)) or UNNAMED) if changed.objects else None
     kept = {fault.name for fault in changed.own_faults}

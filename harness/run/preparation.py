@@ -25,7 +25,7 @@ from gong.harness.faults.selection import with_needs_of
 from gong.harness.faults.strategies.old_plans import upgraded
 from gong.harness.formatting.secret_values import Secrets
 from gong.harness.planning.faults import registry_for, select_faults
-from gong.harness.planning.options import OWN_OPTIONS, RunOptions
+from gong.harness.planning.options import OWN_OPTIONS, PartialOptions, RunOptions, partial_options
 from gong.harness.planning.variation import varied
 from gong.harness.run.factories.assembly import assembly_for
 from gong.harness.run.factories.configuration import fault_names
@@ -96,7 +96,7 @@ class PreparedRun:
         return str(self.system.header(self.options)["model"])
 
 
-def decide(job: Job, system: SystemFactory, given: Mapping[str, Any]) -> RunSpec:
+def decide(job: Job, system: SystemFactory, given: PartialOptions) -> RunSpec:
     """Complete and validate the options, and generate a plan unless the job has one.
 
     `system` and `given` are what `load_system` has returned for the job. Raises InputError.
@@ -153,24 +153,24 @@ def prepare_job(
 
 
 def prepare(
-    given: Mapping[str, Any],
+    given: Mapping[str, object],
     *,
     plan: Plan | None = None,
     test: Test | None = None,
     factory: type[SystemFactory] | None = None,
 ) -> PreparedRun:
     """Prepare a job that has only options, and perhaps a plan. Raises InputError."""
-    return prepare_job(Job(options=given, plan=plan), test, factory)
+    return prepare_job(Job(options=partial_options(given), plan=plan), test, factory)
 
 
 def prepare_replay(
-    run: Path, given: Mapping[str, Any], *, plan: Plan | None = None, test: Test | None = None
+    run: Path, given: Mapping[str, object], *, plan: Plan | None = None, test: Test | None = None
 ) -> PreparedRun:
     """Prepare to repeat a stored run, next to it. The other arguments replace what it stored.
 
     A run that has no stored plan gets a new one from its options. Raises InputError.
     """
-    return prepare_job(Job(replay=run, options=given, plan=plan), test)
+    return prepare_job(Job(replay=run, options=partial_options(given), plan=plan), test)
 
 
 def _prepare_replay(job: Job, run: Path, test: Test | None) -> PreparedRun:
@@ -232,7 +232,7 @@ def _refuse_virtual_time(system: SystemFactory) -> None:
         raise InputError(f"--virtual-time: {problem}")
 
 
-def _refuse_misplaced(given: Mapping[str, Any], system: SystemFactory) -> None:
+def _refuse_misplaced(given: PartialOptions, system: SystemFactory) -> None:
     for name in OWN_OPTIONS:
         if name in given and name not in system.own_options:
             raise InputError(f"--{name} is for gong's own replicas, not for {given['system']}")
@@ -255,8 +255,8 @@ def load_test(job: Job) -> Test:
 
 
 def load_system(
-    given: Mapping[str, Any], test: Test | None, factory: type[SystemFactory] | None = None
-) -> tuple[SystemFactory, dict[str, Any]]:
+    given: PartialOptions, test: Test | None, factory: type[SystemFactory] | None = None
+) -> tuple[SystemFactory, PartialOptions]:
     """Create the system that the options name, or else that of the test. Raises InputError.
 
     The second result has the options of the test and `given`, with the names that a run stores.
@@ -264,13 +264,13 @@ def load_system(
     test = test or named_test(given)
     if given.get("settings"):
         known = test.options.get("settings", ())
-        given = {**given, "settings": secret_settings.restored(given["settings"], known)}
+        given = given | {"settings": secret_settings.restored(given["settings"], known)}
     with images_chosen_by(given):
-        resolved, given = _resolve(test, {**test.options, **given})
+        resolved, given = _resolve(test, test.options | given)
         return factory(resolved) if factory else _system_of(given["system"], resolved), given
 
 
-def named_test(given: Mapping[str, Any]) -> Test:
+def named_test(given: PartialOptions) -> Test:
     """Load the test that the option `test` names. Raises InputError."""
     reference = given.get("test")
     if reference == PYTEST:
@@ -287,7 +287,7 @@ def named_test(given: Mapping[str, Any]) -> Test:
         return Test() if reference is None else load_reference(reference, Test)
 
 
-def _resolve(test: Test, given: dict[str, Any]) -> tuple[Test, dict[str, Any]]:
+def _resolve(test: Test, given: PartialOptions) -> tuple[Test, PartialOptions]:
     """Return the test with the parts that `given` names, and `given` with their stored names.
 
     A stored run names the objects of its test, which are kept. FILE.py:NAME is loaded.
@@ -316,7 +316,7 @@ def _resolve(test: Test, given: dict[str, Any]) -> tuple[Test, dict[str, Any]]:
     return replace(test, system=system, workload=workload, faults=faults), given
 
 
-def _variant(given: Mapping[str, Any]) -> str:
+def _variant(given: PartialOptions) -> str:
     """Return the name of the system's variant that runs what the options ask for."""
     system, workload = str(given["system"]), given.get("workload")
     if system.startswith(f"{MAELSTROM}:") and workload in MAELSTROM_WORKLOADS:

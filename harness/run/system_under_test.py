@@ -22,7 +22,7 @@ from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import SWARM
 from gong.harness.formatting.secret_values import Secrets, Variable, secrets_among
 from gong.harness.planning.declarations import Declared
-from gong.harness.planning.options import RunOptions
+from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.planning.recipe import Repertoire
 from gong.harness.planning.recipes.repertoires import FOR_PROTOCOLS
 from gong.harness.run.checks.findings import Check, EndedRun
@@ -140,7 +140,7 @@ class SystemFactory(ABC):
         """The kinds of fault that `configure` has excluded, each with the reason."""
 
     @property
-    def recommended(self) -> Mapping[str, Any]:
+    def recommended(self) -> PartialOptions:
         """The options that the system's adapter recommends."""
         return {}
 
@@ -149,7 +149,7 @@ class SystemFactory(ABC):
         return None
 
     @abstractmethod
-    def configure(self, given: Mapping[str, Any]) -> RunOptions:
+    def configure(self, given: PartialOptions) -> RunOptions:
         """Validate the options that the user gave, and choose the others. Raises InputError.
 
         Afterwards, the system is ready for the result, as after `apply`.

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -11,7 +11,7 @@ from gong.harness.adapters.catalogue import MAELSTROM
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.selection import needs_virtual_time, requested
 from gong.harness.planning.faults import registry_for
-from gong.harness.planning.options import OPTIONS, RunOptions, flags_of
+from gong.harness.planning.options import OPTIONS, PartialOptions, RunOptions, flags_of
 from gong.harness.run.factories.configuration import fault_names, settings_of
 from gong.harness.run.job import Job
 from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE
@@ -49,7 +49,7 @@ class Trial:
 def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = None) -> Trial:
     """Refuse what `gong run` would refuse, and choose virtual time unless it cannot work."""
     test = test or load_test(job)
-    chosen = {**test.options, **job.options}
+    chosen = test.options | job.options
     if needs_virtual_time(fault_names(chosen.get("nemesis", ()))) and "virtual_time" not in chosen:
         job, chosen = job.with_options(virtual_time=True), chosen | {"virtual_time": True}
     run, why = prepare_job(job, test), None
@@ -83,7 +83,7 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
 
 def try_check(job: Job, retry: Retry) -> Trial:
     """Like `try_out`, for a search that only repeats the steps of one run."""
-    given = {"seed": OPTIONS["seed"].default(), **job.options}
+    given = PartialOptions(seed=OPTIONS["seed"].default()) | job.options
     with as_input_error(InputError, where=f"cannot replay {retry.source}"):
         run = prepare_job(Attempt(retry.scenario, 0).job(job.with_options(**given)))
     return Trial(
@@ -120,7 +120,7 @@ def _other_variables(run: Path) -> list[str]:
     ]
 
 
-def _origin(run: PreparedRun, chosen: Mapping[str, Any]) -> Origin:
+def _origin(run: PreparedRun, chosen: PartialOptions) -> Origin:
     options = run.options
     if options.test not in {None, UNNAMED}:
         name = Path(str(options.test)).name.removesuffix(":test")
@@ -131,7 +131,7 @@ def _origin(run: PreparedRun, chosen: Mapping[str, Any]) -> Origin:
     faults = [
         Path(n).name if is_reference(n) else n for n in fault_names(chosen.get("nemesis", ()))
     ]
-    fixed = {**run.system.recommended, **chosen}
+    fixed = run.system.recommended | chosen
     return Origin(
         test=name,
         faults=tuple(faults) if "nemesis" in chosen else None,
@@ -161,7 +161,7 @@ def _require_suitable(
             raise InputError(f"it needs {step.kind}, which this search does not inject")
 
 
-def _fitted(failure: StoredFailure, chosen: Mapping[str, Any], origin: Origin) -> Scenario:
+def _fitted(failure: StoredFailure, chosen: PartialOptions, origin: Origin) -> Scenario:
     """Let the options that the user has chosen replace the stored ones."""
     options = {n: v for n, v in failure.options.items() if n not in chosen or n in _OF_THE_STEPS}
     drawn = failure.options.get("settings", ()) if failure.test == origin.test else ()

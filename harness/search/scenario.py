@@ -1,7 +1,7 @@
 """The part of a failed run that stays meaningful when the program changes: its options and steps."""
 
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from math import inf
 from pathlib import Path
 from typing import Any, Final
@@ -10,6 +10,7 @@ from msgspec import Struct, structs
 
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import REPLAY_WAIT_S, Plan, PlannedFault, Seconds
+from gong.harness.planning.options import partial_options
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult, same_failure
 from gong.harness.run.stored.changes import Branch, Changes
@@ -71,7 +72,7 @@ class Attempt:
         """
         scenario, seed = self.scenario, usual.options["seed"]
         stored = {n: tuple(v) if isinstance(v, list) else v for n, v in scenario.options.items()}
-        options = {**usual.options, **stored}
+        options = usual.options | partial_options(stored)
         branches, steps = [], scenario.steps
         if self.number % 2:
             options["seed"] = seed
@@ -108,7 +109,7 @@ def _overtime_s(steps: Plan) -> float:
 def scenario_of(run: Path, given: Mapping[str, Any]) -> Scenario:
     """Read a run directory. `given` replaces some of its options. Raises InputError."""
     directory = RunDirectory(run)
-    options = restated(asdict(directory.read_options()), given)
+    options: dict[str, Any] = dict(restated(directory.read_options(), partial_options(given)))
     del options["out"], options["already_tried"]
     del options["image_ids"]  # a fix comes as a new image
     result, steps = directory.read_result(), directory.read_plan() or ()

@@ -14,7 +14,7 @@ from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.planning.faults import NO_MESSAGES, OF_PACKETS, best_network, lacks_of_network
-from gong.harness.planning.options import OWN_OPTIONS, RunOptions
+from gong.harness.planning.options import OWN_OPTIONS, PartialOptions, RunOptions
 from gong.harness.run.factories.configuration import checked_as, complete_options
 from gong.harness.run.phases.loading import Loading
 from gong.harness.run.system_under_test import NodePlace, RunContext, SystemFactory, SystemUnderTest
@@ -57,7 +57,7 @@ class OwnReplicas(SystemFactory):
     own_options = OWN_OPTIONS
     operation_timeout_s = OPERATION_TIMEOUT_S
 
-    def configure(self, given: Mapping[str, Any]) -> RunOptions:
+    def configure(self, given: PartialOptions) -> RunOptions:
         """Reject the options that the store does not support."""
         if given.get("hosts") not in (None, ()):
             raise InputError(

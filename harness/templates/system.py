@@ -1,14 +1,14 @@
 """Test templates as the system of a run: its options, its faults and its checks."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
-from typing import Any, Final
+from typing import Final
 
 from gong.harness.faults.aimed import aimed
 from gong.harness.faults.fault import Kind, Need, Placement, variant
 from gong.harness.planning.draft import Draft
-from gong.harness.planning.options import RunOptions
+from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.planning.recipes.repertoires import FOR_STACKS
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.factories.stack import Stacked
@@ -65,7 +65,7 @@ class Templated(Stacked):
             self._remark_on_images,
         )
 
-    def _draw_commands(self, draft: Draft) -> Mapping[str, Any]:
+    def _draw_commands(self, draft: Draft) -> PartialOptions:
         """Draw the template, its commands and the number of drivers."""
         choices, wanted = draft.choices, draft.given.get("commands")
         if not wanted:
@@ -78,7 +78,7 @@ class Templated(Stacked):
         drivers = choices.random.choice(_DRIVERS)
         return draft.unless_chosen(clients=drivers) | {"commands": names}
 
-    def configure(self, given: Mapping[str, Any]) -> RunOptions:
+    def configure(self, given: PartialOptions) -> RunOptions:
         """Draw the commands, unless the options name them."""
         options = super().configure(given)
         random = stream(options.seed, "template")

@@ -13,7 +13,7 @@ import msgspec
 
 from gong.checker import Invalid, NotLinearizable, Undecided, Verdict
 from gong.harness.cluster.interface import System
-from gong.harness.planning.options import RunOptions
+from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.run.checks.mistakes import find_mistake
 from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.launch import FinishedRun, save
@@ -46,7 +46,7 @@ class _ByHand(Adapted):
         assert isinstance(test.system, System)
         super().__init__(test, test.system)  # the test may look at the adapter, so it is not copied
 
-    def configure(self, given: Mapping[str, Any]) -> RunOptions:
+    def configure(self, given: PartialOptions) -> RunOptions:
         return replace(super().configure(given), workload="pytest", write_once_keys=None)
 
     def header(self, options: RunOptions) -> Mapping[str, Any]:

@@ -5,9 +5,10 @@ import os
 import shutil
 from concurrent.futures import Executor
 from contextlib import ExitStack
+from dataclasses import replace
 from functools import cache
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 import trio
 
@@ -17,7 +18,11 @@ from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
 from gong.harness.workers.local import reusing_workers, run_in_child
 
-_MAY_NAME_FILES: Final = ("test", "system", "workload")
+_MAY_NAME_FILES: Final[tuple[Literal["test", "system", "workload"], ...]] = (
+    "test",
+    "system",
+    "workload",
+)
 _LOOK_AGAIN_S: Final = 0.1
 
 
@@ -36,19 +41,20 @@ async def run_on(workers: Executor, job: Job, out: Path) -> RunResult:
 
 def names_in(job: Job) -> list[str]:
     """Return the names in a job that may refer to the user's files."""
-    names = [job.options[option] for option in _MAY_NAME_FILES if job.options.get(option)]
-    return [*names, *fault_names(job.options.get("nemesis", ()))]
+    options = job.options
+    names = [options.get(option) for option in _MAY_NAME_FILES]
+    return [*filter(None, names), *fault_names(options.get("nemesis", ()))]
 
 
 def portable_job(job: Job) -> Job:
     """Return the job with paths that are valid on a worker."""
-    options = job.options
-    changed: dict[str, object] = {
-        option: portable(options[option])[0] for option in _MAY_NAME_FILES if options.get(option)
-    }
+    options = job.options.copy()
+    for option in _MAY_NAME_FILES:
+        if name := options.get(option):
+            options[option] = portable(name)[0]
     if faults := fault_names(options.get("nemesis", ())):
-        changed["nemesis"] = tuple(portable(name)[0] for name in faults)
-    return job.with_options(**changed)
+        options["nemesis"] = tuple(portable(name)[0] for name in faults)
+    return replace(job, options=options)
 
 
 @cache

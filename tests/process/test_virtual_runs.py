@@ -9,7 +9,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from dataclasses import asdict, replace
+from dataclasses import replace
 from datetime import date
 from pathlib import Path
 
@@ -348,7 +348,7 @@ def test_a_test_that_the_supervised_process_refuses_is_undecided(command, tmp_pa
 def test_all_faults_of_the_store_are_those_that_the_supervised_process_accepts():
     run = prepare({"virtual_time": True, "nemesis": "all", "time_limit_s": 600.0})
     assert "membership" in run.faults_skipped
-    assert prepare(restated(asdict(run.options), {}), plan=run.plan).plan == run.plan
+    assert prepare(restated(run.options, {}), plan=run.plan).plan == run.plan
 
 
 class WithThreads(small_store.System):

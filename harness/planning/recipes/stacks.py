@@ -1,12 +1,12 @@
 """The load and the recipes of a stack."""
 
-from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
 from gong.harness.faults.fault import Need
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.episodes.plans import is_basic
 from gong.harness.planning.memory import FAULT
+from gong.harness.planning.options import PartialOptions
 from gong.harness.planning.recipe import Drawn, Fixed, OfTheRest, Recipe
 from gong.harness.planning.recipes.crashes import outlasts_the_load
 from gong.harness.planning.situation import Situation
@@ -16,7 +16,7 @@ _RATES: Final = (2.5, 3.5, 5.0)
 _CLIENTS: Final = (4, 6, 10)
 
 
-def draw_stack_load(draft: Draft) -> Mapping[str, Any]:
+def draw_stack_load(draft: Draft) -> PartialOptions:
     """Draw the rate and the clients, which are the same for all recipes of a stack."""
     random = draft.choices.random
     return draft.unless_chosen(rate=random.choice(_RATES), clients=random.choice(_CLIENTS))

@@ -25,7 +25,7 @@ from gong.harness.faults.kinds import KINDS
 from gong.harness.faults.selection import SWARM
 from gong.harness.planning.declarations import Declared, declared_by
 from gong.harness.planning.faults import NO_CALLS, NO_MESSAGES, best_network, lacks_of_network
-from gong.harness.planning.options import RunOptions, validate
+from gong.harness.planning.options import PartialOptions, RunOptions, partial_options, validate
 from gong.harness.planning.recipes.repertoires import FOR_DATABASES
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import long_value_hints
@@ -60,7 +60,7 @@ def _has_failed(run: EndedRun) -> bool:
     return bool(run.observed.stuck or run.observed.unexpected_ends)
 
 
-def _require_containers(adapter: System, given: Mapping[str, Any]) -> None:
+def _require_containers(adapter: System, given: PartialOptions) -> None:
     if not adapter.implements("command"):
         raise InputError("an adapter with an image needs a `command`")
     if given.get("hosts"):
@@ -91,10 +91,10 @@ class Adapted(SystemFactory):
         else:
             self.repertoire = FOR_DATABASES
 
-    def configure(self, given: Mapping[str, Any]) -> RunOptions:
+    def configure(self, given: PartialOptions) -> RunOptions:
         """Use the adapter's recommendations, and as many nodes as there are hosts."""
         adapter = self.adapter
-        recommended = {"replicas": adapter.nodes, **self.recommended}
+        recommended = PartialOptions(replicas=adapter.nodes) | self.recommended
         if image_of(adapter):
             _require_containers(adapter, given)
         if given.get("hosts") not in (None, ()):
@@ -104,7 +104,7 @@ class Adapted(SystemFactory):
                 hosts = parse_hosts(given["hosts"])
                 recommended["replicas"] = count_nodes(adapter, len(hosts), given.get("replicas"))
                 find_transport(given.get("transport"))
-            given = {**given, "hosts": tuple(map(str, hosts))}
+            given = given | {"hosts": tuple(map(str, hosts))}
         elif missing := adapter.missing():
             raise InputError(missing)
         options = complete_options(self.test, given, recommended, adapter)
@@ -117,11 +117,11 @@ class Adapted(SystemFactory):
         self.shares_servers = bool(options.hosts) or not self.adapter.implements("command")
 
     @property
-    def recommended(self) -> Mapping[str, Any]:
+    def recommended(self) -> PartialOptions:
         """The adapter's recommendations, and its promise of progress."""
-        promise = {"progress_within_s": self.adapter.progress_within_s}
+        promise = PartialOptions(progress_within_s=self.adapter.progress_within_s)
         validate(promise)
-        return {**promise, **self.adapter.recommended}
+        return promise | partial_options(self.adapter.recommended)
 
     def declared(self) -> Declared | None:
         """Return what the adapter lets a search vary. Maelstrom nodes get Maelstrom's faults."""

@@ -1,8 +1,7 @@
 """The steps with which every kind of system completes the options that the user gave."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
-from typing import Any
 
 from gong.checker import CheckerError, Model
 from gong.harness.adapters.database import Database
@@ -11,7 +10,7 @@ from gong.harness.adapters.settings import Configurable
 from gong.harness.cluster.interface import System
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.guarantees import guarantees
-from gong.harness.planning.options import BUSY_KEYS, TYPES, RunOptions, validate
+from gong.harness.planning.options import BUSY_KEYS, TYPES, PartialOptions, RunOptions, validate
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import UNNAMED, model_name
 from gong.harness.workloads import Workload, WorkloadError, find_workload
@@ -21,7 +20,7 @@ from gong.harness.workloads.write_once import WRITE_ONCE_WORKLOADS, count_for
 
 
 def complete_options(
-    test: Test, given: Mapping[str, Any], recommended: Mapping[str, Any], adapter: System | None
+    test: Test, given: PartialOptions, recommended: PartialOptions, adapter: System | None
 ) -> RunOptions:
     """Return the options of a run with one of gong's workloads or the user's. Raises InputError.
 
@@ -29,7 +28,7 @@ def complete_options(
     and the level to check, so that a stored run says which ones it used.
     """
     # A stored run has the values that its adapter or its hosts chose, which need not be in range.
-    chosen = [name for name in given if (name, given[name]) in recommended.items()]
+    chosen = [name for name, value in given.items() if (name, value) in recommended.items()]
     options = with_defaults(given, recommended, without_range=chosen)
     if not test.own_workload and options.workload in MAELSTROM_WORKLOADS.keys() - WORKLOADS.keys():
         raise InputError(
@@ -60,7 +59,7 @@ def configure_adapter(adapter: System | None, options: RunOptions) -> None:
 
 
 def with_defaults(
-    given: Mapping[str, Any], recommended: Mapping[str, Any], *, without_range: Collection[str]
+    given: PartialOptions, recommended: PartialOptions, *, without_range: Collection[str]
 ) -> RunOptions:
     """Validate `given`, and add the recommendations and then the defaults. Raises InputError."""
     validate(given, without_range=without_range)
@@ -69,9 +68,8 @@ def with_defaults(
             "--system: the adapter's `recommended` has unknown options: "
             f"{', '.join(sorted(unknown))}; expected any of {', '.join(TYPES)}"
         )
-    fields = {**recommended, **given}
-    fields["nemesis"] = fault_names(fields.get("nemesis", ()))
-    options = RunOptions(**fields)
+    chosen = recommended | given
+    options = RunOptions.of(chosen | {"nemesis": fault_names(chosen.get("nemesis", ()))})
     interval_s, faults = options.nemesis_interval_s, len(options.nemesis)
     if interval_s is None or "nemesis_interval_s" in given:
         return options

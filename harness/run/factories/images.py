@@ -4,18 +4,18 @@ from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 from gong.harness.containers.images import Image, choosing_images, has_moved
 from gong.harness.containers.images.names import short_id
 from gong.harness.errors import InputError
-from gong.harness.planning.options import RunOptions
+from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.run.checks.findings import Finding, Level
 
 
-def images_chosen_by(given: Mapping[str, Any]) -> AbstractContextManager[None]:
+def images_chosen_by(given: PartialOptions) -> AbstractContextManager[None]:
     """Apply the options of a run to the systems that are defined or loaded in the block."""
-    directory = Path(given["images"]).absolute() if given.get("images") else None
+    images = given.get("images")
+    directory = Path(images).absolute() if images else None
     return choosing_images(directory=directory, ids=dict(given.get("image_ids", ())))
 
 

@@ -10,7 +10,7 @@ from gong.harness.errors import InputError, StartError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
 from gong.harness.formatting.secret_values import Variable
 from gong.harness.planning.faults import OF_PACKETS
-from gong.harness.planning.options import RunOptions
+from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.planning.recipes.repertoires import FOR_STACKS
 from gong.harness.run.checks.application import (
     check_calls,
@@ -64,7 +64,7 @@ class Stacked(Adapted):
             self._remark_on_images,
         )
 
-    def configure(self, given: Mapping[str, Any]) -> RunOptions:
+    def configure(self, given: PartialOptions) -> RunOptions:
         """Refuse the options of replicated systems."""
         for name, problem in _REFUSED.items():
             if given.get(name):
@@ -74,11 +74,11 @@ class Stacked(Adapted):
         if self.needs_sandbox:
             if problem := supervisor.why_no_sandbox():
                 raise InputError(f"containers need namespaces of their own, but {problem}")
-            return super().configure({"virtual_time": not supervisor.why_not(), **given})
+            return super().configure(PartialOptions(virtual_time=not supervisor.why_not()) | given)
         problem = self.stack.why_not_in_real_time()
         if problem and not given.get("virtual_time", True):
             raise InputError(problem)
-        return super().configure({**given, "virtual_time": True} if problem else given)
+        return super().configure(given | {"virtual_time": True} if problem else given)
 
     def _remark_on_images(self, _run: EndedRun) -> Iterator[Finding]:
         deployment = self.stack.deployment

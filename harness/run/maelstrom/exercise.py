@@ -4,7 +4,7 @@ import re
 import shlex
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
-from dataclasses import asdict, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -30,7 +30,7 @@ from gong.harness.files.watching import watching_files
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.text import visible
 from gong.harness.planning.episodes.maelstrom import BASIC, PARTITIONS, left_out, plan_faults
-from gong.harness.planning.options import RunOptions, validate
+from gong.harness.planning.options import PartialOptions, RunOptions, validate
 from gong.harness.run.checks.coverage import why_faults_proved_nothing
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
 from gong.harness.run.factories.adapter import Adapted
@@ -87,20 +87,20 @@ class Exercise(Adapted):
         """The share of operations that must succeed."""
         self._overflows = 0
 
-    def configure(self, given: Mapping[str, Any]) -> RunOptions:
+    def configure(self, given: PartialOptions) -> RunOptions:
         """Derive Maelstrom's settings from the options."""
         validate(given, without_range=_OWN_RANGES)
         if self.test.own_workload or given.get("hosts"):
             raise InputError("a Maelstrom test runs one of Maelstrom's workloads, and only locally")
         if missing := self.adapter.missing():
             raise InputError(missing)
-        settings = as_settings(self._command, given, settings_of(RunOptions(**given)))
+        settings = as_settings(self._command, given, settings_of(RunOptions.of(given)))
         if "keys" not in given and settings.workload == "lin-kv":
             settings = msgspec.structs.replace(settings, key_count=registers_for(settings))
         chosen = as_options(settings) | {"nemesis_interval_s": given.get("nemesis_interval_s")}
         chosen["write_once_keys"] = None
         chosen["consistency"] = chosen["consistency"] or given.get("consistency")
-        options = with_defaults({**given, **chosen}, {}, without_range=_OWN_RANGES)
+        options = with_defaults(given | chosen, {}, without_range=_OWN_RANGES)
         refuse_isolation(options)
         if options.mixes_faults:
             excluded = left_out(settings)
@@ -112,7 +112,7 @@ class Exercise(Adapted):
 
     def apply(self, options: RunOptions) -> None:
         """Create the nodes' program and its network for the settings that the options have."""
-        self._use(as_settings(self._command, asdict(options), settings_of(options)))
+        self._use(as_settings(self._command, options.as_partial(), settings_of(options)))
 
     def _use(self, settings: Settings) -> None:
         self.settings, self._binding = settings, WORKLOADS[settings.workload](settings)

@@ -6,7 +6,7 @@ What `gong run` has no option for travels as `--setting NAME=VALUE`, under Maels
 import re
 import shlex
 from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 from msgspec.structs import replace
@@ -20,6 +20,7 @@ from gong.harness.adapters.maelstrom.settings import NODES_MAX, Settings
 from gong.harness.adapters.maelstrom.topologies import TOPOLOGIES
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.planning.options import PartialOptions, partial_options
 from gong.harness.run.factories.configuration import fault_names
 
 _OPTIONS: Final = {
@@ -50,7 +51,7 @@ CLIENTS_PER_NODE: Final = "clients-per-node"
 _CHOICES: Final = {"workload": WORKLOADS, "latency_distribution": LATENCIES, "topology": TOPOLOGIES}
 
 
-def as_options(settings: Settings) -> dict[str, Any]:
+def as_options(settings: Settings) -> PartialOptions:
     """Return the options of the run that has these settings."""
     default = Settings(command=())
     values = {
@@ -59,7 +60,7 @@ def as_options(settings: Settings) -> dict[str, Any]:
         if (value := getattr(settings, field)) != getattr(default, field)
     }
     return {
-        **{name: getattr(settings, field) for name, field in _OPTIONS.items()},
+        **partial_options({name: getattr(settings, field) for name, field in _OPTIONS.items()}),
         "system": f"{MAELSTROM_TEST}:{shlex.join(settings.command)}",
         "replicas": len(settings.nodes),
         "nemesis": settings.nemesis,
@@ -69,10 +70,12 @@ def as_options(settings: Settings) -> dict[str, Any]:
 
 
 def as_settings(
-    command: Sequence[str], given: Mapping[str, Any], named: Mapping[str, str]
+    command: Sequence[str], given: PartialOptions, named: Mapping[str, str]
 ) -> Settings:
     """Return the settings for these options and `--setting`s. Raises InputError."""
-    fields = {field: given[name] for name, field in _OPTIONS.items() if given.get(name) is not None}
+    fields = {
+        field: given.get(name) for name, field in _OPTIONS.items() if given.get(name) is not None
+    }
     if fields.get("workload") == "kv":
         fields["workload"] = "lin-kv"
     fields |= {"command": command, "nemesis": fault_names(given.get("nemesis", ()))}

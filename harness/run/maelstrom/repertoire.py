@@ -1,12 +1,11 @@
 """How a search varies a Maelstrom test."""
 
-from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any, Final
+from typing import Final
 
 from gong.harness.errors import as_input_error
 from gong.harness.planning.draft import Draft, draw_mix, draw_size, fit_size
-from gong.harness.planning.options import RunOptions
+from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.planning.recipes.repertoires import FOR_PROTOCOLS
 from gong.harness.run.factories.configuration import settings_of
 from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE
@@ -17,15 +16,15 @@ _CHAINS_SHARE: Final = 0.75
 """The share of the runs with the setting `cas-chains`."""
 
 
-def _draw_unnamed_size(draft: Draft) -> Mapping[str, Any]:
+def _draw_unnamed_size(draft: Draft) -> PartialOptions:
     """Draw the number of nodes, unless a setting names them."""
     return {} if "nodes" in _settings(draft) else draw_size(draft)
 
 
-def _draw_messages(draft: Draft) -> Mapping[str, Any]:
+def _draw_messages(draft: Draft) -> PartialOptions:
     """Draw the latency and the form of the writes, and count the clients for the drawn size."""
     settings, random = _settings(draft), draft.choices.random
-    drawn = {}
+    drawn = PartialOptions()
     if per_node := settings.pop(CLIENTS_PER_NODE, None):
         nodes = draft.chosen.get("replicas") or len(settings["nodes"].split(","))
         with as_input_error(ValueError, where=f"--setting {CLIENTS_PER_NODE}"):

@@ -2,16 +2,15 @@
 
 import os
 import shlex
-from collections.abc import Mapping
-from dataclasses import asdict
+from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST, OWN, SYSTEMS
 from gong.harness.errors import InputError
 from gong.harness.faults.plan import Plan
 from gong.harness.formatting.text import visible
-from gong.harness.planning.options import OPTIONS, OWN_OPTIONS
+from gong.harness.planning.options import OPTIONS, OWN_OPTIONS, PartialOptions, RunOptions, without
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored import secret_settings
 from gong.harness.run.stored.directory import RunDirectory
@@ -23,13 +22,13 @@ _LENGTH_MAX_S: Final = 600.0
 """A stored fault may last this long even in a shorter run, because a slow failover lengthens it."""
 
 
-def replayed_options(run: Path, given: Mapping[str, Any]) -> dict[str, Any]:
+def replayed_options(run: Path, given: PartialOptions) -> PartialOptions:
     """Return the stored options, with those in `given` replaced. Raises InputError."""
-    stored = asdict(RunDirectory(run).read_options())
-    return restated(stored | {"out": run.resolve().parent}, given)
+    stored = replace(RunDirectory(run).read_options(), out=run.resolve().parent)
+    return restated(stored, given)
 
 
-def project_of(run: Path, given: Mapping[str, Any]) -> Path | None:
+def project_of(run: Path, given: PartialOptions) -> Path | None:
     """Return the directory of a run's test, or None if its replay stays in the current one.
 
     A replay stays if `given` names files, because their paths may be relative.
@@ -39,9 +38,9 @@ def project_of(run: Path, given: Mapping[str, Any]) -> Path | None:
     return None if project == Path.cwd() or names_files else project
 
 
-def restated(options: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, Any]:
+def restated(options: RunOptions, given: PartialOptions) -> PartialOptions:
     """Turn the complete options of a run into what a user would give, and then apply `given`."""
-    stored = dict(options)
+    stored = options.as_partial()
     if stored["network"] == "direct":  # this is a result of the other options, and not a choice
         del stored["network"]
     stored["write_once_keys"] = stored["write_once_keys"] or 0  # earlier versions had none
@@ -51,17 +50,18 @@ def restated(options: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, 
         stored["drawn_faults"] = ()
     if "workload" in given:
         del stored["workload_file"]
-    for name in OWN_OPTIONS:  # other systems refuse these
-        if stored[name] == OPTIONS[name].default or given.get("system", stored["system"]) != OWN:
-            del stored[name]
-    return stored | dict(given)
+    is_own = given.get("system", options.system) == OWN
+    unwanted = [  # other systems refuse these
+        name for name in OWN_OPTIONS if not is_own or stored.get(name) == OPTIONS[name].default
+    ]
+    return without(stored, unwanted) | given
 
 
-def replayed_plan(run: Path, options: Mapping[str, Any], plan: Plan | None) -> Plan | None:
+def replayed_plan(run: Path, options: PartialOptions, plan: Plan | None) -> Plan | None:
     """Return `plan` or else the stored one, or None if a new one is needed. Raises InputError."""
     directory = RunDirectory(run)
     stored = directory.read_options()
-    if plan is None and all(options[name] == getattr(stored, name) for name in _PLAN_OPTIONS):
+    if plan is None and all(options.get(name) == getattr(stored, name) for name in _PLAN_OPTIONS):
         plan = directory.read_plan()
     if plan is None:
         return None
@@ -98,19 +98,21 @@ def why_no_fix(original: Path, result: RunResult) -> str | None:
     )
 
 
-def replay_notices(run: Path, given: Mapping[str, Any]) -> list[str]:
+def replay_notices(run: Path, given: PartialOptions) -> list[str]:
     """Say which files and commands a replay will run, without loading any. Raises InputError."""
     options = replayed_options(run, given)
-    stored = {name: value for name, value in options.items() if value and name not in given}
-    names = [stored.get(name, "") for name in ("test", "system", "workload_file", "protocol")]
-    actions = [
-        _code_of(name)
-        for name in (
-            *names,
-            *filter(is_reference, stored.get("nemesis", ())),
-            *stored.get("fault_files", ()),
-        )
-    ]
+    stored = without(
+        options, [name for name, value in options.items() if name in given or not value]
+    )
+    names = (
+        stored.get("test"),
+        stored.get("system"),
+        stored.get("workload_file"),
+        stored.get("protocol"),
+        *filter(is_reference, stored.get("nemesis", ())),
+        *stored.get("fault_files", ()),
+    )
+    actions = [_code_of(name) for name in names if name]
     if "hosts" in stored:
         actions.append(f"run commands on {', '.join(stored['hosts'])}")
     if "transport" in stored:

@@ -9,7 +9,7 @@ import os
 import pickle  # noqa: TID251 - it passes objects between a parent and its child, and is never kept
 import sys
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from datetime import date
 from pathlib import Path
 from typing import Any, Final
@@ -123,7 +123,7 @@ def _bind(folder: Path) -> PreparedRun:
     sys.path += [entry for entry in inputs.import_path if entry not in sys.path]
     spec = RunSpec(options=inputs.options, plan=inputs.plan, kinds=inputs.kinds)
     test = unpickled_test((folder / TEST).read_bytes()) if spec.options.test == UNNAMED else None
-    system, _ = load_system(asdict(spec.options), test)
+    system, _ = load_system(spec.options.as_partial(), test)
     system.apply(spec.options)
     return bind(spec, system)
 

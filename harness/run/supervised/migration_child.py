@@ -11,7 +11,7 @@ import trio
 
 from gong.harness.cluster.interface import System
 from gong.harness.cluster.nodes import open_system
-from gong.harness.planning.options import RunOptions
+from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.preparation import load_system
 from gong.harness.run.user_tests.pickling import unpickled_test
@@ -40,12 +40,13 @@ def migrate_if_wanted() -> bool:
         return False
     order = msgspec.json.decode(migrations.WANTED.read_bytes(), type=Order)
     sys.path += [entry for entry in order.import_path if entry not in sys.path]
-    given: dict[str, object] = {
-        "test": order.test,
-        "system": order.system,
-        "settings": order.settings,
-    }
-    given |= {"images": order.images, "image_ids": order.image_ids}
+    given = PartialOptions(
+        test=order.test,
+        system=order.system,
+        settings=order.settings,
+        images=order.images,
+        image_ids=order.image_ids,
+    )
     test = unpickled_test((MOUNT_POINT / TEST).read_bytes()) if order.test == UNNAMED else None
     system, _ = load_system(given, test)
     assert isinstance(system, Adapted)

@@ -13,7 +13,13 @@ from gong.harness.adapters.catalogue import OWN, find_system
 from gong.harness.adapters.settings import Configurable
 from gong.harness.cluster.interface import System
 from gong.harness.faults.fault import Fault
-from gong.harness.planning.options import ALIASES, Options, validate
+from gong.harness.planning.options import (
+    ALIASES,
+    Options,
+    PartialOptions,
+    partial_options,
+    validate,
+)
 from gong.harness.user_code import user_code
 from gong.harness.workloads import Workload
 
@@ -79,7 +85,7 @@ class Test(Options):
         return [fault for fault in self.faults or () if not isinstance(fault, str)]
 
     @property
-    def options(self) -> dict[str, Any]:
+    def options(self) -> PartialOptions:
         """The fields of `RunOptions` that the test sets. Its objects appear by their names."""
         options = {name: value for name, value in vars(self).items() if value is not None}
         options.pop("place", None)
@@ -91,7 +97,7 @@ class Test(Options):
             options["nemesis"] = tuple(getattr(fault, "name", fault) for fault in faults)
         if isinstance(self.settings, Mapping):
             options["settings"] = tuple(f"{name}={value}" for name, value in self.settings.items())
-        return options
+        return partial_options(options)
 
 
 def _add_aliases() -> None:

@@ -133,7 +133,7 @@ def test_the_recommended_faults_get_some_runs_and_the_recommended_keys_all():
 
 def test_a_replay_draws_nothing_again():
     for run in runs():
-        again = prepare(restated(asdict(run.options), {"seed": 99}), test=gong.Test(Server))
+        again = prepare(restated(run.options, {"seed": 99}), test=gong.Test(Server))
         assert asdict(again.options) == asdict(run.options) | {"seed": 99}
 
 
