@@ -8,15 +8,15 @@ import re
 from enum import Enum, auto
 from typing import Final
 
+from gong.harness.cluster.network.call_syntax import HTTP_STATUS, REDIS_NIL, http_body
+
 _INTERIM: Final = re.compile(rb"(?:HTTP/1\.[01] 1(?!01)\d\d\b[^\r\n]*\r\n(?:[^\r\n]+\r\n)*\r\n)+")
 """`101 Switching Protocols` is the last response of its request (RFC 9110, section 15.2)."""
-_HTTP_STATUS: Final = re.compile(rb"HTTP/1\.[01] (\d\d\d)")
 _SHORT_BODY: Final = re.compile(rb"(?im)^content-length: *[0-5]\r?$")
 """A body that follows in another chunk, and has no room for more than `null` and a line break."""
-_CHUNK_SIZE: Final = re.compile(rb"\A[\da-fA-F]+\r\n|\r\n0\r\n\r\n\Z")
 _EMPTY_JSON: Final = re.compile(rb'(?:[\s\[\]{},]|"[^"]*"\s*:|""|null|false|0)*')
 _EMPTY_XML: Final = re.compile(rb"<(\w+Result)(?:/>|>\s*</\1>)")
-_EMPTY_REDIS: Final = re.compile(rb"(?:[$*]-1\r\n|[*%~:]0\r\n|_\r\n|[*%][1-9]\r\n)+")
+_EMPTY_REDIS: Final = re.compile(rb"(?:" + REDIS_NIL + rb"|[*%~:]0\r\n|[*%][1-9]\r\n)+")
 """Nil, zero, or collections that have nothing else."""
 _NO_MESSAGE: Final = re.compile(
     rb"\x01..\0\0\0\x05\0\x3c\0\x48\0\xce|HMSG [^\r]*\r\nNATS/1\.0 40[48] [^\r]*\r\n.*", re.DOTALL
@@ -93,17 +93,17 @@ def _has_no_rows(response: bytes) -> bool:
 
 
 def _is_error(response: bytes) -> bool:
-    if status := _HTTP_STATUS.match(response):
-        return int(status[1]) >= 400 and status[1] != b"404"
+    if status := HTTP_STATUS.match(response):
+        return int(status["code"]) >= 400 and status["code"] != b"404"
     return response.startswith((b"-", b"E\0\0"))
 
 
 def _is_empty(response: bytes) -> bool:
-    if not (status := _HTTP_STATUS.match(response)):
+    if not (status := HTTP_STATUS.match(response)):
         return bool(_EMPTY_REDIS.fullmatch(response) or _NO_MESSAGE.fullmatch(response))
-    if status[1] in {b"204", b"304", b"404"}:
+    if status["code"] in {b"204", b"304", b"404"}:
         return True
     head, _, body = response.partition(b"\r\n\r\n")
     if not body:
         return bool(_SHORT_BODY.search(head))
-    return bool(_EMPTY_JSON.fullmatch(_CHUNK_SIZE.sub(b"", body)) or _EMPTY_XML.search(body))
+    return bool(_EMPTY_JSON.fullmatch(http_body(response)) or _EMPTY_XML.search(body))

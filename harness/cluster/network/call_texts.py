@@ -12,14 +12,13 @@ from uuid import UUID
 
 from gong.harness.cluster.network.amqp_names import GREETING, amqp_words
 from gong.harness.cluster.network.call_names import BINARY, SENSITIVE, ids_in, is_http
+from gong.harness.cluster.network.call_syntax import HTTP_STATUS, REDIS_NIL, http_body
 
 _STATEMENTS_MAX: Final = 512
 _HTTP_REQUEST: Final = re.compile(rb"([A-Z]+ \S+) HTTP/1\.\d\r\n")
-_HTTP_RESPONSE: Final = re.compile(rb"HTTP/1\.\d (\d{3}[ -~]*)\r\n")
-_CHUNK_SIZE: Final = re.compile(rb"(?:\A|\r\n)[\da-fA-F]+\r\n")
 _REDIS_REQUEST: Final = re.compile(rb"\*\d+\r\n\$")
 _REDIS_RESPONSE: Final = re.compile(rb"(?:[:$*]-?\d+|\+\w+)\r\n")
-_REDIS_NULL: Final = re.compile(rb"(?m)^(?:[*$]-1|_)\r\n")
+_REDIS_NULL: Final = re.compile(rb"(?m)^" + REDIS_NIL)
 _REDIS_FRAMING: Final = re.compile(rb"(?m)^[*$%~>]\d+\r\n|^[+:]")
 _POSTGRES_START: Final = re.compile(rb"\0\0..\0\x03\0.", re.DOTALL)
 _PRINTABLE: Final = re.compile(rb"[ -~]{3,}")
@@ -61,11 +60,11 @@ class Reader:
             return f"{method.split()[0]} {_strings(request)}", "", _strings(response)
         if _REDIS_REQUEST.match(request) or _REDIS_RESPONSE.match(response):
             return _redis(request), "", _redis(response)
-        line, reply = _HTTP_REQUEST.match(request), _HTTP_RESPONSE.match(response)
+        line = _HTTP_REQUEST.match(request)
         asked = f"{_text(line[1])} {_body(request)}" if line else _strings(request)
-        return (
-            (asked, _text(reply[1]), _body(response)) if reply else (asked, "", _strings(response))
-        )
+        if reply := HTTP_STATUS.match(response):
+            return asked, _text(reply["status"]), _body(response)
+        return asked, "", _strings(response)
 
     def _sql(self, request: bytes) -> str:
         executed, prepared = [], ""
@@ -153,8 +152,7 @@ def _redis(data: bytes) -> str:
 
 
 def _body(message: bytes) -> str:
-    head, _, body = message.partition(b"\r\n\r\n")
-    return _readable(_CHUNK_SIZE.sub(b"", body) if b": chunked" in head.lower() else body)
+    return _readable(http_body(message))
 
 
 def _readable(data: bytes) -> str:
