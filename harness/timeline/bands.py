@@ -14,8 +14,9 @@ Jepsen names the faults of a system with several roles `[role fault]`, which gon
 The faults of one role never close those of another, and the role becomes part of the target.
 """
 
+from collections import defaultdict
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from msgspec import UNSET
@@ -113,29 +114,90 @@ class Faults:
 
 def read_faults(annotations: Iterable[Event]) -> Faults:
     """Sort annotations into bands, events and leaders; those without a time are left out."""
-    faults = Faults()
-    opened: dict[str, list[Band]] = {}
-    roles: list[tuple[Band, str]] = []
-    asked: set[tuple[object, str]] = set()
+    reader = _Reader()
     for event in annotations:
-        if event.time is None or event.f is None:
-            continue
-        who = (event.process, event.f)
-        role, f = _role_and_fault(event.f)
-        of_role, known = opened.setdefault(role, []), len(faults.bands)
-        if not isinstance(event, Invocation) and who in asked:
-            asked.discard(who)  # this completes an annotation that was recorded at its invocation
-            _confirm(event, f, of_role)
-            continue
+        if event.time is not None and event.f is not None:
+            reader.read(event, name=event.f, time=event.time)
+    return reader.finish()
+
+
+class _Reader:
+    """Reads the annotations of one history, in their order."""
+
+    def __init__(self) -> None:
+        self._faults = Faults()
+        self._open_by_role = defaultdict[str, list[Band]](list)
+        self._roles: list[tuple[Band, str]] = []
+        """The bands that belong to a role."""
+        self._invoked: set[tuple[object, str]] = set()
+        """The process and the name of each annotation whose completion is still to come."""
+
+    def read(self, event: Event, *, name: str, time: int) -> None:
+        """Interpret the next annotation."""
+        role, f = _role_and_fault(name)
+        opened = self._open_by_role[role]
         if isinstance(event, Invocation):
-            asked.add(who)
-        _read(event, f, event.time, faults, of_role)
-        roles += [(band, role) for band in faults.bands[known:] if role]
-    for band, role in roles:
-        band.target = role if band.target == CLUSTER else f"{role} {band.target}"
-    for band in faults.bands:
-        band.end = band.heal if band.end is None else band.end
-    return faults
+            self._invoked.add((event.process, name))
+        elif (event.process, name) in self._invoked:
+            self._invoked.remove((event.process, name))
+            _confirm(event, f, opened)
+            return
+
+        target, detail = _target(event), _detail(event)
+        value = event.value if isinstance(event.value, Mapping) else {}
+        band = Band(kind=f, target=target or CLUSTER, start=time, detail=detail, value=value)
+        if "starts" in value:
+            self._open(band, role)
+        elif f in LEADERS:
+            if target is not None:
+                shard = detail_text(value.get("shard"))
+                self._add_leader(Leader(name=target, time=time, detail=detail, shard=shard))
+        elif "ends" in value and (ended := _with_id(value["ends"], target, opened)):
+            self._close(ended, role, time=time, spares_crashes=False)
+        elif "ends" not in value and (ended := _closed_by(f, target, opened)):
+            self._close(ended, role, time=time, spares_crashes=target is None)
+        elif "ends" not in value and (kind := _opened_by(f)):
+            self._open_unless_repeated(replace(band, kind=kind), role)
+        else:
+            self._faults.marks.append(Mark(f=name, target=band.target, time=time, detail=detail))
+
+    def finish(self) -> Faults:
+        """Return what the annotations have said."""
+        for band, role in self._roles:
+            band.target = role if band.target == CLUSTER else f"{role} {band.target}"
+        for band in self._faults.bands:
+            if band.end is None:
+                band.end = band.heal
+        return self._faults
+
+    def _add_leader(self, leader: Leader) -> None:
+        leaders = self._faults.leaders
+        if not leaders or leaders[-1].name != leader.name:
+            leaders.append(leader)
+
+    def _open(self, band: Band, role: str) -> None:
+        self._open_by_role[role].append(band)
+        self._faults.bands.append(band)
+        if role:
+            self._roles.append((band, role))
+
+    def _open_unless_repeated(self, band: Band, role: str) -> None:
+        """Open a band, unless the same fault is already in place on the same target."""
+        opened = self._open_by_role[role]
+        same = [each for each in opened if (each.kind, each.target) == (band.kind, band.target)]
+        if same:
+            if same[0].heal is None:
+                return
+            opened.remove(same[0])  # no restart has followed the general heal, which thus ended it
+        self._open(band, role)
+
+    def _close(self, bands: list[Band], role: str, *, time: int, spares_crashes: bool) -> None:
+        for band in bands:
+            if spares_crashes and words_of(band.kind)[0] in CRASHES:
+                band.heal = time
+            else:
+                band.end = time
+                self._open_by_role[role].remove(band)
 
 
 def _role_and_fault(name: str) -> tuple[str, str]:
@@ -153,49 +215,24 @@ def _is_fault(f: str) -> bool:
     return verb in OPENING or verb in CLOSING
 
 
-def _read(event: Event, f: str, time: int, faults: Faults, opened: list[Band]) -> None:
-    target, detail = _target(event), _detail(event)
-    value = event.value if isinstance(event.value, Mapping) else {}
-    where = target or CLUSTER
-    if "starts" in value:
-        opened.append(Band(kind=f, target=where, start=time, detail=detail, value=value))
-        faults.bands.append(opened[-1])
-        return
-    if f in LEADERS:
-        if target is not None and (not faults.leaders or faults.leaders[-1].name != target):
-            shard = detail_text(value.get("shard"))
-            faults.leaders.append(Leader(name=target, time=time, detail=detail, shard=shard))
-        return
-    is_paired = "ends" in value
-    if closed := _ended(value["ends"], target, opened) if is_paired else _closed(f, target, opened):
-        for band in closed:
-            if target is None and not is_paired and words_of(band.kind)[0] in CRASHES:
-                band.heal = time
-            else:
-                band.end = time
-                opened.remove(band)
-        return
+def _opened_by(f: str) -> str | None:
+    """Return the kind of the band that an annotation named `f` opens, if it opens one."""
     verb, *rest = words_of(f)
-    if not is_paired and (verb in OPENING or verb == "start"):
-        kind = f if verb in OPENING else "-".join(rest) or "fault"
-        twin = next((b for b in opened if b.kind == kind and b.target == where), None)
-        if twin is None or twin.heal is not None:
-            if twin is not None:
-                opened.remove(twin)
-            opened.append(Band(kind=kind, target=where, start=time, detail=detail, value=value))
-            faults.bands.append(opened[-1])
-        return
-    faults.marks.append(Mark(f=event.f or f, target=where, time=time, detail=detail))
+    if verb in OPENING:
+        return f
+    if verb == "start":
+        return "-".join(rest) or "fault"
+    return None
 
 
-def _ended(fault: object, target: str | None, opened: list[Band]) -> list[Band]:
-    """The bands of the fault with this ID: that of the target if it has its own, or else all."""
+def _with_id(fault: object, target: str | None, opened: list[Band]) -> list[Band]:
+    """Return the bands of the fault with this ID: that of the target, or else all of them."""
     bands = [band for band in opened if band.value.get("starts") == fault]
     return [band for band in bands if band.target == target] or bands
 
 
-def _closed(f: str, target: str | None, opened: list[Band]) -> list[Band]:
-    """The bands that an annotation named `f` closes."""
+def _closed_by(f: str, target: str | None, opened: list[Band]) -> list[Band]:
+    """Return the bands that an annotation named `f` closes."""
     verb, *rest = words_of(f)
     if verb not in CLOSING:
         return []
@@ -219,10 +256,11 @@ def _detail(event: Event) -> str:
     """Describe the annotation's value, without the target."""
     value = event.value
     if isinstance(value, Mapping):
-        hidden, is_ours = (*TARGETS, *_BOOKKEEPING), "starts" in value
+        hidden = (*TARGETS, *_BOOKKEEPING)
+        is_from_gong = "starts" in value
         value = {name: each for name, each in value.items() if name not in hidden}
         # gong describes the event or the call at which a fault struck in a whole sentence.
-        event_text = detail_text(value.pop("event", None)) if is_ours else ""
+        event_text = detail_text(value.pop("event", None)) if is_from_gong else ""
         if event_text and (ids := value.pop("ids", None)):
             value["the call mentioned"] = ids
         return "; ".join(filter(None, (event_text, detail_text(value))))

@@ -1,4 +1,4 @@
-"""Work out what each fault of a history covered: whom it hit, and what succeeded while it lasted.
+"""Work out what each fault of a history covered: which nodes it hit, and what succeeded while it lasted.
 
 Everything comes from the annotations, so no kind of fault is treated specially.
 """
@@ -6,9 +6,7 @@ Everything comes from the annotations, so no kind of fault is treated specially.
 from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from itertools import compress
 from math import inf
-from operator import not_
 from typing import Final
 
 from gong.harness.timeline.bands import Leader
@@ -31,11 +29,11 @@ class Coverage:
     """The nodes at which it was aimed. There are none for a fault of the whole cluster."""
     start_s: float
     seconds: float | None
-    """Its start and its length, which is None if nothing ended the fault."""
+    """The length of the fault, or None if nothing ended it."""
     hit_leader: bool | None
+    """Whether the fault hit the leader, or None if the history does not say which node led."""
     leader_changed: bool | None
-    """Whether it hit the leader, and whether another node led during it or soon afterwards. Both are
-    None if the history does not say which node was the leader."""
+    """Whether another node led during the fault or soon afterwards, or None if that is unknown."""
     reads: int
     writes: int
     """The numbers of operations that started and succeeded while the fault lasted."""
@@ -54,23 +52,26 @@ def coverage_of(
     origin: float,
 ) -> list[Coverage]:
     """Return the coverage of each fault, with times that count from `origin`."""
-    vacant = _vacancies(faults, leaders, writes)
-    starts = [fault.start for fault in compress(faults, map(not_, vacant))]
+    leaderless = _start_without_leader(faults, leaders, writes)
+    starts = [
+        fault.start
+        for fault, is_leaderless in zip(faults, leaderless, strict=True)
+        if not is_leaderless
+    ]
     found = []
-    for fault, is_vacant in zip(faults, vacant, strict=True):
+    for fault, is_leaderless in zip(faults, leaderless, strict=True):
         following = bisect_left(starts, fault.end)
-        until = min([fault.end + FAILOVER_S * NS_PER_S, *starts[following : following + 1]])
+        next_start = starts[following] if following < len(starts) else inf
+        until = min(fault.end + FAILOVER_S * NS_PER_S, next_start)
         before = _last_seen(leaders, fault.start)
         after = [leader for leader in leaders if fault.start < leader.time <= until]
         found.append(
             Coverage(
                 fault=fault.name,
                 nodes=fault.nodes,
-                start_s=round((fault.start - origin) / NS_PER_S, 3),
-                seconds=None
-                if fault.end == inf
-                else round((fault.end - fault.start) / NS_PER_S, 3),
-                hit_leader=_hit_leader(fault, before, is_vacant=is_vacant),
+                start_s=_seconds(fault.start - origin),
+                seconds=None if fault.end == inf else _seconds(fault.end - fault.start),
+                hit_leader=_hit_leader(fault, before, is_leaderless=is_leaderless),
                 leader_changed=_has_changed(before, after),
                 reads=reads.between(fault.in_place, fault.end),
                 writes=writes.between(fault.in_place, fault.end),
@@ -81,17 +82,23 @@ def coverage_of(
     return found
 
 
+def _seconds(nanoseconds: float) -> float:
+    return round(nanoseconds / NS_PER_S, 3)
+
+
 def _last_seen(leaders: Sequence[Leader], time: float) -> dict[str, str]:
     """Return the node that was last seen as the leader of each shard."""
     return {leader.shard: leader.name for leader in leaders if leader.time <= time}
 
 
-def _vacancies(faults: Sequence[Fault], leaders: Sequence[Leader], writes: Successes) -> list[bool]:
+def _start_without_leader(
+    faults: Sequence[Fault], leaders: Sequence[Leader], writes: Successes
+) -> list[bool]:
     """Return for each fault whether it started after the leader's crash, with no successor yet.
 
     A leader that is elected again is not annotated again, but a successful write reveals it.
     """
-    vacant = []
+    leaderless = []
     crash: Fault | None = None
     for fault in faults:
         seen = _last_seen(leaders, fault.start)
@@ -101,20 +108,20 @@ def _vacancies(faults: Sequence[Fault], leaders: Sequence[Leader], writes: Succe
             or writes.between(crash.start, fault.start)
         ):
             crash = None
-        vacant.append(crash is not None)
-        if fault.is_crash and _hit_leader(fault, seen, is_vacant=vacant[-1]):
+        leaderless.append(crash is not None)
+        if fault.is_crash and _hit_leader(fault, seen, is_leaderless=leaderless[-1]):
             crash = fault
-    return vacant
+    return leaderless
 
 
-def _hit_leader(fault: Fault, leaders: Mapping[str, str], *, is_vacant: bool) -> bool | None:
+def _hit_leader(fault: Fault, leaders: Mapping[str, str], *, is_leaderless: bool) -> bool | None:
     if isinstance(recorded := fault.value.get("leader"), bool):
         return recorded
     if not leaders:
         return None
     if not fault.nodes:
         return fault.cut is None  # such a partition left every node with a majority
-    if is_vacant:
+    if is_leaderless:
         return False
     return not fault.node_numbers.isdisjoint(map(node_number, leaders.values()))
 

@@ -41,8 +41,9 @@ def declared_by(name: str, value: Mapping[str, Any]) -> Declared:
     """Return the traits of a fault, given its name and the value of the annotation of its start."""
     kind, has_event, _ = name.partition("@")
     if isinstance(declares := value.get("declares"), Mapping):
+        family = declares.get("family")
         return Declared(
-            family=next((each for each in FAMILIES if each == declares.get("family")), ""),
+            family=family if isinstance(family, str) and family in FAMILIES else "",
             is_confined=bool(declares.get("is_confined")),
             tests_failover=bool(declares.get("tests_failover", True)),
             excuses_crashes=bool(declares.get("excuses_crashes")),
@@ -69,6 +70,7 @@ def is_pause(f: str, value: Mapping[str, Any]) -> bool:
 
 
 def _is_of(family: str, f: str, value: Mapping[str, Any]) -> bool:
+    """Go by the declared family if `f` names the whole fault, and else by the name of the action."""
     is_action = "declares" not in value or f != value.get("nemesis")
     return f in FAMILIES[family] if is_action else declared_by(f, value).family == family
 

@@ -70,38 +70,47 @@ class Fault:
 def faults_of(history: History) -> list[Fault]:
     """Return the faults of a history, in the order in which they started."""
     annotations = timed_annotations(history)
-    in_place = {
-        first.time: second.time
-        for first, second in pairwise(annotations)
-        if (first.process, first.f) == (second.process, second.f)
-        and (history.format.startswith("jepsen") or isinstance(first, Invocation))
-        and second.time is not None
-    }
+    confirmed = _completion_times(annotations, is_jepsen=history.format.startswith("jepsen"))
     injections: dict[object, list[Band]] = {}
     for number, band in enumerate(read_faults(annotations).bands):
         identity = repr(band.value["starts"]) if "starts" in band.value else number
         injections.setdefault(identity, []).append(band)
     size = history.header.get("nodes", history.header.get("replicas"))
-    found = [
-        Fault(
-            name=name_text(bands[0].fault),
-            nodes=_nodes(bands, size if isinstance(size, int) else 0),
-            start=bands[0].start,
-            in_place=in_place.get(bands[0].start, bands[0].start),
-            end=max(inf if band.end is None else band.end for band in bands),
-            value=bands[0].value,
-            is_crash=is_crash(bands[0].kind, bands[0].value),
-            is_pause=is_pause(bands[0].kind, bands[0].value),
-            event=visible(max(str(band.value.get("event", "")) for band in bands)),
-            action=_action(bands[0]),
-            cut=_cut(bands[0]),
-            crash_points=tuple(
-                visible(str(point)) for band in bands if (point := band.value.get("crash_point"))
-            ),
-        )
-        for bands in injections.values()
-    ]
-    return sorted(found, key=lambda fault: fault.start)
+    if not isinstance(size, int):
+        size = 0
+    faults = [_fault_of(bands, size, confirmed) for bands in injections.values()]
+    return sorted(faults, key=lambda fault: fault.start)
+
+
+def _completion_times(annotations: Sequence[Event], *, is_jepsen: bool) -> dict[int | None, int]:
+    """Map the time of each annotation that is recorded in two events to the time of the second."""
+    return {
+        first.time: second.time
+        for first, second in pairwise(annotations)
+        if (first.process, first.f) == (second.process, second.f)
+        and (is_jepsen or isinstance(first, Invocation))
+        and second.time is not None
+    }
+
+
+def _fault_of(bands: Sequence[Band], size: int, confirmed: Mapping[int | None, int]) -> Fault:
+    """Join the bands of one injection into a cluster of `size` nodes."""
+    first = bands[0]
+    points = [band.value.get("crash_point") for band in bands]
+    return Fault(
+        name=name_text(first.fault),
+        nodes=_nodes(bands, size),
+        start=first.start,
+        in_place=confirmed.get(first.start, first.start),
+        end=max(inf if band.end is None else band.end for band in bands),
+        value=first.value,
+        is_crash=is_crash(first.kind, first.value),
+        is_pause=is_pause(first.kind, first.value),
+        event=visible(max(str(band.value.get("event", "")) for band in bands)),
+        action=_action(first),
+        cut=_cut(first),
+        crash_points=tuple(visible(str(point)) for point in points if point),
+    )
 
 
 def _action(band: Band) -> str:
@@ -118,7 +127,7 @@ def _cut(band: Band) -> tuple[tuple[str, str], ...] | None:
 
 
 def _nodes(bands: Sequence[Band], size: int) -> tuple[str, ...]:
-    """Return the targets of the bands. A partition that singles out none has those it isolates.
+    """Return the targets of the bands. If a partition names none or all, return the isolated nodes.
 
     A node is isolated if it is cut off from the clients, or from a majority of the `size` nodes.
     """
@@ -127,12 +136,12 @@ def _nodes(bands: Sequence[Band], size: int) -> tuple[str, ...]:
     if not isinstance(cut, list) or (named and len(named) != size):
         return tuple(dict.fromkeys(named))
     links = {frozenset(link.groups()) for each in cut if (link := _LINK.fullmatch(str(each)))}
-    lost = Counter(node for link in links for node in link if node != CLIENTS)
-    size = max(size, len(lost))
+    links_lost = Counter(node for link in links for node in link if node != CLIENTS)
+    size = max(size, len(links_lost))
     return tuple(
         name_text(node)
-        for node in sorted(lost)
-        if 2 * lost[node] >= size or frozenset((node, CLIENTS)) in links
+        for node in sorted(links_lost)
+        if 2 * links_lost[node] >= size or frozenset((node, CLIENTS)) in links
     )
 
 

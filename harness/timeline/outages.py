@@ -17,7 +17,8 @@ def outages_of(
     counts. `limit_s` is the longest outage that the run allows.
     """
     within = (-inf, inf)
-    healed = [e.time for e in history.annotations if e.f == "heal" and e.time is not None]
+    heals = [event for event in history.annotations if event.f == "heal"]
+    healed = [event.time for event in heals if event.time is not None]
     if timings.ok_returns and healed and time_limit_s is not None:
         first = timings.ok_returns[0]
         last_request = timings.calls[max(bisect_left(timings.calls, healed[-1]) - 1, 0)]

@@ -15,6 +15,9 @@ from gong.history.columns import FALSE, TEXT, Columns, OperationsView
 
 _WRITE: Final = re.compile(rb'[\[,]\["(?!:?(?:rp?|range|and|mod|[<=>]=?)")')
 """The start of a micro-operation that is not a read or a predicate, in JSON without blanks."""
+_TAG_BITS: Final = 2
+_TAG_MASK: Final = (1 << _TAG_BITS) - 1
+"""The low bits of a word in a column give its type. The other bits of a text are its number."""
 
 
 class Successes:
@@ -57,8 +60,11 @@ def classified(operations: Sequence[Operation], accesses: Accesses) -> list[Acce
 
 def _are_read_only(columns: Columns) -> list[bool]:
     """Examine transactions as text, because decoding them takes longer than checking them."""
-    text, starts, search = columns.text_bytes, [0, *columns.native.text_ends], _WRITE.search
-    return [
-        word & 3 == TEXT and not search(text, starts[word >> 2], starts[(word >> 2) + 1])
-        for word in columns.native.value
-    ]
+    text = columns.text_bytes
+    starts = [0, *columns.native.text_ends]
+
+    def is_read_only(word: int) -> bool:
+        number, tag = word >> _TAG_BITS, word & _TAG_MASK
+        return tag == TEXT and not _WRITE.search(text, starts[number], starts[number + 1])
+
+    return [is_read_only(word) for word in columns.native.value]

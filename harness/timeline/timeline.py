@@ -20,7 +20,9 @@ class Timeline:
         self, history: History, *, timings: Timings | None = None, model: object = None
     ) -> None:
         """`timings` saves computing them again. A user's `model` may say which operations read."""
-        self.history, self._timings, self._model = history, timings, model
+        self.history = history
+        self._timings = timings
+        self._model = model
 
     @cached_property
     def timings(self) -> Timings:
@@ -44,7 +46,7 @@ class Timeline:
 
     @cached_property
     def accesses(self) -> Accesses:
-        """What tells the history's reads from its writes."""
+        """What is known about which operations are reads and which are writes."""
         return Accesses.of_history(self.history.header, self.names, self._model)
 
     @cached_property
@@ -78,7 +80,7 @@ class Timeline:
 
     @cached_property
     def repeated_outages_at(self) -> float:
-        """When gong began to repeat outages after healing, which are no `faults`, or infinity."""
+        """When gong began to repeat outages after healing, or infinity. They are not in `faults`."""
         marks = (event.time for event in self.history.annotations if event.f == "repeat-outages")
         return min((time for time in marks if time is not None), default=inf)
 
