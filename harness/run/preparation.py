@@ -103,6 +103,7 @@ def decide(job: Job, system: SystemFactory, given: PartialOptions) -> RunSpec:
     """
     _refuse_misplaced(given, system)
     options = with_image_ids(system.configure(varied(given, system)), system.images)
+    system.apply(options)  # the faults that a system supports may depend on its options
     if options.virtual_time:
         _refuse_virtual_time(system)
     faults = select_faults(

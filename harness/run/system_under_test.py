@@ -137,7 +137,7 @@ class SystemFactory(ABC):
         self.images: Mapping[str, Image] = {}
         """The images of the system's containers, by their names."""
         self.left_out: dict[str, str] = {}
-        """The kinds of fault that `configure` has excluded, each with the reason."""
+        """The kinds of fault that the applied options exclude, each with the reason."""
 
     @property
     def recommended(self) -> PartialOptions:
@@ -152,7 +152,7 @@ class SystemFactory(ABC):
     def configure(self, given: PartialOptions) -> RunOptions:
         """Validate the options that the user gave, and choose the others. Raises InputError.
 
-        Afterwards, the system is ready for the result, as after `apply`.
+        This changes neither the system nor its adapter, so a varied run may try several options.
         """
 
     def apply(self, options: RunOptions) -> None:

@@ -1,7 +1,7 @@
 """An adapter as the system of a run: the options and the faults that it allows, and its cluster."""
 
 from collections.abc import AsyncIterator, Collection, Iterator, Mapping
-from contextlib import asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from functools import partial
 from random import Random, SystemRandom
 from typing import Any, ClassVar, Final
@@ -33,6 +33,7 @@ from gong.harness.run.checks.leftovers import leftover_hint
 from gong.harness.run.factories.assembly import assembly_for
 from gong.harness.run.factories.configuration import checked_as, complete_options, configure_adapter
 from gong.harness.run.factories.host_requirements import count_nodes, lacks_of_hosts
+from gong.harness.run.observations import Observed
 from gong.harness.run.phases.adapter import AdapterRun, concurrency_of
 from gong.harness.run.system_under_test import RunContext, SystemFactory
 from gong.harness.run.user_tests.definition import Test
@@ -44,19 +45,19 @@ _NOT_IN_MAELSTROM: Final = frozenset({Need.KILL, Need.DISK, Need.CLOCK, Ability.
 
 
 def _hints(run: EndedRun, value_bytes_max: int = System.value_bytes_max) -> Iterator[Finding]:
-    """A failure may have its cause in the test: in data from before the run, or in long values."""
+    """Point out if the test may have caused a failure, by data from before the run or long values."""
     # gong's disks begin empty, so unknown data on them is more likely to be damaged than old.
     has_disks = any(Need.DISK in each.needs for each in run.observed.fault_stats.traits.values())
     if run.is_violated and not has_disks:
         yield from findings(Level.WARNING, [leftover_hint(run.history.operations)], IF_FAILED)
-    if run.options.write_once_keys and (run.is_violated or _has_failed(run)):
+    if run.options.write_once_keys and (run.is_violated or _has_server_failed(run)):
         hints = long_value_hints(
-            run.history, has_server_failed=_has_failed(run), value_bytes_max=value_bytes_max
+            run.history, has_server_failed=_has_server_failed(run), value_bytes_max=value_bytes_max
         )
         yield from findings(Level.NOTE, hints, IF_FAILED)
 
 
-def _has_failed(run: EndedRun) -> bool:
+def _has_server_failed(run: EndedRun) -> bool:
     return bool(run.observed.stuck or run.observed.unexpected_ends)
 
 
@@ -80,14 +81,17 @@ class Adapted(SystemFactory):
         super().__init__(test)
         self.adapter = adapter
         self.checks = (partial(_hints, value_bytes_max=self.adapter.value_bytes_max),)
-        self.topology, self.run_class, _ = assembly_for(self.adapter)
+        assembly = assembly_for(adapter)
+        self.topology = assembly.topology
+        self.run_class = assembly.run_class
         self.operation_timeout_s = self.adapter.operation_timeout_s
         self.cluster_sizes = self.adapter.cluster_sizes
         if image := image_of(adapter):
-            self.images, self.needs_sandbox = image.find(adapter.versions), True
+            self.images = image.find(adapter.versions)
+            self.needs_sandbox = True
         if isinstance(self.adapter, Program):
-            beyond = [name for name, kind in KINDS.items() if _NOT_IN_MAELSTROM & {*kind.needs}]
-            self.varied_faults = (SWARM, *(f"-{name}" for name in beyond))
+            excluded = [name for name, kind in KINDS.items() if _NOT_IN_MAELSTROM & {*kind.needs}]
+            self.varied_faults = (SWARM, *(f"-{name}" for name in excluded))
         else:
             self.repertoire = FOR_DATABASES
 
@@ -107,9 +111,7 @@ class Adapted(SystemFactory):
             given = given | {"hosts": tuple(map(str, hosts))}
         elif missing := adapter.missing():
             raise InputError(missing)
-        options = complete_options(self.test, given, recommended, adapter)
-        self.apply(options)
-        return options
+        return complete_options(self.test, given, recommended, adapter)
 
     def apply(self, options: RunOptions) -> None:
         """Give the adapter its settings and its isolation level."""
@@ -131,7 +133,7 @@ class Adapted(SystemFactory):
         """Return what the adapter does not implement, and what its network or hosts cannot do."""
         adapter = self.adapter
         lacks: dict[Need | Ability, str] = {}
-        if not len(adapter.versions) == len(set(adapter.versions)) == 2:
+        if len(adapter.versions) != 2 or len(set(adapter.versions)) != 2:
             lacks[Need.VERSIONS] = "the adapter must name an old and a new version in `versions`"
         if not (adapter.implements("remove_node") and adapter.implements("add_node")):
             lacks[Need.MEMBERSHIP] = "the adapter must implement `remove_node` and `add_node`"
@@ -198,16 +200,12 @@ class Adapted(SystemFactory):
     async def open(self, context: RunContext) -> AsyncIterator[AdapterRun]:
         """Create the cluster in the run directory."""
         options = context.options
-        nodes, random = options.replicas, stream(options.seed, "network")
         async with (
-            self._on_hosts(context)
-            if options.hosts
-            else self.adapter.network(nodes, random)
-            or open_network(options.network, nodes=nodes, random=random) as network,
+            self._open_network(context) as network,
             open_system(
                 self.adapter,
                 directory=context.directory.path,
-                nodes=nodes,
+                nodes=options.replicas,
                 names=self.node_names(options),
                 images=self.images,
                 # Ports are not generated from the seed, because runs with one seed must not share
@@ -215,27 +213,47 @@ class Adapted(SystemFactory):
                 random=Random(0) if options.virtual_time else SystemRandom(),
                 network=network,
             ) as cluster,
+            self._refusing_outside_connections(cluster, context.observed),
         ):
-            running, refusals = trio.CancelScope(), list[str]()
+            yield self._running(cluster, context)
 
-            def note_refusal(node: int | None, problem: str) -> None:
-                refusals[:] = refusals or [problem]
-                if self.watches_hosts:
-                    running.cancel()
-                    if node is not None and cluster.is_up(node):
-                        cluster.kill(node)  # a crash at the refusal would count against it
+    def _open_network(self, context: RunContext) -> AbstractAsyncContextManager[Network]:
+        """Return the network between the hosts, or the adapter's own, or one of gong's."""
+        options = context.options
+        random = stream(options.seed, "network")
+        if options.hosts:
+            return self._on_hosts(context)
+        own = self.adapter.network(options.replicas, random)
+        return own or open_network(options.network, nodes=options.replicas, random=random)
 
-            try:
-                async with watching_connections(cluster, context.observed.warnings, note_refusal):
-                    with running:
-                        yield self._running(cluster, context)
-            except Exception as error:  # a test that drives the system by hand has met the refusal
-                for problem in refusals:
-                    error.add_note(problem)
-                raise
-            finally:
-                # Even an interrupted run must report a fault that it could not undo.
-                context.observed.add_problems([*refusals, *cluster.hook_errors])
+    @asynccontextmanager
+    async def _refusing_outside_connections(
+        self, cluster: SystemCluster, observed: Observed
+    ) -> AsyncIterator[None]:
+        """Make the run undecided if a node connects to a server outside the test."""
+        running = trio.CancelScope()
+        first_refusal: str | None = None
+
+        def note_refusal(node: int | None, problem: str) -> None:
+            nonlocal first_refusal
+            first_refusal = first_refusal or problem
+            if self.watches_hosts:
+                running.cancel()
+                if node is not None and cluster.is_up(node):
+                    cluster.kill(node)  # a crash at the refusal would count against it
+
+        try:
+            async with watching_connections(cluster, observed.warnings, note_refusal):
+                with running:
+                    yield
+        except Exception as error:  # a test that drives the system by hand has met the refusal
+            if first_refusal:
+                error.add_note(first_refusal)
+            raise
+        finally:
+            # Even an interrupted run must report a fault that it could not undo.
+            refusals = [first_refusal] if first_refusal else []
+            observed.add_problems([*refusals, *cluster.hook_errors])
 
     def _running(self, cluster: SystemCluster, context: RunContext) -> AdapterRun:
         return self.run_class(cluster, context, self.topology)
@@ -243,8 +261,10 @@ class Adapted(SystemFactory):
     @asynccontextmanager
     async def _on_hosts(self, context: RunContext) -> AsyncIterator[Network]:
         """Connect to the hosts. If one is lost, cancel the block and make the run undecided."""
-        hosts, transport = parse_hosts(context.options.hosts), context.options.transport
-        network, wants_cuts = None, Ability.CUT in context.needs
+        hosts = parse_hosts(context.options.hosts)
+        transport = context.options.transport
+        wants_cuts = Ability.CUT in context.needs
+        network = None
         try:
             async with (
                 open_hosts(hosts, find_transport(transport), wants_cuts=wants_cuts) as network,
@@ -262,4 +282,5 @@ class Adapted(SystemFactory):
                 yield network
                 watching.cancel_scope.cancel()
         finally:
-            context.observed.add_problems(() if network is None else network.problems)
+            if network is not None:
+                context.observed.add_problems(network.problems)

@@ -1,6 +1,7 @@
 """The steps with which every kind of system completes the options that the user gave."""
 
 from collections.abc import Collection, Sequence
+from copy import copy
 from dataclasses import replace
 
 from gong.checker import CheckerError, Model
@@ -24,12 +25,12 @@ def complete_options(
 ) -> RunOptions:
     """Return the options of a run with one of gong's workloads or the user's. Raises InputError.
 
-    The adapter receives the settings and the isolation level. The result names the isolation level
-    and the level to check, so that a stored run says which ones it used.
+    The result names the isolation level and the level to check, so that a stored run says which ones
+    it used. The adapter is not changed.
     """
     # A stored run has the values that its adapter or its hosts chose, which need not be in range.
-    chosen = [name for name, value in given.items() if (name, value) in recommended.items()]
-    options = with_defaults(given, recommended, without_range=chosen)
+    exempt = [name for name, value in given.items() if (name, value) in recommended.items()]
+    options = with_defaults(given, recommended, without_range=exempt)
     if not test.own_workload and options.workload in MAELSTROM_WORKLOADS.keys() - WORKLOADS.keys():
         raise InputError(
             f"--workload: {options.workload} is a workload of Maelstrom; run it with "
@@ -37,15 +38,19 @@ def complete_options(
         )
     with as_input_error(WorkloadError, CheckerError, where="--workload"):
         model = model_of(test.own_workload or find_workload(options.workload))
-    configure_adapter(adapter, options)
-    if isinstance(adapter, Database):
-        options = _with_isolation(options, adapter, model)
+    # Only the adapter knows which settings are valid, and how it spells an isolation level.
+    configured = copy(adapter) if isinstance(adapter, Configurable) else adapter
+    configure_adapter(configured, options)
+    if isinstance(configured, Database):
+        options = _with_isolation(options, configured, model)
     else:
         refuse_isolation(options)
     if test.own_workload or not options.keys or options.workload not in WRITE_ONCE_WORKLOADS:
         options = replace(options, write_once_keys=None)
     elif options.write_once_keys is None:
-        options = _with_write_once_keys(options, is_bounded="keys" in {*given, *recommended})
+        options = _with_write_once_keys(
+            options, is_bounded="keys" in given or "keys" in recommended
+        )
     return with_guarantee(options, model)
 
 
@@ -70,15 +75,20 @@ def with_defaults(
         )
     chosen = recommended | given
     options = RunOptions.of(chosen | {"nemesis": fault_names(chosen.get("nemesis", ()))})
-    interval_s, faults = options.nemesis_interval_s, len(options.nemesis)
-    if interval_s is None or "nemesis_interval_s" in given:
+    if "nemesis_interval_s" in given:
         return options
     if options.mixes_faults and "nemesis" in given:
-        return replace(options, nemesis_interval_s=None)  # it was meant for other faults
-    # Shorten the interval so that every fault is injected. The first comes after half an interval.
-    if (faults - 0.5) * interval_s >= options.time_limit_s:
-        return replace(options, nemesis_interval_s=options.time_limit_s / faults)
-    return options
+        return replace(options, nemesis_interval_s=None)  # it was recommended for other faults
+    return _with_room_for_each_fault(options)
+
+
+def _with_room_for_each_fault(options: RunOptions) -> RunOptions:
+    """Shorten the interval so that every fault is injected. The first comes after half an interval."""
+    interval_s = options.nemesis_interval_s
+    faults = len(options.nemesis)
+    if interval_s is None or (faults - 0.5) * interval_s < options.time_limit_s:
+        return options
+    return replace(options, nemesis_interval_s=options.time_limit_s / faults)
 
 
 def fault_names(nemesis: str | Sequence[str]) -> tuple[str, ...]:

@@ -50,7 +50,8 @@ class Stacked(Adapted):
         if read_again and not are_chosen(adapter.images):  # it was defined before the replay began
             adapter = read_again()
         super().__init__(test, adapter)
-        self.stack, self.images = adapter, adapter.images
+        self.stack = adapter
+        self.images = adapter.images
         self.needs_sandbox = adapter.has_containers
         self.run_class = StackRun
         self.repertoire = FOR_STACKS
@@ -65,7 +66,7 @@ class Stacked(Adapted):
         )
 
     def configure(self, given: PartialOptions) -> RunOptions:
-        """Refuse the options of replicated systems."""
+        """Refuse the options of replicated systems, and choose virtual time if the stack needs it."""
         for name, problem in _REFUSED.items():
             if given.get(name):
                 raise InputError(problem)
@@ -105,7 +106,7 @@ class Stacked(Adapted):
         return variables_of(self.stack)
 
     def migration_sources(self) -> list[Path]:
-        """Ask the stack."""
+        """Return the files on which the stack's migrations may depend."""
         return self.stack.migration_sources()
 
     def fill_caches(self) -> None:
@@ -125,7 +126,7 @@ class Stacked(Adapted):
 
 
 def _check_stand_ins(run: EndedRun) -> Iterator[Finding]:
-    """An effect whose ID a stand-in cannot find looks like a lost one."""
+    """Report the calls in which a stand-in found no ID, because their effects look like lost ones."""
     workload = run.test.own_workload
     invariants = workload.invariants if workload else ()
     counted = {each.effects for each in invariants if isinstance(each, Effects)}

@@ -16,7 +16,6 @@ from gong.checker import find_model
 from gong.harness.adapters.maelstrom.adapter import Program
 from gong.harness.adapters.maelstrom.journal import JOURNAL, Journal
 from gong.harness.adapters.maelstrom.network import Wiring
-from gong.harness.adapters.maelstrom.settings import Settings
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS, registers_for
 from gong.harness.cluster.log_excerpt import excerpt
 from gong.harness.cluster.log_findings import scan_logs
@@ -103,19 +102,18 @@ class Exercise(Adapted):
         options = with_defaults(given | chosen, {}, without_range=_OWN_RANGES)
         refuse_isolation(options)
         if options.mixes_faults:
-            excluded = left_out(settings)
-            self.left_out = {name: why for name, why in excluded.items() if why}
-            names = dict.fromkeys((*options.nemesis, *(f"-{name}" for name in excluded)))
+            names = dict.fromkeys((*options.nemesis, *(f"-{name}" for name in left_out(settings))))
             options = replace(options, nemesis=tuple(names))
-        self._use(settings)
-        return with_guarantee(options, find_model(self._binding.workload.model))
+        workload = WORKLOADS[settings.workload](settings).workload
+        return with_guarantee(options, find_model(workload.model))
 
     def apply(self, options: RunOptions) -> None:
         """Create the nodes' program and its network for the settings that the options have."""
-        self._use(as_settings(self._command, options.as_partial(), settings_of(options)))
-
-    def _use(self, settings: Settings) -> None:
-        self.settings, self._binding = settings, WORKLOADS[settings.workload](settings)
+        settings = as_settings(self._command, options.as_partial(), settings_of(options))
+        if options.mixes_faults:
+            self.left_out = {name: why for name, why in left_out(settings).items() if why}
+        self.settings = settings
+        self._binding = WORKLOADS[settings.workload](settings)
         self._journal = Journal(
             log_sent=_log if settings.log_net_send else None,
             log_received=_log if settings.log_net_recv else None,

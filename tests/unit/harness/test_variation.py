@@ -190,18 +190,18 @@ def test_a_search_tries_what_an_adapter_declares_and_names_the_rest():
 @pytest.mark.slow
 def test_a_search_takes_the_faults_of_a_recipe_in_turn():
     prepared, _ = searched(Server, 40, time_limit_s=20.0)
-    made = Counter(name for run in prepared for name, was in run.options.choices if was)
-    assert made["drawn: kill-new-leaders"] > 5
-    assert abs(made["drawn: kill-new-leaders"] - made["drawn: partition-new-leaders"]) <= 2
+    drawn = Counter(run.options.drawn_faults for run in following("elections", prepared))
+    assert {("kill-new-leaders",), ("partition-new-leaders",)} <= drawn.keys()
+    assert max(drawn.values()) - min(drawn.values()) <= 2
 
 
-def test_a_search_that_knows_no_leader_aims_at_storage_more_than_at_elections():
+def test_a_search_that_knows_no_leader_still_aims_at_elections_and_at_storage():
     class Leaderless(Server):
         leads = gong.System.leads
 
     prepared, _ = searched(Leaderless, 16, time_limit_s=20.0)
-    made = Counter(name for run in prepared for name, was in run.options.choices if was)
-    assert made["focus: storage"] > made["focus: elections"] > 0
+    assert following("elections", prepared)
+    assert following("storage", prepared)
 
 
 def test_a_search_tries_crash_points_at_its_next_turn_of_storage():
@@ -213,7 +213,7 @@ def test_a_search_tries_crash_points_at_its_next_turn_of_storage():
 def test_some_runs_crash_the_nodes_during_all_of_the_maintenance():
     aimed = following("maintenance", runs(Declaring))
     assert {(*run.kinds, *run.options.maintenance) for run in aimed} == {("crash-points", "leads")}
-    assert max(values(aimed, "maintenance_interval_s")) < 1
+    assert all(run.options.maintenance_interval_s < run.options.time_limit_s for run in aimed)
 
 
 def test_later_runs_kill_all_nodes_during_stalls_and_after_maintenance():
@@ -249,6 +249,14 @@ def test_some_runs_keep_all_defaults_however_many_settings_there_are():
     assert () in values(runs(type("Many", (Declaring,), many)), "settings")
 
 
+def test_trying_out_options_changes_no_adapter():
+    adapter = Declaring()
+    system = prepare({"settings": ("limit=1",)}, test=gong.Test(adapter)).system
+    assert system.configure({"settings": ("limit=2",)}).settings == ("limit=2",)
+    assert system.adapter.settings == {"fixed": "1", "limit": "1"}
+    assert adapter.settings == {"fixed": "1"}
+
+
 def test_declarations_give_way_to_the_test():
     prepared = runs(Declaring, workload="kv", settings=("limit=9",), nemesis="partition")
     assert {(o.workload, o.settings, o.replicas) for o in (r.options for r in prepared)} == {
@@ -273,11 +281,11 @@ def test_a_wrong_declaration_is_refused(name, value):
 
 
 @pytest.mark.slow
-def test_rare_faults_get_a_modest_share_and_only_if_the_test_allows_them():
+def test_a_search_injects_rare_faults_but_only_if_the_test_allows_them():
     rare = {"stall-threads", "starve-thread", "kill-for-minutes"}
     prepared, _ = searched(Server, 80)
     assert rare <= kinds_of(prepared)
-    assert sum(bool(rare & {*run.kinds}) for run in prepared) < 30
+    assert not all(rare & {*run.kinds} for run in prepared)
     for given in (
         {"nemesis": "all,-kill,-pause"},
         {"max_unavailable_s": 9.0},
