@@ -23,7 +23,7 @@ _MAY_NAME_FILES: Final[tuple[Literal["test", "system", "workload"], ...]] = (
     "system",
     "workload",
 )
-_LOOK_AGAIN_S: Final = 0.1
+_POLL_INTERVAL_S: Final = 0.1
 
 
 async def run_on(workers: Executor, job: Job, out: Path) -> RunResult:
@@ -31,7 +31,7 @@ async def run_on(workers: Executor, job: Job, out: Path) -> RunResult:
     future = workers.submit(_run_and_pack, portable_job(job), os.path.relpath(out))  # noqa: ASYNC240
     try:
         while not future.done():  # noqa: ASYNC110 - a thread could not be cancelled
-            await trio.sleep(_LOOK_AGAIN_S)
+            await trio.sleep(_POLL_INTERVAL_S)
     finally:
         future.cancel()
     result, archive = future.result()
@@ -59,8 +59,9 @@ def portable_job(job: Job) -> Job:
 
 @cache
 def _reuse_workers_until_exit() -> None:
-    """A helper of `gong.harness.remote` is a process that serves only one command."""
-    (stack := ExitStack()).enter_context(reusing_workers())
+    """Keep the workers for the life of this process, which serves only one command."""
+    stack = ExitStack()
+    stack.enter_context(reusing_workers())
     atexit.register(stack.close)
 
 

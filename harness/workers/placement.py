@@ -33,6 +33,8 @@ def place_runs(
     """
     if shares_servers and (jobs or 1) > 1:
         raise InputError("--jobs: runs that share servers or hosts cannot overlap")
-    room = workers.threads if workers else local_jobs or max(1, processors() // 2)
-    perform = run_in_child if workers is None else partial(run_on, workers)
-    return perform, jobs or (1 if shares_servers else room)
+    if shares_servers:
+        jobs = 1
+    if workers is not None:
+        return partial(run_on, workers), jobs or workers.threads
+    return run_in_child, jobs or local_jobs or max(1, processors() // 2)

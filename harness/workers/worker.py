@@ -36,7 +36,7 @@ from gong.harness.run.supervised.parent import import_path_of
 def _serve(cache: list[int]) -> None:
     shared_cache.join(cache)
     requests = os.fdopen(os.dup(0), "rb")
-    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # a user's code must not read the requests
     modules: list[str] = []
     gc.disable()
     for line in requests:
@@ -50,7 +50,13 @@ def _serve(cache: list[int]) -> None:
             status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
             modules = shared_cache.contents_of(imported).decode().split()
         with suppress(BrokenPipeError):  # the command has been killed
-            os.write(requests.fileno(), msgspec.json.encode([status, sum(os.times()[:4])]))
+            os.write(requests.fileno(), msgspec.json.encode([status, _cpu_s()]))
+
+
+def _cpu_s() -> float:
+    """Return the CPU time of the worker and of all runs that have ended."""
+    times = os.times()
+    return times.user + times.system + times.children_user + times.children_system
 
 
 def _stop_when_closed(descriptor: int) -> None:
@@ -60,12 +66,12 @@ def _stop_when_closed(descriptor: int) -> None:
 
 def _run(request: bytes, imported: int) -> NoReturn:
     """Perform a run, and list the modules of gong that the worker should import for the next."""
-    known, status = set(sys.modules), int(ExitCode.DEFECT)
+    known = set(sys.modules)
     gc.enable()
     try:
         status = exit_code_of(partial(_perform, request))
     except SystemExit as ended:
-        status = ended.code if isinstance(ended.code, int) else status
+        status = ended.code if isinstance(ended.code, int) else ExitCode.DEFECT
     new = [name for name in list(sys.modules) if name.startswith("gong.") and name not in known]
     os.write(imported, " ".join(new).encode())
     quick_exit(status)
@@ -89,4 +95,4 @@ def _enter_project(job: Job, run: Path) -> Job:
 
 
 if __name__ == "__main__":
-    _serve([*map(int, sys.argv[1:])])
+    _serve([int(descriptor) for descriptor in sys.argv[1:]])

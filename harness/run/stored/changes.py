@@ -13,7 +13,7 @@ from functools import partial
 from math import inf
 from pathlib import Path
 from random import Random
-from typing import Annotated, Any, Final, Literal
+from typing import Annotated, Final, Literal, TypeAlias
 
 import msgspec
 import trio
@@ -22,6 +22,7 @@ from msgspec import Meta, Struct
 from gong.harness.faults.plan import Plan, Seconds
 from gong.harness.files.stored_json import read_json
 from gong.harness.run.observations import Progress
+from gong.harness.run.stored.directory import EXPECTED
 from gong.harness.streams import reseed_streams, stream
 from gong.harness.timeline.access import Accesses
 from gong.harness.workloads import Played, Request, Worker
@@ -32,9 +33,11 @@ from gong.history.analysis import NS_PER_S
 CHANGES: Final = Path("virtual-time/changes.json")
 REQUESTS: Final = Path("virtual-time/requests.json")
 """The requests that the load has sent, as a list of `Sent`."""
-_EXPECTED: Final = "a run directory as gong writes it"
 _ROUNDING_S: Final = 1e-5
 """A request that takes as long as in the original must not wait, because that would be a change."""
+_REMOVED: Final = "removed by gong shrink"
+
+_Outcome: TypeAlias = Literal["read", "wrote", "failed", "unknown"]
 
 
 class Branch(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -55,7 +58,7 @@ class Sent(Struct, frozen=True, array_like=True):
     """How many requests the load had given to this client before."""
     end_s: Seconds
     """When the client was free again, counted from the start of the load."""
-    outcome: Literal["read", "wrote", "failed", "unknown"]
+    outcome: _Outcome
     response_time: int | None = None
     """The time of its response in the history, by which its operation can be found."""
 
@@ -86,13 +89,13 @@ class Changes(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unkn
 def read_changes(run: Path) -> Changes:
     """Return the changes of a run directory. Most runs have none. Raises InputError."""
     path = run / CHANGES
-    return read_json(path, Changes, expected=_EXPECTED) if path.exists() else Changes()
+    return read_json(path, Changes, expected=EXPECTED) if path.exists() else Changes()
 
 
 def read_requests(run: Path) -> list[Sent]:
     """Return the requests that a run in virtual time has sent. Raises InputError."""
     path = run / REQUESTS
-    return read_json(path, list[Sent], expected=_EXPECTED) if path.exists() else []
+    return read_json(path, list[Sent], expected=EXPECTED) if path.exists() else []
 
 
 async def follow_branches(changes: Changes, redraw_faults: Callable[[Random], None]) -> None:
@@ -126,44 +129,53 @@ def filtering_requests(
     wait for progress. Every request, kept or removed, occupies its client at least as long as it did
     there. The later requests and faults thus keep their clients and their times.
     """
-    changes, began = read_changes(run), trio.current_time()
+    changes = read_changes(run)
+    began = trio.current_time()
     kept = {each.name: each for each in changes.kept or ()}
     removed = {each.name: each for each in changes.removed}
-    counts, sent = Counter[int](), list[Sent]()
-    keys: dict[Any, None] = {}
+    requests_of_client = Counter[int]()
+    sent: list[Sent] = []
+    used_keys: set[object] = set()
 
     async def wait_until(end_s: float) -> None:
         with trio.move_on_at(began + end_s):
             await stop.wait()
 
-    async def perform(client: int, request: Request) -> Response:
-        name = client, counts[client]
-        counts[client] += 1
-        if changes.kept is None or name in kept:
-            keys.update(request.keys)
-            response = await workers[client](request)
-            end_s = round(trio.current_time() - began, 6)
-            if name in kept and end_s + _ROUNDING_S < kept[name].end_s:
-                await wait_until(end_s := kept[name].end_s)
-            sent.append(Sent(*name, end_s, _outcome(request, response, accesses), response.time))
-            return response
-        original = removed.get(name)
+    async def send(client: int, number: int, request: Request) -> Response:
+        used_keys.update(request.keys)
+        response = await workers[client](request)
+        end_s = round(trio.current_time() - began, 6)
+        original = kept.get((client, number))
+        if original is not None and end_s + _ROUNDING_S < original.end_s:
+            end_s = original.end_s
+            await wait_until(end_s)
+        outcome = _outcome(request, response, accesses)
+        sent.append(Sent(client, number, end_s, outcome, response.time))
+        return response
+
+    async def skip(client: int, number: int, request: Request) -> Response:
+        original = removed.get((client, number))
         await wait_until(inf if original is None else original.end_s)
         if original is None or original.outcome not in {"read", "wrote"}:
-            return Fail(process=client, f=request.f, error="removed by gong shrink")
+            return Fail(process=client, f=request.f, error=_REMOVED)
         progress.count(is_ok=True, is_unknown=False, is_read=original.outcome == "read")
-        return ServedBefore(process=client, f=request.f, error="removed by gong shrink")
+        return ServedBefore(process=client, f=request.f, error=_REMOVED)
+
+    async def perform(client: int, request: Request) -> Response:
+        number = requests_of_client[client]
+        requests_of_client[client] += 1
+        if changes.kept is None or (client, number) in kept:
+            return await send(client, number, request)
+        return await skip(client, number, request)
 
     try:
         yield [partial(perform, client) for client in range(len(workers))]
     finally:
         (run / REQUESTS).write_bytes(msgspec.json.encode(sent))
-        played.keys = {key: None for key in played.keys if key in keys}  # for the final reads
+        played.keys = {key: None for key in played.keys if key in used_keys}  # for the final reads
 
 
-def _outcome(
-    request: Request, response: Response, accesses: Accesses
-) -> Literal["read", "wrote", "failed", "unknown"]:
+def _outcome(request: Request, response: Response, accesses: Accesses) -> _Outcome:
     if isinstance(response, Ok):
         return "read" if accesses.is_read(request.f, request.value) else "wrote"
     if isinstance(response, Fail):

@@ -25,7 +25,7 @@ from datetime import UTC, datetime
 from hashlib import sha256
 from importlib.metadata import version
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, Final, TypeVar
 
 import msgspec
 
@@ -35,6 +35,12 @@ from gong.harness.files.stored_json import read_json
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.relocation import Relocation, relocation_for
+
+EXPECTED: Final = "a run directory as gong writes it"
+"""What the error about a damaged file says was expected."""
+_NAME_MAX: Final = 40
+_REFERENCE: Final = re.compile(r"(?P<file>[^/]+)\.py(?::(?:test|workload)|(?P<variable>:\w+))?$")
+_PYTEST_FUNCTION: Final = re.compile(r"[^\[]*::(?P<function>\w+)")
 
 _Stored = TypeVar("_Stored")
 
@@ -60,25 +66,31 @@ def _name_of(options: RunOptions) -> str:
     """Return the name of the workload, or that of its test if the user has not named it."""
     if options.workload != "custom":
         return options.workload
-    for reference in options.workload_file, options.test:
-        if found := re.search(r"([^/]+)\.py(?::(?:test|workload)|(:\w+))?$", reference or ""):
-            name = found[1] + (found[2] or "")
-            break
-    else:
-        running = re.match(r"[^\[]*::(\w+)", os.environ.get("PYTEST_CURRENT_TEST", ""))
-        name = running[1] if running else "test"
-    return re.sub(r"\W", "-", name)[:40]
+    return re.sub(r"\W", "-", _name_of_test(options))[:_NAME_MAX]
+
+
+def _name_of_test(options: RunOptions) -> str:
+    """Return the name of the test's file, and that of its variable unless that is the default."""
+    for reference in (options.workload_file, options.test):
+        if found := _REFERENCE.search(reference or ""):
+            return found["file"] + (found["variable"] or "")
+    running = _PYTEST_FUNCTION.match(os.environ.get("PYTEST_CURRENT_TEST", ""))
+    return running["function"] if running else "test"
 
 
 def _new_directory(out: Path, name: str) -> Path:
-    path = out / name
-    for number in range(2, 1000):  # two runs of one seed within a second
+    """Create a directory. Its name gets a number if a run with this seed began in the same second."""
+    path, number = out / name, 1
+    while True:
         try:
             path.mkdir(parents=True)
-            break
         except FileExistsError:
+            if not out.is_dir():  # another name would not help
+                raise
+            number += 1
             path = out / f"{name}-{number}"
-    return path
+        else:
+            return path
 
 
 class RunDirectory:
@@ -162,14 +174,14 @@ class RunDirectory:
 
     def remove_data(self) -> None:
         """Remove the replicas' data directories, which are not needed after a run has passed."""
-        shutil.rmtree(self.path / "data", ignore_errors=False)
+        shutil.rmtree(self.path / "data")
 
     def _write(self, name: str, content: Mapping[str, Any]) -> None:
         text = msgspec.json.format(msgspec.json.encode(content, enc_hook=str), indent=2)
         (self.path / name).write_bytes(text + b"\n")
 
     def _read(self, name: str, kind: type[_Stored]) -> _Stored:
-        return read_json(self.path / name, kind, expected="a run directory as gong writes it")
+        return read_json(self.path / name, kind, expected=EXPECTED)
 
     @staticmethod
     def _description(options: RunOptions, model: str, started: datetime) -> dict[str, Any]:

@@ -20,7 +20,7 @@ from gong.harness.run.stored import secret_settings
 from gong.harness.stack.stand_ins.recording import RECEIVED
 
 _WITH_OPTIONS: Final = ("run.json", "inputs.json")
-_OF_A_REPLAY: Final = ("plan.json", "changes.json", "shell.json", "fingerprint.json")
+_READ_BY_REPLAYS: Final = ("plan.json", "changes.json", "shell.json", "fingerprint.json")
 """A replay reads these. The names of events in them were masked when the events occurred."""
 _JSON_STRING: Final = re.compile(rb'("[^"\\\n]*(?:\\.[^"\\\n]*)*")(\s*:)?')
 _PROBED_BYTES: Final = 4096
@@ -37,7 +37,7 @@ def mask_files(run: Path, secrets: Secrets) -> None:
             with suppress(msgspec.DecodeError):  # a full disk may have cut it short
                 _overwrite(path, secret_settings.masked_in(path.read_bytes()))
             continue
-        if path.name in _OF_A_REPLAY and not is_data:
+        if path.name in _READ_BY_REPLAYS and not is_data:
             continue
         with suppress(PermissionError):  # a service may have run as another user
             if path.name == RECEIVED:
@@ -47,7 +47,7 @@ def mask_files(run: Path, secrets: Secrets) -> None:
 
 
 def _own_files(run: Path) -> Iterator[Path]:
-    """A service may have linked to the user's files, which a run must never change."""
+    """Yield the files that are not links. A link may lead to a user's file, which must not change."""
     for directory, _, names in os.walk(run):
         for path in (Path(directory, name) for name in names):
             with suppress(FileNotFoundError, PermissionError):
@@ -58,7 +58,8 @@ def _own_files(run: Path) -> Iterator[Path]:
 
 def _has_secret(path: Path, secrets: Secrets) -> bool:
     with path.open("rb") as file:
-        if b"\0" in file.read(_PROBED_BYTES) and path.parent.name != "logs":
+        is_binary = b"\0" in file.read(_PROBED_BYTES)
+        if is_binary and path.parent.name != "logs":
             return False
         with mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as text:
             is_known = any(text.find(each) >= 0 for each in secrets.spellings)
@@ -72,11 +73,15 @@ def _mask(path: Path, secrets: Secrets) -> None:
             text = json.loads(string)
         except ValueError:  # a service's file need not be what its name says
             return secrets.masked(found[0])
-        masked = text if colon else secrets.masked_text(text)
+        is_key = bool(colon)
+        masked = text if is_key else secrets.masked_text(text)
         return found[0] if masked == text else json.dumps(masked).encode()
 
-    is_json, data = path.suffix in {".json", ".jsonl"}, path.read_bytes()
-    _overwrite(path, _JSON_STRING.sub(masked_string, data) if is_json else secrets.masked(data))
+    data = path.read_bytes()
+    if path.suffix in {".json", ".jsonl"}:  # only strings may change, so that the file still parses
+        _overwrite(path, _JSON_STRING.sub(masked_string, data))
+    else:
+        _overwrite(path, secrets.masked(data))
 
 
 def _mask_fields(path: Path) -> None:
@@ -85,7 +90,9 @@ def _mask_fields(path: Path) -> None:
     for number, line in enumerate(lines):
         with suppress(ValueError, KeyError):  # a line may be torn, and a mail has no fields
             call = json.loads(line)
-            fields = (each for each in call["fields"].items() if isinstance(each[1], str))
+            fields = [
+                (name, text) for name, text in call["fields"].items() if isinstance(text, str)
+            ]
             lines[number] = json.dumps(Secrets(secrets_among(fields)).masked_json(call)).encode()
     _overwrite(path, b"\n".join(lines))
 

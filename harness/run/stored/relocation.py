@@ -6,9 +6,14 @@ import shlex
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Final
 
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST
 from gong.harness.planning.options import RunOptions
+
+_LIKE_A_PATH: Final = re.compile(r"[./]\w")
+_FILE_OF_REFERENCE: Final = re.compile(r"^.*\.(py(?=:|$)|ya?ml$)")
+"""The file in FILE.py or FILE.py:NAME, or a Compose file."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,12 +34,12 @@ class Relocation:
         return str(moved) if os.access(moved, os.F_OK) else name
 
     def options(self, options: RunOptions) -> RunOptions:
-        """Return the options with such names."""
+        """Return the options with the present names of the files that they mention."""
         return _with_paths(options, self.path)
 
 
 def relocation_for(run: Path, options: RunOptions, old: Path) -> Relocation:
-    """Choose the directory that has the most files of the test. The user's own checkout goes first."""
+    """Choose the directory that has the most files of the test. The current one wins a tie."""
     names: list[Path] = []
 
     def collect(name: str) -> str:
@@ -59,6 +64,8 @@ def _candidates(run: Path, old: Path) -> Iterator[Path]:
 
 
 def _with_paths(options: RunOptions, change: Callable[[str], str]) -> RunOptions:
+    """Apply `change` to each name of a file in the options."""
+
     def changed(name: str) -> str:
         kind, _, command = name.partition(":")
         if kind in {MAELSTROM, MAELSTROM_TEST}:
@@ -66,9 +73,9 @@ def _with_paths(options: RunOptions, change: Callable[[str], str]) -> RunOptions
                 words = shlex.split(command)
             except ValueError:  # preparing the run reports this
                 return name
-            new = [change(word) if re.search(r"[./]\w", word) else word for word in words]
+            new = [change(word) if _LIKE_A_PATH.search(word) else word for word in words]
             return name if new == words else f"{kind}:{shlex.join(new)}"
-        return re.sub(r"^.*\.(py(?=:|$)|ya?ml$)", lambda file: change(file[0]), name)
+        return _FILE_OF_REFERENCE.sub(lambda file: change(file[0]), name)
 
     return replace(
         options,

@@ -5,8 +5,10 @@ from collections.abc import Mapping, Sequence
 from copy import copy
 from dataclasses import KW_ONLY, dataclass, field
 from functools import wraps
+from inspect import currentframe
 from operator import attrgetter
 from pathlib import Path
+from types import FrameType
 from typing import TYPE_CHECKING, Any
 
 from gong.harness.adapters.catalogue import OWN, find_system
@@ -20,6 +22,7 @@ from gong.harness.planning.options import (
     partial_options,
     validate,
 )
+from gong.harness.run.user_tests.references import class_of
 from gong.harness.user_code import user_code
 from gong.harness.workloads import Workload
 
@@ -61,11 +64,7 @@ class Test(Options):
             raise TypeError(f"faults= must be a list, not {self.faults!r}")
         for fault in self.faults or ():
             _require(fault, Fault, "each fault")
-        caller = sys._getframe(2)  # noqa: SLF001 - the caller of __init__, or its wrapper
-        caller = (caller.f_globals is globals() and caller.f_back) or caller
-        if not str(caller.f_globals.get("__name__")).startswith(("gong.", "dataclasses")):
-            name = Path(caller.f_code.co_filename).name
-            object.__setattr__(self, "place", f"{name}, line {caller.f_lineno}")
+        object.__setattr__(self, "place", _place_of_caller())
         validate(self.options)
 
     @property
@@ -100,8 +99,28 @@ class Test(Options):
         return partial_options(options)
 
 
+def _place_of_caller() -> str:
+    """Return the file and line that are creating a test, or "" if gong or `replace` creates it."""
+    caller = currentframe()
+    while caller is not None and _is_constructor(caller):
+        caller = caller.f_back
+    if caller is None or str(caller.f_globals.get("__name__")).startswith(("gong.", "dataclasses")):
+        return ""
+    return f"{Path(caller.f_code.co_filename).name}, line {caller.f_lineno}"
+
+
+def _is_constructor(frame: FrameType) -> bool:
+    """The `__init__` that `dataclass` generates for a subclass has the globals of the user's module."""
+    code = frame.f_code
+    is_generated = (code.co_filename, code.co_name) == ("<string>", "__init__")
+    return is_generated or frame.f_globals is globals()
+
+
 def _add_aliases() -> None:
-    """An alias is not a field, so that `dataclasses.replace` works with either name."""
+    """Let `Test` accept and offer the other names of its fields, such as `nodes`.
+
+    An alias is not a field itself, so that `dataclasses.replace` works with either name.
+    """
     initialize = Test.__init__
 
     @wraps(initialize)
@@ -131,7 +150,7 @@ def system_name(system: type[System] | System | str) -> str:
     """Return a name such as `bank_test.Store`, however the adapter's file was imported."""
     if isinstance(system, str):
         return system
-    kind = system if isinstance(system, type) else type(system)
+    kind = class_of(system)
     module = vars(kind).get("_gong_module", kind.__module__).rpartition(".")[2]
     if module == "__main__":
         module = Path(getattr(sys.modules[module], "__file__", module)).stem
@@ -139,5 +158,5 @@ def system_name(system: type[System] | System | str) -> str:
 
 
 def _require(value: object, kind: type, what: str) -> None:
-    if not issubclass(value if isinstance(value, type) else type(value), (kind, str)):
+    if not issubclass(class_of(value), (kind, str)):
         raise TypeError(f"{what} must be a name or a gong.{kind.__name__}, not {value!r}")

@@ -24,7 +24,7 @@ def pickled_test(test: Test) -> bytes:
 
 
 def unpickled_test(pickled: bytes) -> Test:
-    """Load the test that the parent has just pickled. Its main module is another one here."""
+    """Load the result of `pickled_test`. The parent's main module is imported under its file's name."""
     main_file, _, data = pickled.partition(b"\n")
     main = Path(main_file.decode())
 

@@ -35,7 +35,10 @@ def load_reference(reference: str, kind: type[_T]) -> _T:
 
     The object is an instance or a subclass of `kind`. Raises InputError.
     """
-    file, _, name = (reference, "", "") if reference.endswith(".py") else reference.rpartition(":")
+    if reference.endswith(".py"):
+        file, name = reference, ""
+    else:
+        file, _, name = reference.rpartition(":")
     name = name or kind.__name__.lower()
     if not file.endswith(".py"):
         raise InputError(f"{reference}: expected FILE.py or FILE.py:NAME")
@@ -48,12 +51,12 @@ def load_reference(reference: str, kind: type[_T]) -> _T:
     defined = {
         each: value
         for each, value in vars(module).items()
-        if issubclass(value if isinstance(value, type) else type(value), kind) and value is not kind
+        if issubclass(class_of(value), kind) and value is not kind
     }
     if not defined and kind.__name__ == "Test" and (adapters := adapters_in(module)):
         raise InputError(
             f"{file} defines an adapter, but no gong.Test; run it with --system "
-            f"{file}:{[*adapters][-1]}"
+            f"{file}:{list(adapters)[-1]}"
         )
     if name not in defined:
         raise InputError(
@@ -62,6 +65,11 @@ def load_reference(reference: str, kind: type[_T]) -> _T:
         )
     found: _T = defined[name]
     return found
+
+
+def class_of(value: object) -> type:
+    """Return the value if it is a class, and else its class. Users may pass either."""
+    return value if isinstance(value, type) else type(value)
 
 
 def is_loading_a_file() -> bool:
@@ -88,4 +96,5 @@ def model_name(model: Model | str | None) -> str | None:
         return model
     if model.name in BUILT_IN_NAMES and model is find_model(model.name):
         return model.name
-    return reference_to(model if vars(model) else type(model))
+    has_state = bool(vars(model))  # otherwise a new instance of its class is just as good
+    return reference_to(model if has_state else type(model))
