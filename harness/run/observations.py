@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Final, Literal
+from typing import Final, Literal, TypeAlias
 
 from gong.harness.client_errors import Tracebacks
 from gong.harness.cluster.lifetimes import Suspect
@@ -27,11 +27,15 @@ class Streaming:
     """The reasons why it may not stop the run at a violation."""
 
 
+WaitEnding: TypeAlias = Literal["quiet", "periodic", "changing", "cut short"]
+"""With "periodic", the results kept changing, but the invariants held and no request was completed."""
+
+
 @dataclass(frozen=True, slots=True)
 class Quiet:
     """How the wait before the final reads ended. See `gong.harness.run.phases.quiet`."""
 
-    ending: Literal["quiet", "changing", "cut short"]
+    ending: WaitEnding
     waited_s: float = 0.0
     unchanged_s: float = 0.0
     """The time at the end of the wait during which the results of the reads did not change."""

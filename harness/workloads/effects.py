@@ -60,6 +60,8 @@ class Summary:
     text: str
     is_warning: bool = False
     """Whether it says what could not be checked."""
+    effects: int = 0
+    """The number of effects that belong to requests. It grows while a backlog is worked off."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -257,7 +259,8 @@ class Effects:
             + f", and {count_of(old, 'row')} from before the load" * bool(old)
             + "."
             + f" {count_of(counts.anonymous, 'further request')} had an unknown outcome and no ID, "
-            "so as many duplicates could go unnoticed." * bool(counts.anonymous)
+            "so as many duplicates could go unnoticed." * bool(counts.anonymous),
+            effects=counts.new.total() - others,
         )
 
     def _surplus(self, counts: Counts) -> Violation:

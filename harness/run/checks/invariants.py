@@ -55,6 +55,14 @@ class Complaint(NamedTuple):
         return bool(self.evidence)
 
 
+class Look(NamedTuple):
+    """What the invariants say about a system that may still be working."""
+
+    complaints: frozenset[Complaint]
+    effects: int
+    """How many effects of requests the ready-made invariants have counted."""
+
+
 def guarantee_of(invariants: Sequence[Invariant]) -> str:
     """Return a name such as "exactly once" if all invariants share one, or else `GUARANTEE`."""
     names = {each.guarantee if isinstance(each, Effects) else GUARANTEE for each in invariants}
@@ -111,7 +119,7 @@ def check_invariants(
     elif quiet is not None and unconfirmed:
         reason = f"{' and '.join(unconfirmed)}, but that may be temporary: {_why_early(quiet)}"
         return Unconfirmed(reason, findings=tally)
-    if quiet is not None and quiet.ending != "quiet":
+    if quiet is not None and quiet.ending not in {"quiet", "periodic"}:
         tally.undecided = _why_early(quiet)
     elif quiet is not None and not tally.examples:
         tally.summary.append(_waited(quiet))
@@ -136,14 +144,12 @@ def _is_confirmed(
     return quiet.ending == "quiet" or (name, _message_of(found)) in quiet.lasting
 
 
-def first_look(
-    history: History, invariants: Sequence[Invariant], *, load_size: int
-) -> frozenset[Complaint]:
+def first_look(history: History, invariants: Sequence[Invariant], *, load_size: int) -> Look:
     """Try the invariants on a system that may still be working.
 
     The first `load_size` operations are those of the load, and the others are final reads.
     """
-    complaints = set()
+    complaints, effects = set(), 0
     deadline = time.monotonic() + _LOOK_TIME_LIMIT_S
     for invariant in invariants:
         # The mistake may be a result of the early look. Otherwise the check will report it.
@@ -156,7 +162,9 @@ def first_look(
                 elif isinstance(found, tuple):
                     cited = tuple(each.index for each in found[0] if each.index < load_size)
                     complaints.add(Complaint(name, found[1], cited))
-    return frozenset(complaints)
+                else:
+                    effects += found.effects
+    return Look(frozenset(complaints), effects)
 
 
 def _example(found: Violation, quiet: Quiet | None) -> Counterexample:
@@ -179,9 +187,10 @@ def _waited(quiet: Quiet | None) -> str:
         f"{quiet.unchanged_s:,.0f} s."
     )
     if quiet.ending != "quiet":
+        outcome = "the invariants held" if quiet.ending == "periodic" else "that repaired nothing"
         waited = (
             f"gong waited {quiet.waited_s:,.0f} s after healing. The results of the final reads "
-            "kept changing, as they do with a periodic job, but that repaired nothing."
+            f"kept changing, as they do with a periodic job, but {outcome}."
         )
     if quiet.advanced_s:
         waited += f" It also {_advanced(quiet)}, so that timeouts on the wall clock expired."
@@ -216,10 +225,11 @@ def _why_early(quiet: Quiet) -> str:
         )
     if quiet.ending == "cut short":
         return "gong could not wait for the system to finish its work"
+    of_jobs = "; if a periodic job changes them, set `settle_s`" if quiet.settle_s is None else ""
     return (
         f"the system was still working {quiet.waited_s:,.0f} s after healing, because the results "
         "of the final reads kept changing; lower --rate, or raise the stack's `drain_limit_s` or "
-        "the system's `settle_s`"
+        f"the system's `settle_s`{of_jobs}"
     )
 
 

@@ -7,11 +7,15 @@ gong would otherwise wait for a change.
 That needs complaints which are specific, because "some orders are missing" stays the same until a
 backlog is done. One that names no request of the load is believed only if missing work cannot be its
 cause: the results have only gained rows, and it does not arise with the results from before the load.
+Until the system's `drain_limit_s` is over, it must also arise from the one growing list alone, as a
+duplicate does. A comparison with another list may be waiting for the rows of a backlog.
 """
 
 from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
+
+from msgspec.structs import replace
 
 from gong.harness.run.checks.invariants import Complaint
 from gong.history import Event, Ok
@@ -22,7 +26,9 @@ class Persistence:
     """Follows the complaints of the invariants through the wait after healing."""
 
     _complaints: frozenset[Complaint] = frozenset()
-    _results: list[object] = field(default_factory=list)
+    _results: dict[str, object] = field(default_factory=dict)
+    """The result of each read, by its name and its key."""
+    _first_results: dict[str, object] = field(default_factory=dict)
     _specific_since: float = 0.0
     """When a specific complaint last went away, or the first one appeared."""
     _vague_since: float = 0.0
@@ -30,16 +36,13 @@ class Persistence:
 
     def note(self, complaints: frozenset[Complaint], reads: Sequence[Event], now: float) -> None:
         """Note the latest results, and what the invariants say about them."""
-        ordered = sorted((e for e in reads if isinstance(e, Ok)), key=lambda e: repr((e.f, e.key)))
-        results: list[object] = [each.value for each in ordered]
+        results: dict[str, object] = {_name(e): e.value for e in reads if isinstance(e, Ok)}
         specific = {each for each in self._complaints if each.is_specific}
         if not specific or specific - complaints:
             self._specific_since = now
-        has_only_grown = len(results) == len(self._results) and all(
-            map(_is_extended, self._results, results)
-        )
+        has_only_grown = _is_extended(self._results, results)
         if not self._complaints or self._complaints - complaints or not has_only_grown:
-            self._vague_since = now
+            self._vague_since, self._first_results = now, results
         self._complaints, self._results = complaints, results
 
     def lasting(self, since: float, without_work: Collection[Complaint] | None) -> list[Complaint]:
@@ -52,6 +55,24 @@ class Persistence:
             excused = {each.invariant for each in without_work if not each.is_specific}
             found += (c for c in self._complaints if not (c.is_specific or c.invariant in excused))
         return found
+
+    def growing_list_alone(self, initial_reads: Sequence[Event]) -> list[Event]:
+        """If only one list keeps growing, return the reads from before the load with its rows."""
+        grown = [
+            name
+            for name, result in self._results.items()
+            if not _is_extended(result, self._first_results.get(name))
+        ]
+        if len(grown) != 1 or not isinstance(rows := self._results[grown[0]], list):
+            return []
+        return [
+            replace(each, value=rows) if isinstance(each, Ok) and _name(each) in grown else each
+            for each in initial_reads
+        ]
+
+
+def _name(read: Ok) -> str:
+    return repr((read.f, read.key))
 
 
 def _is_extended(old: object, new: object) -> bool:

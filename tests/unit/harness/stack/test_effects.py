@@ -158,6 +158,6 @@ def test_a_stated_settle_s_replaces_both_defaults_even_if_it_is_the_default_of_a
     default = Patience(45, 900, 1800, (3600, 43200))
     stack = gong.Stack(api=api)
     assert patience_for(stack, Application(stack), is_virtual=True) == default
-    stated = Patience(10, 10, 1800, settle_s=10)
+    stated = Patience(10, 10, 1800, settle_s=10, steady_s=50)
     stack = gong.Stack(api=api, settle_s=10)
     assert patience_for(stack, Application(stack), is_virtual=True) == stated

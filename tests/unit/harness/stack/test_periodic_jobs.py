@@ -2,11 +2,13 @@
 
 import pytest
 import trio
+from msgspec.structs import replace
 
 import gong
 from gong.harness.run.checks.invariants import Unconfirmed, check_invariants
-from gong.harness.run.phases.quiet import Patience, wait_quiet
+from gong.harness.run.phases.quiet import Patience, patience_for, wait_quiet
 from gong.harness.run.result import RunResult
+from gong.harness.run.topology import REPLICAS
 from gong.harness.search.tally import Tally
 from gong.history.history import history_of
 from tests.unit.harness.stack.test_effects import events_of
@@ -25,7 +27,7 @@ def no_duplicates(history):
 
 
 def each_is_charged(history):
-    for order in history.operations[:-1]:
+    for order in history.operations[:100]:
         if order.value not in last_read(history).output:
             yield order, "it was not charged"
 
@@ -85,6 +87,65 @@ async def test_only_a_complaint_that_no_backlog_explains_fails_the_run(
     assert isinstance(verdict, expected)
     if expected is Unconfirmed:
         assert verdict.reason.startswith(f"the invariant {invariant.__name__} is broken (")
+
+
+def each_order_has_a_charge(history):
+    orders, charges = (each.output for each in history.operations[-2:])
+    return {*orders} <= {*charges}
+
+
+AT_MOST_ONCE = gong.at_most_once("order", "charges", other_sources=True)
+
+
+@pytest.mark.parametrize(
+    ("invariant", "rows", "expected", "waits_s"),
+    [
+        (no_duplicates, periodic, gong.Valid, (30, 70)),
+        (OTHER_SOURCES, lambda s: [*range(100), *periodic(s)], gong.Valid, (30, 70)),
+        (no_duplicates, lambda s: [1, 1, *periodic(s)], gong.Invalid, (30, 35)),
+        (each_is_charged, lambda s: [*range(99), *periodic(s)], gong.Invalid, (30, 35)),
+        (OTHER_SOURCES, lambda s: [*range(99), *periodic(s)], gong.Invalid, (30, 35)),
+        (AT_MOST_ONCE, lambda s: [0, *backlog(s)[1:], *periodic(s)], gong.Valid, (500, 600)),
+        (each_is_charged, lambda s: [*backlog(s), *periodic(s)], gong.Valid, (500, 600)),
+        (all_are_charged, lambda s: [*range(min(int(s), 100))], gong.Valid, (100, 120)),
+        (each_order_has_a_charge, lambda s: [*range(min(int(s), 100))], gong.Valid, (100, 120)),
+    ],
+)
+async def test_with_a_stated_settling_time_only_a_backlog_prolongs_the_wait(
+    autojump_clock, monkeypatch, *, invariant, rows, expected, waits_s
+):
+    async def in_place(function, **_):
+        return function()
+
+    def reads(orders, charges):
+        invocation, response = events_of([], orders)
+        listed = [replace(invocation, f="orders"), replace(response, f="orders")]
+        return [*listed, *events_of([], charges)]
+
+    async def read():
+        return reads([*range(100)], rows(trio.current_time()))
+
+    async def probe():
+        probes.append(trio.current_time())
+        return True
+
+    probes = []
+    monkeypatch.setattr(trio.to_thread, "run_sync", in_place)
+    monkeypatch.setattr("gong.harness.run.phases.quiet.stated_settle_s", lambda _: 2.0)
+    quiet, _ = await wait_quiet(
+        read,
+        ORDERS,
+        gong.Workload(gong.Request("order"), invariants=invariant),
+        patience_for(None, REPLICAS, is_virtual=True),
+        None,
+        when_idle=probe,
+        initial_reads=reads([], []),
+    )
+    events = enumerate([*ORDERS, *await read()], start=1)
+    history = history_of(events, source=None, format="gong", warnings=(), ranked_by_time=False)
+    assert isinstance(check_invariants(history, [invariant], 10, quiet), expected)
+    assert waits_s[0] <= quiet.waited_s <= waits_s[1]
+    assert len(probes) == (expected is gong.Valid)
 
 
 def test_one_run_with_a_broken_invariant_keeps_a_search_from_passing():
