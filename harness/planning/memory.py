@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Final
 
+from gong.harness.planning.costs import Costs
+
 FAULT: Final = "fault"
 """The subject for the kinds of fault that a run has injected."""
 DRAWN: Final = "drawn"
@@ -24,10 +26,27 @@ _ROUNDS_MAX: Final = 10
 """A value that is further ahead loses no more weight, so that no weight underflows to zero."""
 
 
+_OPENING_RUNS: Final = 2
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Experience:
+    """What a search knows when it starts a run, apart from the choices of the finished runs."""
+
+    number: int
+    """How many new runs the search has started before this one."""
+    costs: Costs
+
+
 class Memory:
     """How many of the earlier runs of a search have made each choice."""
 
-    def __init__(self, already_tried: Iterable[str] = ()) -> None:
+    def __init__(
+        self, already_tried: Iterable[str] = (), experience: Experience | None = None
+    ) -> None:
+        self.number = experience.number if experience else None
+        """The place of this run in its search, from 0, or None for a single varied run."""
+        self.costs = experience.costs if experience else None
         self._tries = defaultdict[str, Counter[str]](Counter)
         for choice, runs in Counter(already_tried).items():
             subject, _, value = choice.partition(": ")
@@ -41,6 +60,16 @@ class Memory:
     def runs(self) -> int:
         """The number of varied runs that have finished."""
         return self.tries(RECIPE).total()
+
+    @property
+    def runs_in_progress(self) -> int:
+        """The number of earlier runs whose choices are not known yet."""
+        return max(0, (self.number or 0) - self.runs)
+
+    @property
+    def is_opening(self) -> bool:
+        """Whether this is one of the first runs of a search, which should be cheap and typical."""
+        return self.number is not None and self.number < _OPENING_RUNS
 
     @property
     def has_idle_links(self) -> bool:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Literal, Self, TypeAlias, Unpack
 
 from gong.harness.faults.plan import Plan
+from gong.harness.planning.memory import Experience
 from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.run.stored.changes import Changes
 
@@ -23,6 +24,8 @@ class Job:
     options: PartialOptions = field(default_factory=PartialOptions)
     """These options override those of the test and of a replayed run. They include
     the reference to the test, the seed, and what the earlier runs of a search have tried."""
+    experience: Experience | None = None
+    """How far the search has come, and what it has measured. Only the draw of options uses it."""
     cleared: tuple[str, ...] = ()
     """The fields of the test that count as not given."""
     removed_faults: tuple[str, ...] = ()

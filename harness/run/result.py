@@ -219,6 +219,9 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """The length of the load, and its successful operations per second."""
     latency_ms: Latency | None = None
     """The `p50`, `p99` and `max` of the latencies of successful operations."""
+    cluster_size: int = 0
+    restarts: int = 0
+    """The number of nodes, and how often a fault has killed one of them."""
     leader_changes: int = 0
     """How often gong saw the leader change."""
     faults: dict[str, int] = {}

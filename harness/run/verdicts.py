@@ -163,6 +163,8 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         throughput=round(tally.ok / load_s, 1) if load_s else 0.0,
         latency_ms=percentiles
         and Latency(*(round(ms, 3) for ms in (percentiles.p50, percentiles.p99, percentiles.max))),
+        cluster_size=run.options.replicas,
+        restarts=sum(len(fault.nodes) for fault in run.timeline.faults if fault.is_crash),
         leader_changes=observed.leader_changes,
         faults=stats.faults,
         fault_times=stats.times,

@@ -127,6 +127,7 @@ class Search:
             job = retry.next_job(job)
         else:
             job = job.with_options(already_tried=tuple(self.tally.tried))
+            job = dataclasses.replace(job, experience=self.tally.start_new_run())
         job = dataclasses.replace(job, report="never")
         result = await self._perform(job, out)
         if is_virtual and not retry and (sign := self._sign_for_real_time(result)):

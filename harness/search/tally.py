@@ -4,6 +4,7 @@ import re
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from itertools import count
 from math import inf
 from pathlib import Path
 from typing import Any, Final
@@ -11,7 +12,8 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from gong.harness.formatting.plurals import count_of, times
-from gong.harness.planning.memory import untried_note
+from gong.harness.planning.costs import Usage, costs_of
+from gong.harness.planning.memory import Experience, untried_note
 from gong.harness.run.checks.application import untried_calls
 from gong.harness.run.result import FindingKind, Found, RunResult, Searched, same_failure
 from gong.harness.run.stored.directory import RunDirectory
@@ -21,6 +23,8 @@ from gong.harness.search.retries import Retry
 
 _REMEMBERED_MAX: Final = 2000
 """How many tries later runs learn about. They are passed on the command line."""
+_MEASURED_MAX: Final = 200
+"""How many of the last runs the costs are estimated from."""
 _EMPTY_RUNS_MAX: Final = 4
 """A search gives up after this many runs if all of them were empty. A run is empty if it is undecided,
 and one kind of operation never succeeded in it, or a service never worked."""
@@ -90,6 +94,8 @@ class Tally:
     folder: Path | None = None
     """The directory of the runs that are in progress."""
     _cpu_s: defaultdict[str, float] = field(default_factory=lambda: defaultdict(float))
+    _usages: deque[Usage] = field(default_factory=lambda: deque(maxlen=_MEASURED_MAX))
+    _new_runs: Iterator[int] = field(default_factory=count)
     _sums: Counter[str] = field(default_factory=Counter)
     _empty_runs: int = 0
     _votes: Counter[str] = field(default_factory=Counter)
@@ -133,11 +139,24 @@ class Tally:
     def add_cost(self, result: RunResult) -> None:
         """Count the CPU time of a run that has finished, even if its result is of no use."""
         self.meter.add_run(result.cpu_s)
+        self._usages.append(
+            Usage(
+                cpu_s=result.cpu_s,
+                operations=result.operations,
+                nodes=result.cluster_size,
+                restarts=result.restarts,
+                seconds=result.seconds + result.healing_s,
+            )
+        )
         if result.virtual_time is not None:
             for part, seconds in result.virtual_time.cpu_s.items():
                 self._cpu_s[part] += seconds
         elif result.cpu_s:
             self._cpu_s["runs in real time"] += result.cpu_s
+
+    def start_new_run(self) -> Experience:
+        """Count a run that draws its own options, and return what it should know."""
+        return Experience(number=next(self._new_runs), costs=costs_of(self._usages))
 
     def _cpu_parts(self) -> dict[str, float]:
         """Divide the CPU time of the whole search."""

@@ -1,0 +1,117 @@
+"""Estimate what the parts of a run cost, and fit the load of a later run to that.
+
+A run's CPU time is taken to be a sum over its operations, the starts of its nodes, and the seconds
+for which its nodes are up. Systems differ by two orders of magnitude in each: a transaction may take
+a hundred system calls, a JVM takes seconds to start, and heartbeats cost CPU time without any load.
+
+Measured times never enter a run. They only decide its rate and its length, which the run stores as
+options, so a replay is exact on a faster or a slower machine.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Final, NamedTuple
+
+_ALLOWANCE_MIN_S: Final = 12.0
+"""The CPU time that the load and the faults of a run may always take. The usual runs of etcd stay
+below it, so that only costlier systems get smaller runs than their recipes ask for."""
+_ALLOWANCE_SHARE: Final = 0.05
+"""A run may also take this share of the search so far, so that a long search has full-sized runs."""
+_FITTING_ROUNDS: Final = 10
+"""More rounds would fit the noise of a few runs, and forget the typical costs from which they start."""
+
+
+class Usage(NamedTuple):
+    """What a finished run has done, and the CPU time that it took."""
+
+    cpu_s: float
+    operations: int
+    nodes: int
+    restarts: int
+    seconds: float
+
+
+class Load(NamedTuple):
+    """The requests per second of a run, and its length."""
+
+    rate: float
+    length_s: float
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Costs:
+    """CPU seconds for each part of a run. The defaults are those of a small server in Python."""
+
+    operation_s: float = 0.003
+    start_s: float = 0.3
+    node_second_s: float = 0.03
+    restarts_per_s: float = 0.5
+    """How often the nodes restart in a run that kills them."""
+    spent_s: float = 0.0
+    """The CPU time of the finished runs."""
+
+    def fit(self, wanted: Load, *, least: Load, nodes: int, has_restarts: bool) -> Load:
+        """Return as much of the `wanted` load as a run can afford, but no less than `least`.
+
+        Costly operations lower the rate, which keeps the number of faults. Costly restarts and
+        heartbeats shorten the run. If both are costly, each gets half of the allowance.
+        """
+        # It would be a waste to start slow nodes for a run that costs less than their start.
+        allowance_s = max(_ALLOWANCE_MIN_S, _ALLOWANCE_SHARE * self.spent_s, nodes * self.start_s)
+        second_s = nodes * self.node_second_s
+        if has_restarts:
+            second_s += self.restarts_per_s * self.start_s
+
+        operations_s = wanted.rate * wanted.length_s * self.operation_s
+        for_time_s = max(allowance_s / 2, allowance_s - operations_s)
+        length_s = _at_most(for_time_s / second_s, wanted.length_s, floor=least.length_s)
+        for_operations_s = max(allowance_s / 2, allowance_s - length_s * second_s)
+        rate = _at_most(
+            for_operations_s / self.operation_s / length_s, wanted.rate, floor=least.rate
+        )
+        return Load(rate, length_s)
+
+
+def _at_most(affordable: float, wanted: float, *, floor: float) -> float:
+    return min(wanted, max(float(round(affordable)), floor))
+
+
+def costs_of(runs: Sequence[Usage]) -> Costs:
+    """Return the costs that explain the CPU time of these runs best."""
+    runs = [run for run in runs if run.cpu_s and run.operations and run.seconds]
+    if not runs:
+        return Costs()
+    costs = Costs(spent_s=sum(run.cpu_s for run in runs))
+    for _ in range(_FITTING_ROUNDS):
+        costs = _refined(costs, runs)
+    if killing := [run for run in runs if run.restarts]:
+        per_s = sum(run.restarts for run in killing) / sum(run.seconds for run in killing)
+        costs = replace(costs, restarts_per_s=per_s)
+    return costs
+
+
+def _refined(costs: Costs, runs: Sequence[Usage]) -> Costs:
+    """Divide the time of each run between its parts in proportion to `costs`, and average again.
+
+    This is a step of expectation maximization. Unlike least squares, it yields no negative cost, and
+    it also works with fewer runs than unknowns.
+    """
+    operations = [run.operations for run in runs]
+    starts = [run.nodes + run.restarts for run in runs]
+    node_seconds = [run.nodes * run.seconds for run in runs]
+    errors = [
+        run.cpu_s / (ops * costs.operation_s + ups * costs.start_s + up_s * costs.node_second_s)
+        for run, ops, ups, up_s in zip(runs, operations, starts, node_seconds, strict=True)
+    ]
+
+    def mean_error(weights: Sequence[float]) -> float:
+        return sum(error * weight for error, weight in zip(errors, weights, strict=True)) / sum(
+            weights
+        )
+
+    return replace(
+        costs,
+        operation_s=costs.operation_s * mean_error(operations),
+        start_s=costs.start_s * mean_error(starts),
+        node_second_s=costs.node_second_s * mean_error(node_seconds),
+    )
