@@ -1,6 +1,13 @@
-"""The exit codes that all `gong` commands share."""
+"""The exit codes of all commands and workers, and the choice of one for an exception."""
 
+import os
+import sys
+from collections.abc import Callable
 from enum import IntEnum
+
+import click
+
+from gong.harness.errors import InputError, WorkLost
 
 
 class ExitCode(IntEnum):
@@ -11,3 +18,45 @@ class ExitCode(IntEnum):
     UNDECIDED = 2
     WRONG_INPUT = 254
     DEFECT = 255
+
+
+def exit_code_of(work: Callable[[], int]) -> int:
+    """Return what `work` returns, or else the code for its exception, which is shown on stderr."""
+    try:
+        return work()
+    except InputError as error:
+        click.echo(f"gong: {_masked(str(error))}", err=True)
+        return ExitCode.WRONG_INPUT
+    except WorkLost as error:
+        click.echo(f"gong: undecided: {error}", err=True)
+        return ExitCode.UNDECIDED
+    except BrokenPipeError:
+        # The reader of stdout has closed the pipe. Keep the flush at exit from failing too.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        return ExitCode.DEFECT
+    except KeyboardInterrupt:
+        return ExitCode.UNDECIDED
+    except (Exception, BaseExceptionGroup) as error:
+        if isinstance(error, BaseExceptionGroup) and error.subgroup(KeyboardInterrupt):
+            return ExitCode.UNDECIDED  # Ctrl-C in the middle of a nursery
+        return _report_crash(error)
+
+
+def _masked(message: str) -> str:
+    from gong.harness.formatting import secret_values  # noqa: PLC0415 - only needed after an error
+
+    secrets = secret_values.Secrets(secret_values.secrets_among(os.environ.items()))
+    return secrets.masked_text(message)
+
+
+def _report_crash(error: BaseException) -> ExitCode:
+    import traceback  # noqa: PLC0415 - these are only needed after a crash
+
+    from gong.harness.files.full_disk import full_disk_error  # noqa: PLC0415
+
+    if full := full_disk_error(error):
+        click.echo(f"gong: {full}", err=True)
+        return ExitCode.WRONG_INPUT
+    traceback.print_exception(error)
+    click.echo("gong: this is a bug in gong; please report it with the traceback above", err=True)
+    return ExitCode.DEFECT

@@ -15,8 +15,7 @@ import click
 
 from gong.harness.cli.short_help import add_short_help
 from gong.harness.errors import InputError as InputError, as_input_error
-from gong.harness.exit_codes import ExitCode as ExitCode
-from gong.harness.exit_status import exit_code_of
+from gong.harness.exit_codes import ExitCode as ExitCode, exit_code_of
 
 _OF_THE_STORE: Final = {
     "node": "Run a replica in the foreground.",

@@ -20,12 +20,12 @@ from gong.checker import (
     peak_resident_mb,
 )
 from gong.checker.garbage import without_gc
+from gong.checker.guarantee_lists import OUTCOMES, holds, worst
 from gong.checker.input.interpretation import interpreted
 from gong.checker.pipeline import tracing
 from gong.harness.cli.models import Specification, reporting_errors_of
 from gong.harness.cli.verdict_text import as_json, in_words
 from gong.harness.errors import as_input_error
-from gong.harness.guarantees import OUTCOMES, holds, worst
 from gong.history import History
 from gong.history.memory import MemoryLimitReached, memory_limited
 

@@ -10,12 +10,12 @@ import click
 import msgspec
 
 from gong.checker import CheckerError, Model, ModelError, UnsupportedError, find_model
+from gong.checker.guarantee_lists import guarantees
 from gong.checker.model import is_ours
 from gong.checker.models.by_name import ALIASES, BUILT_IN_NAMES
 from gong.checker.user_code import described, place_in_user_code
 from gong.harness.cli import InputError
 from gong.harness.errors import as_input_error
-from gong.harness.guarantees import guarantees
 from gong.history.nesting import TOO_DEEP, is_too_deep
 
 _SHOWN_MAX: Final = 60

@@ -24,8 +24,7 @@ import msgspec
 
 from gong.harness.concurrency import shared_cache
 from gong.harness.concurrency.quick_exit import quick_exit
-from gong.harness.exit_codes import ExitCode
-from gong.harness.exit_status import exit_code_of
+from gong.harness.exit_codes import ExitCode, exit_code_of
 from gong.harness.run.job import Job
 from gong.harness.run.launch import launch
 from gong.harness.run.preparation import prepare_job

@@ -4,13 +4,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from gong.checker import Budget, CheckerError, Invalid, Model, Undecided, Verdict, check, find_model
+from gong.checker.guarantee_lists import OUTCOMES, guarantees, holds, worst
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.checker.user_code import place_in_user_code
 from gong.checker.values import show
 from gong.checker.verdict import NotLinearizable
 from gong.harness.errors import UserCodeError
-from gong.harness.guarantees import OUTCOMES, guarantees, holds, worst
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
 from gong.harness.run.checks.first_loss import first_loss

@@ -5,12 +5,12 @@ from copy import copy
 from dataclasses import replace
 
 from gong.checker import CheckerError, Model
+from gong.checker.guarantee_lists import guarantees
 from gong.harness.adapters.database import Database
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS as MAELSTROM_WORKLOADS
 from gong.harness.adapters.settings import Configurable
 from gong.harness.cluster.interface import System
 from gong.harness.errors import InputError, as_input_error
-from gong.harness.guarantees import guarantees
 from gong.harness.planning.options import BUSY_KEYS, TYPES, PartialOptions, RunOptions, validate
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import UNNAMED, model_name

@@ -1,10 +1,11 @@
-"""Handle a `--consistency` that names several guarantees, for `gong check` and for runs."""
+"""Split a list of guarantees, as in `--consistency A,B`, and combine their verdicts."""
 
 from collections.abc import Mapping
 from typing import Final
 
-from gong.checker import Model, Undecided, Verdict
 from gong.checker.errors import UnsupportedError
+from gong.checker.model import Model
+from gong.checker.verdict import Undecided, Verdict
 
 OUTCOMES: Final = {False: "is violated", None: "is undecided", True: "holds"}
 """The words for each value of `holds`, from the worst to the best."""
