@@ -7,10 +7,11 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import nullcontext
 from copy import copy
 from dataclasses import asdict, dataclass, replace
+from functools import partial
 from os import PathLike
 from pathlib import Path
 from signal import raise_signal
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 import click
 import trio
@@ -51,7 +52,9 @@ from gong.node.runtime.descriptors import raise_limit
 from gong.node.runtime.nursery import bare_errors
 
 _PATHS: Final = ("run", "replay", "tracebacks")
-"""These fields of a result must work even if a directory has the same name as a password."""
+"""These fields of a result are never masked, even if a directory has the same name as a password."""
+
+_Keep: TypeAlias = Callable[[RunDirectory, Observed, Sequence[NodePlace]], Awaitable[None]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,14 +134,23 @@ def job_for(test: Test, changed: Test, changes: Iterable[str]) -> Job:
     fields = [ALIASES.get(name, name) for name in changes]
     names = {"nemesis" if name == "faults" else name for name in fields}
     given = without(changed.options, changed.options.keys() - names)
-    is_stored = all(any(part is each for each in test.objects) for part in changed.objects)
-    given["test"] = ((is_stored and reference_to(test)) or UNNAMED) if changed.objects else None
+    given["test"] = _reference_for(test, changed)
     kept = {fault.name for fault in changed.own_faults}
     return Job(
         options=given,
         cleared=tuple(name for name in fields if getattr(changed, name) is None),
         removed_faults=tuple(fault.name for fault in test.own_faults if fault.name not in kept),
     )
+
+
+def _reference_for(test: Test, changed: Test) -> str | None:
+    """Return the name under which another process finds the objects of `changed`, if it has any."""
+    if not changed.objects:
+        return None
+    known = {id(each) for each in test.objects}
+    if any(id(each) not in known for each in changed.objects):
+        return UNNAMED
+    return reference_to(test) or UNNAMED
 
 
 def launch(
@@ -185,7 +197,7 @@ def launch_and_keep(run: PreparedRun, announce: Callable[[FinishedRun], None]) -
         finished = save(directory, judge(run, directory, observed), run.secrets, keeps_data=True)
         announce(finished)
         return finished
-    mask_files(directory.path, run.secrets)  # the servers have written to them until now
+    mask_files(directory.path, run.secrets)  # the servers have written to their files until now
     write_run_report(directory.path)
     if observed.problem != problem_before:  # for example, a fault could not be undone
         click.echo(run.secrets.masked_text(f"gong: {observed.problem}"), err=True)
@@ -196,7 +208,7 @@ def perform(
     run: PreparedRun,
     *,
     shows_progress: bool = False,
-    keep: Callable[[RunDirectory, Observed, Sequence[NodePlace]], Awaitable[None]] | None = None,
+    keep: _Keep | None = None,
 ) -> tuple[RunDirectory, Observed]:
     """Create the run directory and run the cluster. Call this outside Trio.
 
@@ -210,48 +222,63 @@ def perform(
     test = pickled_test(run.test) if has_child and run.options.test == UNNAMED else None
     run.system.fill_caches()
 
-    async def run_and_show() -> Observed:
-        progress, display = Progress(), trio.CancelScope()
-
-        async def show() -> None:
-            with display:
-                await show_progress(progress)
-
-        async def end_display_and_keep(observed: Observed, places: Sequence[NodePlace]) -> None:
-            assert keep is not None
-            display.cancel()
-            await keep(directory, observed, places)
-
-        async with trio.open_nursery() as showing:
-            showing.start_soon(watch_space, directory.path)
-            if shows_progress:
-                showing.start_soon(show)
-            if runner is not None:
-                observed = await run_virtually(run, directory, progress, test, runner)
-            elif has_child:
-                observed = await run_in_sandbox(run, directory, progress, test)
-            else:
-                observed = await run_cluster(
-                    run, directory, progress, keep and end_display_and_keep
-                )
-            showing.cancel_scope.cancel()
-        return observed
-
     raise_limit()
     with (
         preloaded_runner(run) if is_virtual else nullcontext() as runner,
         migrated_data(run, runner, test) as supply,
     ):
         directory = _create_directory(run)
+
+        async def run_here_or_in_child(progress: Progress, display: trio.CancelScope) -> Observed:
+            if runner is not None:
+                return await run_virtually(run, directory, progress, test, runner)
+            if has_child:
+                return await run_in_sandbox(run, directory, progress, test)
+            if keep is None:
+                return await run_cluster(run, directory, progress, None)
+
+            async def keep_without_display(observed: Observed, places: Sequence[NodePlace]) -> None:
+                display.cancel()
+                await keep(directory, observed, places)
+
+            return await run_cluster(run, directory, progress, keep_without_display)
+
         try:
             with reporting_full_disk(directory.path), bare_errors(InputError):
                 supply(directory.path)
-                observed = trio.run(run_and_show)
+                observed = trio.run(
+                    partial(
+                        _monitored, run_here_or_in_child, directory, shows_progress=shows_progress
+                    )
+                )
             _require_space(run, directory)
         except BaseException:
             mask_files(directory.path, run.secrets)  # `save` will not be called
             raise
         return directory, observed
+
+
+async def _monitored(
+    work: Callable[[Progress, trio.CancelScope], Awaitable[Observed]],
+    directory: RunDirectory,
+    *,
+    shows_progress: bool,
+) -> Observed:
+    """Watch the free space and show the progress during `work`, which may cancel the display."""
+    progress = Progress()
+    display = trio.CancelScope()
+
+    async def show() -> None:
+        with display:
+            await show_progress(progress)
+
+    async with trio.open_nursery() as monitoring:
+        monitoring.start_soon(watch_space, directory.path)
+        if shows_progress:
+            monitoring.start_soon(show)
+        observed = await work(progress, display)
+        monitoring.cancel_scope.cancel()
+    return observed
 
 
 def _create_directory(run: PreparedRun) -> RunDirectory:
@@ -263,7 +290,7 @@ def _create_directory(run: PreparedRun) -> RunDirectory:
 
 
 def _require_space(run: PreparedRun, directory: RunDirectory) -> None:
-    """Servers that fail for lack of space must not be blamed."""
+    """Raise InputError if the disk is full, so that the servers are not blamed for failing."""
     require_space(directory.path)
     if not any(Need.DISK in run.kinds[fault.kind].needs for fault in run.plan):
         require_space_for_servers(directory.path / "logs")
@@ -289,7 +316,7 @@ def _store(
     directory: RunDirectory, result: RunResult, secrets: Secrets, report: Reporting
 ) -> FinishedRun:
     fields = result.as_json()
-    masked = secrets.masked_json(fields) | {n: fields[n] for n in _PATHS if n in fields}
+    masked = secrets.masked_json(fields) | {name: fields[name] for name in _PATHS if name in fields}
     if masked != fields:
         result = RunResult.of(masked)
     directory.write_result(result)

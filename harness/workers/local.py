@@ -43,9 +43,8 @@ class _Worker:
 
     def __init__(self, cache: Sequence[int], environment: Mapping[str, str], cwd: Path) -> None:
         with ExitStack() as files:
-            self._output, self._errors = (
-                files.enter_context(TemporaryFile(buffering=0)) for _ in range(2)
-            )
+            self._output = files.enter_context(TemporaryFile(buffering=0))
+            self._errors = files.enter_context(TemporaryFile(buffering=0))
             self._channel, theirs = socket.socketpair()
             files.enter_context(self._channel)
             with theirs:
@@ -65,29 +64,38 @@ class _Worker:
 
     async def perform(self, job: Job) -> RunResult:
         """If this is cancelled, the run stops cleanly, and the worker does not become idle again."""
-        self.is_idle, response = False, b""
+        self.is_idle = False
         for file in (self._output, self._errors):
-            file.truncate(file.seek(0))
+            file.seek(0)
+            file.truncate()
+        response = await self._exchange(b64encode(pickle.dumps(job)) + b"\n")
+        if not response:
+            return self._result(self._kill())
+        self.is_idle = True
+        status, total_s = msgspec.json.decode(response, type=tuple[int, float])
+        used_s = total_s - self._cpu_s
+        self._cpu_s = total_s
+        return _with_cpu_time(self._result(status), used_s)
+
+    async def _exchange(self, request: bytes) -> bytes:
+        """Send a request and return the response, which is empty if the worker has died."""
+        response = b""
         with trio.socket.from_stdlib_socket(self._channel.dup()) as channel:
-            request = b64encode(pickle.dumps(job)) + b"\n"
             try:
-                with suppress(ConnectionError):  # the worker has died
+                with suppress(ConnectionError):
                     while request:
-                        request = request[await channel.send(request) :]
+                        sent = await channel.send(request)
+                        request = request[sent:]
                     response = await channel.recv(_RESPONSE_MAX)
             finally:
-                if not response:
+                if not response:  # ask the run to stop, and wait until it has
                     channel.shutdown(socket.SHUT_WR)
                     with (
                         trio.move_on_after(_STOP_TIMEOUT_S, shield=True),
                         suppress(ConnectionError),
                     ):
                         await channel.recv(_RESPONSE_MAX)
-        if not response:
-            return self._result(self._kill())
-        self.is_idle, before_s = True, self._cpu_s
-        status, self._cpu_s = msgspec.json.decode(response, type=tuple[int, float])
-        return _with_share_of_gong(self._result(status), self._cpu_s - before_s)
+        return response
 
     def close(self) -> None:
         with self._files:
@@ -104,15 +112,16 @@ class _Worker:
             for line in reversed(contents_of(self._output.fileno()).splitlines()):
                 if line.startswith(b'{"outcome":'):  # an adapter may print too
                     return RunResult.of(msgspec.json.decode(line))
-        complaints = contents_of(self._errors.fileno()).decode(errors="replace")
-        if full := re.search(f"(?m)^gong: ({FULL}.*)", complaints):
+        errors = contents_of(self._errors.fileno()).decode(errors="replace")
+        if full := re.search(f"(?m)^gong: ({FULL}.*)", errors):
             raise InputError(full[1])
         require_space(Path(gettempdir()))  # the worker's output is there
-        last = " ".join(complaints.strip().splitlines()[-2:])
+        last = " ".join(errors.strip().splitlines()[-2:])
         return RunResult(outcome="undecided", reason=f"exit status {status}: {last}")
 
 
-def _with_share_of_gong(result: RunResult, total_s: float) -> RunResult:
+def _with_cpu_time(result: RunResult, total_s: float) -> RunResult:
+    """Attribute to gong the CPU time of a run that the supervisor has not counted."""
     if (virtual := result.virtual_time) is None:
         return result
     rest_s = round(max(0, total_s - sum(virtual.cpu_s.values())), 3)
@@ -139,7 +148,8 @@ def reusing_workers() -> Iterator[None]:
         yield
         return
     with open_cache() as cache:
-        token = _POOL.set(pool := _Pool(partial(_Worker, cache, dict(os.environ), Path.cwd())))
+        pool = _Pool(partial(_Worker, cache, dict(os.environ), Path.cwd()))
+        token = _POOL.set(pool)
         try:
             yield
         finally:
