@@ -95,6 +95,15 @@ def test_the_seed_decides_inode_numbers_and_the_order_of_a_directory(supervised)
     assert first.splitlines()[0] != other.splitlines()[0]
 
 
+def test_vectored_reads_see_neither_the_real_load_nor_real_random_bytes(supervised):
+    """Erlang reads files with `readv`, and so does musl's stdio."""
+    first, again = (supervised(*PROGRAMS, "replaced_contents")[0] for _ in range(2))
+    lines = first.splitlines()
+    assert lines[:3] == [repr(b"0.00 0.00 0.00 1/1 1")] * 3
+    assert len(set(lines[3:])) == 3
+    assert first == again
+
+
 def test_a_cold_cache_of_bytecode_gives_the_same_run_as_a_warm_one(supervised, tmp_path):
     for name in "abc":
         (tmp_path / f"{name}.py").write_text("import time; time.time()")

@@ -220,6 +220,23 @@ def choices():
     print(os.stat("/proc/self").st_mtime, os.ttyname(os.openpty()[1]))
 
 
+def replaced_contents():
+    """Print what each call that can read a file returns for two files that gong replaces."""
+
+    def scattered(read, *arguments):
+        buffers = [bytearray(3), bytearray(), bytearray(17)]
+        size = read(file, buffers, *arguments)
+        return b"".join(buffers)[:size]
+
+    for path in "/proc/loadavg", "/dev/urandom":
+        file = os.open(path, os.O_RDONLY)
+        print(scattered(os.readv), scattered(os.preadv, 0), sep="\n")
+        os.lseek(file, 0, os.SEEK_SET)
+        print(scattered(os.preadv, -1))  # it reads at the file's position
+        copy = os.open("copy", os.O_WRONLY | os.O_CREAT)
+        assert error_of(os.sendfile, copy, file, 0, 20) == "EINVAL"
+
+
 def temporary_files(prefix):
     """Use the entries of the machine's /tmp whose names start with the prefix."""
     old = {kind: Path(f"{prefix}-{kind}") for kind in ("socket", "pid", "log", "full")}

@@ -55,7 +55,7 @@ const std::vector<CallType> kGeneralCalls = {
     CALL(sendto, on_send, Cost::kSend),
     CALL(sendmsg, on_send, Cost::kSend),
     CALL(sendmmsg, on_send, Cost::kSend),
-    CALL(sendfile, on_send, Cost::kSend),
+    CALL(sendfile, on_sendfile, Cost::kSend),
     CALL(splice, on_splice, Cost::kCall),
 
     CALL(rt_sigsuspend, on_signal_wait, Cost::kCall),

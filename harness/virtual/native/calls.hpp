@@ -124,7 +124,7 @@ Cost inspect_names(World& world, Thread& thread);
 const std::optional<FileStatus>& named_file(World& world, Thread& thread);
 // Attempts a call that creates a file under this name, and gives the file its virtual times.
 Action create_file(World& world, Thread& thread, const FileName& name);
-Handler on_read, on_file_read, on_file_write;
+Handler on_read, on_file_read, on_file_write, on_sendfile;
 
 // file_status.cpp
 Handler on_stat;
@@ -194,8 +194,14 @@ Handler on_kill, on_set_owner;
 std::vector<CallType> network_calls();
 
 // machine.cpp
+// The arguments of `read`, or of one of its variants.
+struct Read {
+  std::vector<iovec> buffers;
+  std::optional<size_t> offset;  // without it, the call uses and advances the position of the file
+};
 long fill_with_random_bytes(const Thread& thread, uint64_t address, size_t size);
-Handler read_proc_file;
+Action read_random_bytes(const Thread& thread, const Read& read);
+Action read_proc_file(World& world, Thread& thread, const Read& read);
 Handler on_getrandom, on_getrusage, on_times, on_sysinfo, on_statfs, on_sched_getaffinity, on_getcpu;
 
 }  // namespace gong

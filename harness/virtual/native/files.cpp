@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <array>
+#include <climits>
 #include <cstdio>
 
 #include "calls.hpp"
@@ -44,6 +45,30 @@ bool is_only_for_sockets(const Call& call) {
   const long number = call.type->number;
   return number != SYS_read && number != SYS_readv && number != SYS_write && number != SYS_writev &&
          number != SYS_sendfile;
+}
+
+// Returns the arguments of any call that reads a file, or nothing if the kernel will refuse them.
+std::optional<Read> read_of(const Thread& thread) {
+  const Call& call = thread.call;
+  const long number = call.type->number;
+  const uint64_t address = call[1], count = call[2];
+  const off_t offset = call[3];
+  Read read;
+  if (number == SYS_pread64 || number == SYS_preadv || (number == SYS_preadv2 && offset != -1)) {
+    if (offset < 0) return std::nullopt;
+    read.offset = offset;
+  }
+  if (number == SYS_read || number == SYS_pread64) {
+    read.buffers = {{reinterpret_cast<void*>(address), count}};
+    return read;
+  }
+  if ((number != SYS_readv && number != SYS_preadv && number != SYS_preadv2) || count > IOV_MAX) return std::nullopt;
+  for (uint64_t index = 0; index < count; ++index) {
+    const auto buffer = thread.read<iovec>(address + index * sizeof(iovec));
+    if (!buffer) return std::nullopt;
+    read.buffers.push_back(*buffer);
+  }
+  return read;
 }
 
 bool takes_steps(Files& files, const std::optional<FileStatus>& file) {
@@ -430,12 +455,17 @@ Action on_read(World& world, Thread& thread) {
 
 Action on_file_read(World& world, Thread& thread) {
   const Call& call = thread.call;
-  const bool is_plain = call.type->number == SYS_read || call.type->number == SYS_pread64;
-  if (call.file == FileKind::kRandomDevice && (is_plain || call.type->number == SYS_readv)) {
-    const iovec buffer = is_plain ? iovec{reinterpret_cast<void*>(call[1]), call[2]} : next_buffer(thread);
-    return respond(fill_with_random_bytes(thread, reinterpret_cast<uint64_t>(buffer.iov_base), buffer.iov_len));
-  }
-  return is_plain && call.file == FileKind::kProc ? read_proc_file(world, thread) : proceed();
+  if (call.file != FileKind::kRandomDevice && call.file != FileKind::kProc) return proceed();
+  const std::optional<Read> read = read_of(thread);
+  if (!read) return proceed();
+  return call.file == FileKind::kProc ? read_proc_file(world, thread, *read) : read_random_bytes(thread, *read);
+}
+
+// The kernel would copy the real contents of a file that gong replaces. Programs fall back to `read`.
+Action on_sendfile(World& world, Thread& thread) {
+  const FileKind source = kind_of(world.files, look_up(world.files, thread, {thread.call.integer(1)}));
+  if (source == FileKind::kRandomDevice || source == FileKind::kProc) return respond(-EINVAL);
+  return on_send(world, thread);
 }
 
 // The times change before the call, as they do in the kernel, which saves a second stop.

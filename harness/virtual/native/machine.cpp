@@ -108,6 +108,17 @@ std::optional<std::string> steady_contents(const World& world, const Thread& thr
   return std::nullopt;
 }
 
+// Writes as many of the bytes as fit into the buffers of a thread, and returns the result of the read.
+long scatter(const Thread& thread, std::string_view bytes, const std::vector<iovec>& buffers) {
+  size_t written = 0;
+  for (const iovec& buffer : buffers) {
+    const std::string_view part = bytes.substr(written, buffer.iov_len);
+    if (!thread.write_bytes(reinterpret_cast<uint64_t>(buffer.iov_base), part)) return -EFAULT;
+    written += part.size();
+  }
+  return written;
+}
+
 }  // namespace
 
 long fill_with_random_bytes(const Thread& thread, uint64_t address, size_t size) {
@@ -115,16 +126,21 @@ long fill_with_random_bytes(const Thread& thread, uint64_t address, size_t size)
   return thread.write_bytes(address, thread.process->random.bytes(size)) ? static_cast<long>(size) : -EFAULT;
 }
 
-Action read_proc_file(World& world, Thread& thread) {
-  const Call& call = thread.call;
-  const Descriptor file = thread.process->copy_descriptor(call.integer(0));
-  const bool has_offset = call.type->number == SYS_pread64;
-  const size_t offset = has_offset ? call[3] : lseek(*file, 0, SEEK_CUR);
+Action read_random_bytes(const Thread& thread, const Read& read) {
+  size_t size = 0;
+  for (const iovec& buffer : read.buffers) size += std::min(buffer.iov_len, kRandomBytesMax - size);
+  return respond(scatter(thread, thread.process->random.bytes(size), read.buffers));
+}
+
+Action read_proc_file(World& world, Thread& thread, const Read& read) {
+  const Descriptor file = thread.process->copy_descriptor(thread.call.integer(0));
+  const size_t offset = read.offset ? *read.offset : lseek(*file, 0, SEEK_CUR);
   const std::optional<std::string> contents = steady_contents(world, thread, file);
   if (!contents || (contents->empty() && offset == 0)) return proceed();  // the kernel knows why it cannot be read
-  const std::string part = contents->substr(std::min(offset, contents->size()), call[2]);
-  if (!has_offset) lseek(*file, offset + part.size(), SEEK_SET);
-  return respond(thread.write_bytes(call[1], part) ? static_cast<long>(part.size()) : -EFAULT);
+  const std::string_view rest = std::string_view(*contents).substr(std::min(offset, contents->size()));
+  const long size = scatter(thread, rest, read.buffers);
+  if (!read.offset) lseek(*file, offset + std::max(size, 0L), SEEK_SET);
+  return respond(size);
 }
 
 Action on_getrandom(World&, Thread& thread) {
