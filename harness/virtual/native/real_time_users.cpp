@@ -1,6 +1,7 @@
 // Pretended users in real time; see users.cpp. Threads run freely, and stop only at the calls that concern users.
 //
-// No record of files is kept here. `chown` changes nothing, and each file of the real user belongs to whoever asks.
+// No record of files is kept here. `chown` changes nothing, and each file of the real user appears to belong to the
+// calling process.
 #include <linux/seccomp.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
