@@ -33,7 +33,7 @@ from gong.harness.stack.compose.images import (
     kind_of,
     starts_server,
 )
-from gong.harness.stack.compose.keys import ignored_keys
+from gong.harness.stack.compose.keys import ignored_keys, remarks_on_sections
 from gong.harness.stack.compose.model import duration_s
 from gong.harness.stack.compose.mounts import Mounting
 from gong.harness.stack.compose.networks import attachment_of, subnets_of
@@ -81,6 +81,7 @@ class Translation:
         self._containers, self._env, self._file = project.containers, env, files.merged[0]
         self._files, self._directory, self._images = files.merged, directory, images
         self.deployment = Deployment(variables=project.variables, subnets=subnets_of(project))
+        self.deployment.remarks += remarks_on_sections(project)
         self._resolved: dict[str, Resolved] = {}
         self._mounting = Mounting(project, self.deployment, self._resolved, env)
         self._mounting.protect([project.directory])
@@ -438,7 +439,7 @@ class Translation:
 
     def _container(self, resolved: Resolved, command: Service, *, is_own: bool) -> Container:
         name, deployment = resolved.name, self.deployment
-        ignored = [*ignored_keys(self._project.keys[name], has_image=bool(resolved.image))]
+        ignored = ignored_keys(name, self._project, has_image=bool(resolved.image))
         check = resolved.container.healthcheck
         if check.test and not (check.disable or resolved.image or resolved.health()[0]):
             ignored.append("healthcheck")

@@ -150,6 +150,42 @@ def test_what_gong_cannot_honour_is_named(read):
     assert "docker.sock in api" in said
 
 
+@pytest.mark.parametrize(
+    ("keys", "named"),
+    [
+        ("networks: {default: {ipv6_address: 'fd00::2', aliases: [a]}}", "networks.ipv6_address"),
+        ("deploy: {restart_policy: {max_attempts: 3}}", "deploy.restart_policy.max_attempts"),
+        ("volumes: [{type: tmpfs, target: /cache, tmpfs: {size: 9}}]", "volumes.tmpfs.size"),
+        ("tmpfs: ['/cache:mode=700,size=1m']", "tmpfs.size"),
+        ("ports: [{target: 80, mode: host, x-note: a}], dns: 10.0.0.1", "dns"),
+    ],
+)
+def test_ignored_keys_are_named_at_any_depth(read, keys, named):
+    assert f"cannot honour {named} of api" in read(API % keys).deployment.substitutions()
+
+
+@pytest.mark.parametrize(
+    ("section", "named"),
+    [
+        ("networks: {n: {enable_ipv6: true, driver: bridge}}", "enable_ipv6 of the network n"),
+        (
+            "networks: {n: {ipam: {config: [{subnet: 10.1.0.0/24, gateway: 10.1.0.9}]}}}",
+            "ipam.config.gateway of the network n",
+        ),
+        (
+            (
+                "networks: {n: {ipam: {config: [{subnet: 10.1.0.0/24, gateway: 10.1.0.1},"
+                " {subnet: 'fd00::/64'}]}}}"
+            ),
+            "ipam.config.subnet fd00::/64 of the network n",
+        ),
+        ("volumes: {v: {external: true, name: shop}}", "external of the volume v"),
+    ],
+)
+def test_ignored_keys_of_networks_and_volumes_are_named(read, section, named):
+    assert f"cannot honour {named}" in read(API % "" + section).deployment.substitutions()
+
+
 @pytest.fixture
 def read_with_images(read, tmp_path, image_cache):
     def stack(text, **images):
