@@ -39,7 +39,7 @@ class Pace(Cues):
     """
 
     def __init__(self, random: Random, steering: Steering) -> None:
-        self._random, self.steering = random, steering
+        self._random, self._steering = random, steering
         self.announced = 0
         """The number of faults that have asked for drivers."""
         self.durations_s: deque[float] = deque(maxlen=_REMEMBERED)
@@ -48,11 +48,8 @@ class Pace(Cues):
     async def wait_busy(self) -> None:
         """Have the load start a round, and wait until a random moment of a typical command."""
         self.announced += 1
-        self.steering.wake()
+        self._steering.wake()
         await trio.sleep(self._random.uniform(0, median_low(self.durations_s or [_GUESS_S])))
-
-    async def gather(self, size: int, *, timeout_s: float) -> None:
-        """As the run's `ClientBarrier`, hold nothing back. The drivers would end meanwhile."""
 
 
 def load_of(

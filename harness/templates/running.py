@@ -9,6 +9,7 @@ unknown if a fault, or the start of an eventually_ command, has killed it.
 
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass
 from functools import partial
 from itertools import count
 from math import inf
@@ -30,7 +31,8 @@ from gong.harness.streams import stream
 from gong.harness.templates.commands import Command, Kind, of_kind
 from gong.harness.templates.load import Pace, load_of, request_for
 from gong.harness.templates.stack import TemplateStack, quiet_requests
-from gong.harness.workloads import Load, Request
+from gong.harness.workloads import Request
+from gong.harness.workloads.steering import Steering
 from gong.history import Invocation, Ok, Response
 from gong.node.runtime.nursery import bare_errors
 
@@ -43,6 +45,16 @@ _SETUP_POLL_S: Final = 0.5
 def launch_of(call_time: float | None) -> str:
     """Return the `Assertion.launch` of a command. No two invocations have the same time."""
     return f"command-{call_time}"
+
+
+@dataclass(frozen=True, slots=True)
+class _OpenBarrier:
+    """A `ClientBarrier` for drivers, which `Pace` has already started when a fault begins."""
+
+    steering: Steering
+
+    async def gather(self, size: int, *, timeout_s: float) -> None:
+        """Return at once, because the running drivers would end during a wait."""
 
 
 class TemplateRun(StackRun):
@@ -69,7 +81,7 @@ class TemplateRun(StackRun):
     @property
     def barrier(self) -> ClientBarrier:
         """A barrier that never closes."""
-        return self._pace
+        return _OpenBarrier(self._gate.steering)
 
     async def wait_ready(self) -> str | None:
         """Wait for `setup_complete`, and run the first_ command."""
@@ -107,13 +119,10 @@ class TemplateRun(StackRun):
             )
             workers = [partial(self._perform, client) for client in range(options.clients + 1)]
             async with self._granting_quiet_periods():
-                await self._play_load(self.workload, load, workers)
+                await self._play_load(self.workload, load, workers, paces=False)
             context.observed.asked = ()  # `check_commands` says which of them never succeeded
         if options.nemesis:
             await self._stop.wait()
-
-    def _paced(self, load: Load) -> Load:
-        return load
 
     def stop_loading(self) -> None:
         """Kill the running commands if the run ends with an eventually_ command alone."""

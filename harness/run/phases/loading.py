@@ -53,17 +53,24 @@ class Loading:
         return tuple(self.played.keys)
 
     async def _play_load(
-        self, workload: Workload, load: Load, workers: Sequence[Worker], *, counts: bool = True
+        self,
+        workload: Workload,
+        load: Load,
+        workers: Sequence[Worker],
+        *,
+        counts: bool = True,
+        paces: bool = True,
     ) -> None:
         """Run `load`, a form of the workload's load, until it ends or is stopped.
 
-        Without `counts`, the workers count their operations themselves.
+        Without `counts`, the workers count their operations themselves. Without `paces`, the load
+        keeps to the run's rate itself, and ignores the requests of faults for bursts.
         """
         context, observed = self._context, self._context.observed
         self._gate.steering.accesses = workload.accesses
         with self._filtered([*map(self._counted, workers)] if counts else workers) as filtered:
             await play(
-                self._paced(load),
+                self._paced(load) if paces else load,
                 filtered,
                 random=context.random,
                 stop=self._stop,
