@@ -1,41 +1,87 @@
-"""Choose the recipe of a run, so that each recipe gets its share of a search.
+"""Choose the recipe of a run, so that a search tries each recipe early and then keeps their shares.
 
-Independent draws would let a short search miss a recipe altogether. A strict rotation would give the
-same recipe to all jobs that start together, because they know the same earlier runs. The choice is
-therefore random, but a fixed share that is a whole run behind comes first, and the recipes that
-divide the rest become much less likely while they are ahead of each other.
+A search has three stages. It opens with a few short runs in a fixed order. Then two of three runs go
+to recipes that it has not tried, because the first run of a recipe finds more than any later one. All
+other runs follow the shares.
+
+Independent draws would let the shares drift. A strict rotation would give the same recipe to all jobs
+that start together, because they know the same earlier runs. The choice is therefore random, but a
+fixed share that is a whole run behind comes first, and the recipes that divide the rest become much
+less likely while they are ahead of each other.
 """
 
 from collections.abc import Mapping, Sequence
+from typing import Final
 
 from gong.harness.planning.memory import RECIPE, Memory
-from gong.harness.planning.recipe import Fixed, OfTheRest, Recipe
+from gong.harness.planning.recipe import Fixed, OfTheRest, Recipe, Repertoire
 from gong.harness.planning.situation import Situation
 
+_REST_MIN: Final = 0.15
+"""If the fixed shares leave less than this, they all shrink, so that no recipe can starve the rest."""
 
-def choose(recipes: Sequence[Recipe], situation: Situation) -> Recipe:
+
+def choose(repertoire: Repertoire, situation: Situation) -> Recipe:
     """Return one of the recipes that suit the situation, and note the choice."""
     choices = situation.choices
-    suitable = [recipe for recipe in recipes if recipe.suits(situation)]
-    ready = [recipe for recipe in suitable if recipe.after_runs <= choices.memory.runs]
-    weights = _weights({recipe.name: recipe.share(situation) for recipe in ready}, choices.memory)
-    (chosen,) = choices.random.choices(ready, [weights[recipe.name] for recipe in ready])
-    choices.note(RECIPE, [recipe.name for recipe in suitable], chosen.name)
+    suitable = [recipe for recipe in repertoire.recipes if recipe.suits(situation)]
+    chosen = _next_of_opening(repertoire.opening, situation) or _draw(suitable, situation)
+    choices.note(RECIPE, [recipe.name for recipe in (*suitable, chosen)], chosen.name)
     return chosen
 
 
-def _weights(shares: Mapping[str, Fixed | OfTheRest], memory: Memory) -> dict[str, float]:
-    """Return the relative chance of each recipe for the next run."""
+def _next_of_opening(opening: Sequence[Recipe], situation: Situation) -> Recipe | None:
+    """Return the first recipe of the opening that neither a finished run nor a current one has."""
+    memory = situation.choices.memory
+    if not memory.is_opening:
+        return None
+    tries = memory.tries(RECIPE)
+    left = [recipe for recipe in opening if not tries[recipe.name] and recipe.suits(situation)]
+    return next(iter(left[memory.runs_in_progress :]), None)
+
+
+def _draw(suitable: Sequence[Recipe], situation: Situation) -> Recipe:
+    memory = situation.choices.memory
+    ready = {recipe.name: recipe for recipe in suitable if recipe.after_runs <= memory.runs}
+    shares = {name: recipe.share(situation) for name, recipe in ready.items()}
+    fractions = _fractions(shares)
+    weights = _untried(fractions, memory) or _by_share(shares, fractions, memory)
+    (chosen,) = situation.choices.random.choices(list(weights), list(weights.values()))
+    return ready[chosen]
+
+
+def _fractions(shares: Mapping[str, Fixed | OfTheRest]) -> dict[str, float]:
+    """Return the fraction of all runs that each recipe should get."""
     fixed = {name: share.fraction for name, share in shares.items() if isinstance(share, Fixed)}
     parts = {name: share.weight for name, share in shares.items() if isinstance(share, OfTheRest)}
     assert parts, "no recipe takes the rest of the runs"
 
+    rest = max(_REST_MIN, 1 - sum(fixed.values()))
+    excess = max(1.0, sum(fixed.values()) / (1 - _REST_MIN))
+    fractions = {name: fraction / excess for name, fraction in fixed.items()}
+    return fractions | {name: rest * weight / sum(parts.values()) for name, weight in parts.items()}
+
+
+def _untried(fractions: Mapping[str, float], memory: Memory) -> dict[str, float]:
+    """Return the chances of the recipes that have had no run, if this run is for one of them."""
+    if memory.number is None or memory.number % 3 == 0:
+        return {}
+    tries = memory.tries(RECIPE)
+    return {name: fraction for name, fraction in fractions.items() if not tries[name]}
+
+
+def _by_share(
+    shares: Mapping[str, Fixed | OfTheRest], fractions: Mapping[str, float], memory: Memory
+) -> dict[str, float]:
+    """Return the relative chance of each recipe for the next run."""
+    fixed = {name: fractions[name] for name, share in shares.items() if isinstance(share, Fixed)}
+    parts = {name: share.weight for name, share in shares.items() if isinstance(share, OfTheRest)}
+
     tries = memory.tries(RECIPE)
     owed = {name: fraction * memory.runs - tries[name] for name, fraction in fixed.items()}
-    overdue = {name: runs for name, runs in owed.items() if runs >= 1}
-    if overdue:
-        return dict.fromkeys(shares, 0.0) | overdue
+    if overdue := {name: runs for name, runs in owed.items() if runs >= 1}:
+        return overdue
 
-    rest = max(0.0, 1 - sum(fixed.values()))
+    rest = 1 - sum(fixed.values())
     turns = memory.in_rotation(RECIPE, parts)
     return fixed | {name: rest * weight / sum(turns.values()) for name, weight in turns.items()}

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from gong.harness.adapters.embedded import Embedded
 from gong.harness.adapters.settings import Configurable
 from gong.harness.cluster.interface import System
 from gong.harness.errors import InputError
@@ -20,6 +21,8 @@ class Declared:
     workloads: Sequence[str] = ()
     settings: Mapping[str, Sequence[object]] = field(default_factory=dict)
     maintenance: Sequence[str] = ()
+    is_embedded: bool = False
+    """Whether the store is a library, so that its only connections are gong's own."""
 
 
 def declared_by(adapter: System) -> Declared:
@@ -44,5 +47,5 @@ def declared_by(adapter: System) -> Declared:
         problem += "derive it from `Configurable`, and give it `settings = {}`"
     else:
         free = {name: each for name, each in settings.items() if name not in (fixed or ())}
-        return Declared(workloads, free, maintenance)
+        return Declared(workloads, free, maintenance, isinstance(adapter, Embedded))
     raise InputError(f"--system: the adapter's {problem}")

@@ -69,6 +69,8 @@ def draw_size(draft: Draft) -> PartialOptions:
     sizes = draft.system.cluster_sizes
     if not sizes or draft.given.get("hosts"):
         return {}
+    if draft.choices.memory.is_opening:  # the cheapest cluster that replicates
+        return draft.unless_chosen(replicas=min((size for size in sizes if size > 1), default=1))
     return draft.unless_chosen(replicas=draft.choices.random.choice(sizes))
 
 
@@ -79,7 +81,8 @@ def draw_mix(draft: Draft) -> PartialOptions:
     if "nemesis" in draft.recommended:
         # An adapter that recommends a mix thereby says what the system survives.
         is_mix = draft.system.configure(draft.chosen).mixes_faults
-        if is_mix or draft.choices.random.random() < _RECOMMENDED_SHARE:
+        share = 0.0 if draft.choices.memory.is_opening else _RECOMMENDED_SHARE
+        if is_mix or draft.choices.random.random() < share:
             if "time_limit_s" in draft.recommended:  # it was chosen for these faults
                 return draft.unless_chosen(time_limit_s=draft.recommended["time_limit_s"])
             return {}

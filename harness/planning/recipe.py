@@ -75,5 +75,7 @@ class Repertoire:
     """They draw the options that do not depend on the recipe."""
     recipes: Sequence[Recipe]
     """In every situation, a recipe that has a part of the rest and does not wait must suit."""
+    opening: Sequence[Recipe] = ()
+    """The recipes of the first runs of a search, in their order."""
     mix: str = SWARM
     """The mix from which the recipes take their faults."""

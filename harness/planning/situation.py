@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
+from gong.harness.cluster.network.interface import Ability
 from gong.harness.faults.fault import Kind, Need
 from gong.harness.faults.selection import requested
 from gong.harness.faults.traits import separates_nodes
@@ -86,6 +87,8 @@ def situation_of(draft: Draft, mix: str) -> Situation:
             for name, kind in registry.items()
             if name in in_mix or _is_for_searches(kind, exclusions)
         ]
+        if draft.declared and draft.declared.is_embedded:
+            wanted = [kind for kind in wanted if not _hits_connections(kind)] or wanted
         allowed = _available(wanted, draft, options)
         usual = [kind for kind in allowed if kind.name in in_mix]
         draft.choices.note(FAULT, [kind.name for kind in usual])
@@ -104,6 +107,10 @@ def _is_for_searches(kind: Kind, exclusions: Sequence[str]) -> bool:
     if f"-{kind.name}" in exclusions or f"-{kind.variant_of}" in exclusions:
         return False
     return Need.VIRTUAL_TIME in kind.needs or Need.MAINTENANCE in kind.needs
+
+
+def _hits_connections(kind: Kind) -> bool:
+    return any(isinstance(need, Ability) or need is Need.CALLS for need in kind.needs)
 
 
 def _available(kinds: Sequence[Kind], draft: Draft, options: RunOptions) -> list[Kind]:

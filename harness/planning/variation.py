@@ -5,7 +5,7 @@ from typing import Protocol
 
 from gong.harness.planning.chooser import choose
 from gong.harness.planning.draft import Draft
-from gong.harness.planning.memory import Choices, Memory
+from gong.harness.planning.memory import Choices, Experience, Memory
 from gong.harness.planning.options import OPTIONS, PartialOptions, partial_options, validate
 from gong.harness.planning.recipe import Repertoire
 from gong.harness.planning.situation import situation_of
@@ -19,7 +19,9 @@ class VariedSystem(PlannedSystem, Protocol):
     repertoire: Repertoire
 
 
-def varied(given: PartialOptions, system: VariedSystem) -> PartialOptions:
+def varied(
+    given: PartialOptions, system: VariedSystem, experience: Experience | None = None
+) -> PartialOptions:
     """Return `given` with the options that the seed decides. Raises InputError.
 
     The options of a stored run are returned as they are, because they are complete.
@@ -28,7 +30,8 @@ def varied(given: PartialOptions, system: VariedSystem) -> PartialOptions:
         return given
     validate({"seed": given.get("seed")})
     seed = OPTIONS["seed"].default() if given.get("seed") is None else given["seed"]
-    choices = Choices(stream(seed, "variation"), Memory(given.get("already_tried", ())))
+    memory = Memory(given.get("already_tried", ()), experience)
+    choices = Choices(stream(seed, "variation"), memory)
     draft = Draft(
         system=system,
         given=given,
@@ -41,6 +44,6 @@ def varied(given: PartialOptions, system: VariedSystem) -> PartialOptions:
         draft = replace(draft, chosen=draft.chosen | step(draft))
 
     situation = situation_of(draft, system.repertoire.mix)
-    drawn = choose(system.repertoire.recipes, situation).draw(situation)
+    drawn = choose(system.repertoire, situation).draw(situation)
     decided = {name: value for name, value in asdict(drawn).items() if value is not None}
     return draft.chosen | partial_options(decided) | {"choices": tuple(choices.made.items())}

@@ -1,10 +1,12 @@
 """The load, the settings and the maintenance of a recipe, as ranges from which a run draws."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from random import Random
 from typing import Final, TypeAlias, TypeVar
 
+from gong.harness.faults.fault import Kind, Need
+from gong.harness.planning.costs import Load
 from gong.harness.planning.episodes.plans import log_uniform
 from gong.harness.planning.memory import Choices
 from gong.harness.planning.recipe import Drawn
@@ -21,6 +23,10 @@ def share_of_methods(share: float) -> PickMaintenance:
 
 
 _HALF_OF_THE_METHODS: Final = share_of_methods(0.5)
+_TRANSACTIONS_RATE_MIN: Final = 80
+"""At a lower rate, too few transactions would overlap for a verdict."""
+_FAILOVERS_S: Final = 8
+"""A shorter run has no time for two failovers."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,6 +48,8 @@ class Profile:
     """The declared settings make maintenance work in many steps, even on little data."""
     maintenance: PickMaintenance = _HALF_OF_THE_METHODS
     maintenance_interval_s: float | None = None
+    is_length_fixed: bool = False
+    """Whether the run keeps its length even if the system is costly."""
 
     def draw(self, faults: Sequence[str], situation: Situation) -> Drawn:
         """Return a run with these kinds of fault."""
@@ -65,15 +73,18 @@ class Profile:
         has_transactions = is_transactional(drawn.workload or options.workload)
         ranges = self
         if has_transactions and self.adapts_to_transactions:
-            ranges = replace(self, rate=(80, 120), length_s=(8, 12), keys=(2, 4))
+            ranges = replace(
+                self, rate=(_TRANSACTIONS_RATE_MIN, 120), length_s=(8, 12), keys=(2, 4)
+            )
         # A recommendation may be a limit of the system, but its length suits only its own faults.
         fixed = draft.chosen.keys() | (draft.recommended.keys() - {"time_limit_s"})
 
         def unless_fixed(name: str, value: _Value) -> _Value | None:
             return None if name in fixed else value
 
-        rate = unless_fixed("rate", _between(ranges.rate, random))
-        length_s = unless_fixed("time_limit_s", float(round(_between(ranges.length_s, random))))
+        load = _draw_load(ranges, drawn, situation, fixed)
+        rate = unless_fixed("rate", load.rate)
+        length_s = unless_fixed("time_limit_s", load.length_s)
         clients = unless_fixed("clients", options.replicas * random.choice(ranges.clients_per_node))
         keys = unless_fixed("keys", random.choice(ranges.keys))
         drawn = replace(drawn, rate=rate, time_limit_s=length_s, clients=clients, keys=keys)
@@ -86,7 +97,7 @@ class Profile:
         return drawn
 
     def _with_maintenance(self, drawn: Drawn, situation: Situation) -> Drawn:
-        kinds = [*situation.named, *(situation.registry[name] for name in drawn.drawn_faults)]
+        kinds = _kinds_of(drawn, situation)
         # Maintenance that began on a failing disk may rightly crash the server after that fault.
         if not situation.maintenance or any(kind.excuses_crashes for kind in kinds):
             return drawn
@@ -95,6 +106,35 @@ class Profile:
             maintenance=tuple(self.maintenance(situation.maintenance, situation.choices)),
             maintenance_interval_s=self.maintenance_interval_s,
         )
+
+
+def _draw_load(
+    profile: Profile, drawn: Drawn, situation: Situation, fixed: Collection[str]
+) -> Load:
+    """Draw the rate and the length. For a costly system, a search then lowers them."""
+    options, choices = situation.options, situation.choices
+    rate = _between(profile.rate, choices.random)
+    length_s = float(round(_between(profile.length_s, choices.random)))
+    if choices.memory.costs is None:
+        return Load(rate, length_s)
+
+    has_transactions = is_transactional(drawn.workload or options.workload)
+    rate_min = max(profile.rate[0] / 4, _TRANSACTIONS_RATE_MIN if has_transactions else 1)
+    length_min_s = length_s if profile.is_length_fixed else max(length_s // 3, _FAILOVERS_S)
+    if "rate" in fixed and options.rate is not None:
+        rate = rate_min = options.rate
+    if "time_limit_s" in fixed:
+        length_s = length_min_s = options.time_limit_s
+    return choices.memory.costs.fit(
+        Load(rate, length_s),
+        least=Load(float(rate_min), float(length_min_s)),
+        nodes=options.replicas,
+        has_restarts=any(Need.KILL in kind.needs for kind in _kinds_of(drawn, situation)),
+    )
+
+
+def _kinds_of(drawn: Drawn, situation: Situation) -> list[Kind]:
+    return [*situation.named, *(situation.registry[name] for name in drawn.drawn_faults)]
 
 
 def _between(bounds: tuple[float, float], random: Random) -> float:

@@ -5,20 +5,27 @@ from typing import Final
 from gong.harness.faults.selection import ALL
 from gong.harness.planning.draft import draw_mix, draw_settings, draw_size, draw_workload, fit_size
 from gong.harness.planning.recipe import Repertoire
-from gong.harness.planning.recipes import crashes, races, stacks, swarms
+from gong.harness.planning.recipes import crashes, opening, races, stacks, swarms
 
 FOR_PROTOCOLS: Final = Repertoire(
     steps=(draw_size, draw_mix, fit_size),
-    recipes=(swarms.Elections(), swarms.Storage(), swarms.Others(), swarms.Progress()),
+    opening=(opening.Basics(),),
+    recipes=(
+        opening.Basics(),
+        swarms.Elections(),
+        swarms.Storage(),
+        swarms.Others(),
+        swarms.Progress(),
+    ),
 )
 """For systems that bring their own load and declare nothing: gong's store and Maelstrom nodes."""
 
 FOR_DATABASES: Final = Repertoire(
     steps=(draw_size, draw_mix, draw_workload, draw_settings, fit_size),
+    opening=(opening.Basics(), opening.Burst()),
     recipes=(
         *FOR_PROTOCOLS.recipes,
         swarms.CrashesInMaintenance(),
-        swarms.Basics(),
         races.Contention(),
         races.Starvation(),
         crashes.LongOutage(),

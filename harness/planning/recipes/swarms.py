@@ -4,13 +4,11 @@ If the user has named all faults, exactly one of these recipes suits, and it add
 """
 
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import Final
 
 from gong.harness.faults.fault import Kind, Need, Placement, Role
-from gong.harness.planning.episodes.plans import is_basic
-from gong.harness.planning.memory import DRAWN, FAULT, RECIPE, Choices
-from gong.harness.planning.recipe import Drawn, Fixed, OfTheRest, Recipe
+from gong.harness.planning.memory import DRAWN, Choices
+from gong.harness.planning.recipe import Drawn, OfTheRest, Recipe
 from gong.harness.planning.recipes.profile import Profile, share_of_methods
 from gong.harness.planning.situation import Situation
 
@@ -135,39 +133,6 @@ class CrashesInMaintenance(Recipe):
         """Call all of the maintenance, and draw the crashes."""
         faults = _a_few(situation.in_mix(_hits_crash_points), situation.choices, most=2)
         return self.profile.draw(faults, situation)
-
-
-class Basics(Recipe):
-    """For bugs that any kill or partition reveals, if the first runs happened to have none."""
-
-    name = "basics"
-    after_runs = 3
-    profile = replace(Others.profile, length_s=(10, 15))
-
-    def suits(self, situation: Situation) -> bool:
-        """Require that the search has yet to kill a node or to cut a link. One attempt suffices."""
-        if not situation.is_open or situation.choices.memory.tries(RECIPE)[self.name]:
-            return False
-        return situation.choices.memory.runs >= self.after_runs and bool(self._missed(situation))
-
-    def share(self, situation: Situation) -> Fixed:
-        """Take the very next run."""
-        return Fixed(1.0)
-
-    def draw(self, situation: Situation) -> Drawn:
-        """Inject what the search has missed."""
-        return self.profile.draw(self._missed(situation), situation)
-
-    def _missed(self, situation: Situation) -> list[str]:
-        """Return the first basic kind for each need that no injected fault has had."""
-        injected = situation.choices.memory.tries(FAULT)
-        met = {need for kind in situation.allowed if injected[kind.name] for need in kind.needs}
-        missed = {
-            kind.needs[0]: kind.name
-            for kind in reversed(situation.allowed)
-            if is_basic(kind) and kind.needs[0] not in met
-        }
-        return list(missed.values())
 
 
 def _hits_elections(kind: Kind) -> bool:

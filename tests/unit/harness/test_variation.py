@@ -205,7 +205,7 @@ def test_a_search_that_knows_no_leader_still_aims_at_elections_and_at_storage():
 
 
 def test_a_search_tries_crash_points_at_its_next_turn_of_storage():
-    tried = ("drawn: kill", *("focus: elections", "focus: others") * 4)
+    tried = ("drawn: kill", "fault: kill-voters", *("focus: elections", "focus: others") * 4)
     prepared = runs(already_tried=tried, time_limit_s=20.0)
     assert all("crash-points" in run.kinds for run in prepared)
 
@@ -296,7 +296,9 @@ def test_a_search_injects_rare_faults_but_only_if_the_test_allows_them():
 
 def test_a_search_that_has_neither_killed_nor_cut_does_so_next():
     prepared = runs(already_tried=("focus: storage",) * 3)
-    assert {frozenset(run.kinds) for run in prepared} == {frozenset({"kill", "partition-one"})}
+    assert {frozenset(run.kinds) for run in prepared} == {
+        frozenset({"kill-leader", "partition-leader"})
+    }
 
 
 def test_the_first_runs_of_a_stack_kill_each_role_and_cut_each_link():
