@@ -121,7 +121,8 @@ class _Worker:
 
 
 def _with_cpu_time(result: RunResult, total_s: float) -> RunResult:
-    """Attribute to gong the CPU time of a run that the supervisor has not counted."""
+    """Store the CPU time of a run, and attribute to gong what the supervisor has not counted."""
+    result = replace(result, cpu_s=round(total_s, 3))
     if (virtual := result.virtual_time) is None:
         return result
     rest_s = round(max(0, total_s - sum(virtual.cpu_s.values())), 3)

@@ -37,5 +37,6 @@ FOR_DATABASES: Final = Repertoire(
 FOR_STACKS: Final = Repertoire(
     steps=(stacks.draw_stack_load,),
     recipes=(stacks.AllFaults(), stacks.DependencyOutage()),
+    opening=(stacks.AllFaults(),),
     mix=ALL,
 )
