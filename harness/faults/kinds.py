@@ -36,6 +36,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     links.PartitionHalf,
     links.PartitionRing,
     links.PartitionBridge,
+    links.PartitionStar,
     links.PartitionOneWay,
     links.PartitionClients,
     links.Slow,

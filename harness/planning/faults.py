@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Final, TypeAlias
 
 from gong.harness.cluster.clocks import why_not as why_no_clocks
 from gong.harness.cluster.disk.mount import why_not as why_no_disks
@@ -20,8 +20,9 @@ from gong.harness.faults.traits import why_not as why_not_kind
 from gong.harness.faults.when import standing_plan, with_moments, with_parsed
 from gong.harness.planning.episodes.plans import Settings
 from gong.harness.planning.episodes.replicas import make_plan
+from gong.harness.planning.episodes.sequences import plan_second_crashes, plan_staggered_outages
 from gong.harness.planning.memory import FAULT, Memory
-from gong.harness.planning.options import RunOptions
+from gong.harness.planning.options import FaultOrder, RunOptions
 from gong.harness.planning.system import PlannedSystem, PlannedTopology
 from gong.harness.virtual.supervised import is_sandboxed
 
@@ -29,6 +30,12 @@ NO_MESSAGES: Final = "gong sees the messages only of Maelstrom nodes"
 NO_CALLS: Final = "gong sees calls only in its proxies, and this run has another network"
 OF_PACKETS: Final = (Ability.LOSE, Ability.DUPLICATE, Ability.REORDER)
 """Proxies handle TCP streams, so they cannot inject faults that affect single packets."""
+
+_Planner: TypeAlias = Callable[[Sequence[str], Settings, Mapping[str, fault.Kind]], Plan]
+_SEQUENCES: Final[Mapping[FaultOrder | None, _Planner]] = {
+    "second crashes": plan_second_crashes,
+    "staggered outages": plan_staggered_outages,
+}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -140,7 +147,7 @@ def plan_for(
     *,
     timeout_s: float = 5.0,
     registry: Mapping[str, fault.Kind] = KINDS,
-    planner: Callable[[Sequence[str], Settings, Mapping[str, fault.Kind]], Plan] = make_plan,
+    planner: _Planner = make_plan,
 ) -> Plan:
     """Generate the plan for these options and kinds of fault, and for this client timeout."""
     standing = standing_plan([registry[name] for name in kinds], options.seed)
@@ -159,6 +166,7 @@ def plan_for(
         may_end_early=not options.progress_within_s,
         tried=frozenset(Memory(options.already_tried).tries(FAULT)) if options.vary else None,
     )
+    planner = _SEQUENCES.get(options.fault_order, planner)
     return (*standing, *with_moments(planner(kinds, settings, registry), registry))
 
 

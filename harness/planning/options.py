@@ -10,7 +10,7 @@ from dataclasses import asdict, dataclass, field, fields
 from math import inf
 from pathlib import Path
 from random import SystemRandom
-from typing import Any, Final, Literal, Self, TypedDict, cast
+from typing import Any, Final, Literal, Self, TypeAlias, TypedDict, cast
 
 import msgspec
 
@@ -19,6 +19,8 @@ from gong.harness.errors import InputError
 from gong.harness.faults.selection import ALL, SWARM
 
 BUSY_KEYS: Final = 10
+FaultOrder: TypeAlias = Literal["second crashes", "staggered outages", "full minutes"]
+_TIME_OF_DAY: Final = re.compile(r"([01][0-9]|2[0-3])(:[0-5][0-9]){1,2}")
 
 COMMON: Final = "Common options"
 LOAD: Final = "The workload"
@@ -137,6 +139,14 @@ class Options:
         "restarts after half a second.",
         alias="--fault-interval",
         shown_default="lengths vary around the system's failover time",
+    )
+    start_time: str | None = option(
+        None,
+        FAULTS,
+        "In virtual time, the time of day in UTC at which the servers start, for example shortly "
+        "before a nightly job.",
+        metavar="HH:MM:SS",
+        shown_default="midnight",
     )
     overlap: bool | None = option(
         None, FAULTS, "Whether faults may overlap.", shown_default="only with `all` and `swarm`"
@@ -290,6 +300,8 @@ class RunOptions(Options):
     """The FILE.py:NAME of each fault that `--faults` gave in that form."""
     drawn_faults: tuple[str, ...] = ()
     """The kinds that a varied run injects in addition to the named ones, instead of a whole mix."""
+    fault_order: FaultOrder | None = None
+    """The special order or timing of a varied run's faults, if its recipe has one."""
     writes_per_key: int | None = None
     """After about so many writes, a varied run replaces a key. By default, the workload decides."""
     maintenance: tuple[str, ...] = ()
@@ -351,6 +363,7 @@ class PartialOptions(TypedDict, total=False):
     commands: Sequence[str]
     isolation: str | None
     nemesis_interval_s: float | None
+    start_time: str | None
     overlap: bool | None
     network: Literal["direct", "proxies", "namespaces"]
     disk_model: Literal["ext4", "posix"]
@@ -377,6 +390,7 @@ class PartialOptions(TypedDict, total=False):
     workload_file: str | None
     fault_files: tuple[str, ...]
     drawn_faults: tuple[str, ...]
+    fault_order: FaultOrder | None
     writes_per_key: int | None
     maintenance: tuple[str, ...]
     maintenance_interval_s: float | None
@@ -446,6 +460,8 @@ def _expected(name: str, value: Any) -> str | None:  # noqa: ANN401 - it has the
             re.compile(value)
         except (re.error, OverflowError, RecursionError) as why:
             return f"a regular expression ({why})"
+    if name == "start_time" and not _TIME_OF_DAY.fullmatch(value):
+        return "a time of day, such as 02:59:30"
     if TYPES[name] in (float, float | None):
         return None if 0 < value < inf else "a finite number greater than 0"
     if TYPES[name] not in (int, int | None):

@@ -7,6 +7,7 @@ from typing import ClassVar
 
 from gong.harness.faults.selection import SWARM
 from gong.harness.planning.draft import Step
+from gong.harness.planning.options import FaultOrder
 from gong.harness.planning.situation import Situation
 
 
@@ -30,6 +31,8 @@ class Drawn:
 
     drawn_faults: tuple[str, ...]
     """If there are none, the run injects whatever `nemesis` says."""
+    fault_order: FaultOrder | None = None
+    start_time: str | None = None
     nemesis: tuple[str, ...] | None = None
     workload: str | None = None
     settings: tuple[str, ...] | None = None

@@ -106,6 +106,10 @@ def decide(job: Job, system: SystemFactory, given: PartialOptions) -> RunSpec:
     system.apply(options)  # the faults that a system supports may depend on its options
     if options.virtual_time:
         _refuse_virtual_time(system)
+    elif options.start_time:
+        raise InputError(
+            "--start-time: gong sets the clock only in virtual time; pass --virtual-time"
+        )
     faults = select_faults(
         options, system, network=given.get("network"), plan=job.plan, custom=system.test.own_faults
     )

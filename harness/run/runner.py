@@ -198,6 +198,7 @@ class _Run:
             ),
             successes=(lambda: context.progress.ok) if context.options.limits_downtime else None,
             cues=tested.cues,
+            at_full_minutes=context.options.fault_order == "full minutes",
         )
 
     async def all_phases(self) -> None:

@@ -107,9 +107,17 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
         ) + f"; the same happened in {others} more of the run's processes" * bool(others)
 
 
-def next_date() -> date:
-    """Return the day on which a new run starts, so that today's certificates are valid in it."""
-    return datetime.now(UTC).date() + timedelta(days=1)
+def next_date(start_time: str | None = None) -> date:
+    """Return the day on which it is next this time in UTC, which by default is midnight.
+
+    A new run starts then, so that today's certificates are valid in it.
+    """
+    now = datetime.now(UTC)
+    return now.date() + timedelta(days=1 if _start(now.date(), start_time) <= now else 0)
+
+
+def _start(day: date, start_time: str | None) -> datetime:
+    return datetime.combine(day, time.fromisoformat(start_time or "00:00"), UTC)
 
 
 def program() -> Path | None:
@@ -195,6 +203,7 @@ def start(
     seed: int,
     output: int,
     day: date | None = None,
+    start_time: str | None = None,
     cwd: Path | None = None,
     variables: Mapping[str, str] | None = None,
     branches: Sequence[tuple[int, int]] = (),
@@ -209,7 +218,8 @@ def start(
         command: the program and its arguments.
         seed: decides the schedule and all random bytes.
         output: the descriptor of a file, for the standard output and error of the command.
-        day: the wall clock starts at midnight UTC of this day, by default of the next one.
+        day: the wall clock starts on this day, by default at the next midnight UTC.
+        start_time: the time of that day as HH:MM:SS in UTC, if it is not midnight.
         cwd: the working directory of the command, if it is not that of this process.
         variables: its environment, if it is not `environment()`.
         branches: times of the monotonic clock, each with the seed that decides from then on.
@@ -222,7 +232,7 @@ def start(
     options = [f"--{name}={value}" for name, value in given.items() if value is not None]
     options += [f"--seed={seed % 2**64}", f"--mount-point={MOUNT_POINT}"]
     if day is not None:
-        options.append(f"--date={datetime.combine(day, time(), UTC).timestamp():.0f}")
+        options.append(f"--date={_start(day, start_time).timestamp():.0f}")
     if branches:
         options.append(f"--branches={','.join(f'{at}:{new}' for at, new in branches)}")
     if stop_at is not None:

@@ -11,7 +11,7 @@ import trio
 
 from gong.harness.cluster.hooks import HookedNetwork
 from gong.harness.cluster.network.interface import CLIENTS, Ability, Network, hits_of
-from gong.harness.cluster.network.partitions import SHAPES, Cut, cut_links
+from gong.harness.cluster.network.partitions import SHAPES, Cut, apart, cut_links
 from gong.harness.cluster.network.proxies import Proxies
 from gong.harness.cluster.roles import layout_of
 from gong.harness.faults.actions.partition_steps import describe_cuts
@@ -190,6 +190,24 @@ class PartitionBridge(Partition):
 
     shapes, nodes_min = ("bridge",), 3
     splits_replicas = True
+
+
+class PartitionStar(Partition):
+    """Leaves only the links of one node, and isolates the leader, so that this node is elected."""
+
+    nodes_min, splits_replicas = 3, True
+    in_all = is_confined = tests_failover = False
+
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Cut all links that do not connect the target with a follower."""
+        centre = cluster.host_of(
+            cluster.targets[0] if cluster.targets else random.choice(cluster.nodes)
+        )
+        others = [node for node in cluster.nodes if node != centre]
+        cuts = [*permutations(others, 2), *apart([centre], [*filter(cluster.leads, others)])]
+        cluster.expect_failover()
+        await cluster.set_links(partial(cut_links, cuts), counts=self.ability)
+        cluster.begin(*others, details=describe_cuts(cluster, "star", cuts))
 
 
 class PartitionOneWay(Partition):

@@ -17,6 +17,7 @@ and `ends_early`. The rest of the plan moves with them, and is stored with the a
 """
 
 import dataclasses
+import time
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
 from math import inf
@@ -31,6 +32,7 @@ from gong.harness.cluster.network.traffic import traffic_of
 from gong.harness.concurrency.waiting import move_on_when, notify, until
 from gong.harness.faults.cues import Cues
 from gong.harness.faults.execution.downtime import Downtime, wait_change
+from gong.harness.faults.execution.full_minutes import wait_for_full_minute_s
 from gong.harness.faults.execution.injection import Injection
 from gong.harness.faults.execution.progress import ProgressWait
 from gong.harness.faults.execution.triggers import Triggers
@@ -72,6 +74,7 @@ class Schedule:
         progress: ProgressWait | None = None,
         successes: Callable[[], int] | None = None,
         cues: Cues | None = None,
+        at_full_minutes: bool = False,
     ) -> None:
         """Prepare to carry out `plan`.
 
@@ -87,6 +90,7 @@ class Schedule:
             successes: returns the number of successful operations so far. If it is given, faults
                 are delayed so that the system serves for half of the time.
             cues: what the system asks of the timing.
+            at_full_minutes: whether faults start only around full minutes of the wall clock.
         """
         self._target = target
         plan = upgraded(plan, kinds)
@@ -99,7 +103,7 @@ class Schedule:
         self._store: Callable[[Plan], None] = lambda timed: store((*standing, *timed))
         self._progress = progress
         self._successes = successes
-        self._cues = cues or Cues()
+        self._cues, self._at_full_minutes = cues or Cues(), at_full_minutes
         self._downtime: Downtime | None = None
         self._injections: list[Injection] = []
         self._running: list[int] = []
@@ -135,6 +139,8 @@ class Schedule:
                     measuring.start_soon(self._downtime.measure)
                 for index in range(len(self._plan)):
                     is_due = await self._wait_turn(index, began, end)
+                    if is_due and self._at_full_minutes:
+                        is_due = await self._wait_full_minute(index, end)
                     if is_due and await self._wait_cue(end) and not self._has_ended:
                         self._running.append(index)
                         faults.start_soon(self._inject, index, began)
@@ -183,6 +189,15 @@ class Schedule:
             due = self._origin + fault.start_s if overlaps and self._next == index else inf
             with trio.move_on_at(min(due, latest)):
                 await self._wait_start_or_end()
+
+    async def _wait_full_minute(self, index: int, end: float) -> bool:
+        """Wait until a periodic job is about to start. Return False if that is after `end`."""
+        now_s = time.time()  # noqa: TID251 - in virtual time, the nodes have the same wall clock
+        wait_s = wait_for_full_minute_s(now_s, stream(self._plan[index].seed, "minute"))
+        if trio.current_time() + wait_s >= end - _LENGTH_MIN_S:
+            return False
+        await trio.sleep(wait_s)
+        return True
 
     async def _wait_cue(self, end: float) -> bool:
         """Wait until the system is busy and allows faults. Return False if that is after `end`."""

@@ -5,7 +5,15 @@ from typing import Final
 from gong.harness.faults.selection import ALL
 from gong.harness.planning.draft import draw_mix, draw_settings, draw_size, draw_workload, fit_size
 from gong.harness.planning.recipe import Repertoire
-from gong.harness.planning.recipes import crashes, opening, races, stacks, swarms
+from gong.harness.planning.recipes import (
+    calendar,
+    crashes,
+    opening,
+    races,
+    sequences,
+    stacks,
+    swarms,
+)
 
 FOR_PROTOCOLS: Final = Repertoire(
     steps=(draw_size, draw_mix, fit_size),
@@ -16,6 +24,8 @@ FOR_PROTOCOLS: Final = Repertoire(
         swarms.Storage(),
         swarms.Others(),
         swarms.Progress(),
+        sequences.SecondCrashes(),
+        sequences.StaggeredOutages(),
     ),
 )
 """For systems that bring their own load and declare nothing: gong's store and Maelstrom nodes."""
@@ -31,12 +41,13 @@ FOR_DATABASES: Final = Repertoire(
         crashes.LongOutage(),
         crashes.KillsDuringStalls(),
         crashes.KillsAfterMaintenance(),
+        calendar.DailyMaintenance(),
     ),
 )
 
 FOR_STACKS: Final = Repertoire(
     steps=(stacks.draw_stack_load,),
-    recipes=(stacks.AllFaults(), stacks.DependencyOutage()),
+    recipes=(stacks.AllFaults(), stacks.DependencyOutage(), calendar.PeriodicJobs()),
     opening=(stacks.AllFaults(),),
     mix=ALL,
 )

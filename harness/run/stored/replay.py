@@ -47,7 +47,7 @@ def restated(options: RunOptions, given: PartialOptions) -> PartialOptions:
     if "keys" in given:
         del stored["write_once_keys"]
     if given.keys() & {"nemesis", "replicas"}:
-        stored["drawn_faults"] = ()
+        stored["drawn_faults"], stored["fault_order"] = (), None
     if "workload" in given:
         del stored["workload_file"]
     is_own = given.get("system", options.system) == OWN

@@ -62,12 +62,13 @@ def migrated_data(
         )
     )
     state = partial(state_of, sources, run.options.out.resolve())
-    key = xxh3_128_hexdigest(ascii((order, test, runner.day, runner.variables)).encode())
+    start = runner.day, options.start_time  # the data may have tokens that expire, or a date
+    key = xxh3_128_hexdigest(ascii((order, test, start, runner.variables)).encode())
     is_fresh = False
 
     def migrate(archive: int) -> str:
         nonlocal is_fresh
-        _migrate(order, test, runner, archive)
+        _migrate(order, test, runner, options.start_time, archive)
         is_fresh = True
         return state()
 
@@ -121,7 +122,9 @@ def _ancestors() -> Iterator[int]:
             pid = int(Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[1])
 
 
-def _migrate(order: bytes, test: bytes | None, runner: Program, archive: int) -> None:
+def _migrate(
+    order: bytes, test: bytes | None, runner: Program, start_time: str | None, archive: int
+) -> None:
     """Fill the archive. After a failure it stays empty, and the run meets and reports the error."""
     with tempfile.TemporaryDirectory(dir=_scratch()) as name, unnamed_file() as output:
         (directory := Path(name, "run")).mkdir()
@@ -132,6 +135,7 @@ def _migrate(order: bytes, test: bytes | None, runner: Program, archive: int) ->
             restore=runner.snapshot,
             seed=_SEED,
             day=runner.day,
+            start_time=start_time,
             variables=runner.variables,
             output=output,
             directory=directory,

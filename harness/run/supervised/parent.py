@@ -73,7 +73,7 @@ def preloaded_runner(run: PreparedRun) -> AbstractContextManager[Program]:
     return preloaded(
         modules,
         name=name,
-        day=_day_of(run.replayed),
+        day=_day_of(run),
         variables=_environment(run).variables,
         surroundings=_surroundings(run),
     )
@@ -270,10 +270,10 @@ def _original_fingerprint(run: PreparedRun) -> Fingerprint | None:
     return with_paths(read_json(path, Fingerprint, expected=_EXPECTED), directory.relocation().path)
 
 
-def _day_of(run: Path | None) -> date:
-    """Return the day on which a stored run in virtual time started, or else that of a new run."""
-    if run is None or not (inputs := RunDirectory(run).virtual_inputs).exists():
-        return supervisor.next_date()
+def _day_of(run: PreparedRun) -> date:
+    """Return the day on which the replayed run started, or else that of a new run."""
+    if run.replayed is None or not (inputs := RunDirectory(run.replayed).virtual_inputs).exists():
+        return supervisor.next_date(run.options.start_time)
     return read_json(inputs, child.Dated, expected=_EXPECTED).day
 
 
@@ -290,6 +290,7 @@ async def _supervise(
         restore=runner.snapshot,
         seed=run.options.seed,
         day=runner.day,
+        start_time=run.options.start_time,
         variables=runner.variables,
         branches=[(each.at, each.seed) for each in read_changes(folder.parent).branches],
         stop_at=run.stop_at,

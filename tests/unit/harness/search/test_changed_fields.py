@@ -57,6 +57,7 @@ UNSUITABLE = {
     "coordination": "durable",
     "tls": True,
     "commands": ["main"],
+    "start_time": "02:59",
 }
 TEST = gong.Test(Store, **{name: values[0] for name, values in VALUES.items()})
 

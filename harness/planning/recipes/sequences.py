@@ -1,0 +1,82 @@
+"""The recipes for bugs that need several faults in one order."""
+
+from dataclasses import replace
+
+from gong.harness.faults.actions.links import PartitionStar
+from gong.harness.faults.fault import Kind, Placement, Role
+from gong.harness.planning.episodes.sequences import damages_disk, is_crash
+from gong.harness.planning.recipe import Drawn, Fixed, Recipe
+from gong.harness.planning.recipes.profile import Profile
+from gong.harness.planning.situation import Situation
+
+
+class SecondCrashes(Recipe):
+    """For a recovery that seems to work, but loses later writes, as after appending to a torn log."""
+
+    name = "second crashes"
+    after_runs = 2
+    profile = Profile(
+        rate=(30, 80),
+        length_s=(15, 20),
+        adapts_to_transactions=True,
+        has_main_workload=True,
+        is_length_fixed=True,
+    )
+
+    def suits(self, situation: Situation) -> bool:
+        """Require a kind of damage, and a crash."""
+        has_faults = situation.in_mix(damages_disk) and situation.in_mix(is_crash)
+        return situation.is_open and bool(has_faults)
+
+    def share(self, situation: Situation) -> Fixed:
+        """Take fewer runs with transactions, most of which go to contention."""
+        return Fixed(0.03 if situation.has_transactions else 0.1)
+
+    def draw(self, situation: Situation) -> Drawn:
+        """Inject all kinds of damage, so that one run suffices if the nodes restart quickly."""
+        kinds = situation.in_mix(lambda kind: damages_disk(kind) or is_crash(kind))
+        drawn = self.profile.draw([kind.name for kind in kinds], situation)
+        return replace(drawn, fault_order="second crashes")
+
+
+class StaggeredOutages(Recipe):
+    """For a node that has just caught up, and must then lead a node that is still behind."""
+
+    name = "staggered outages"
+    after_runs = 2
+    profile = Profile(
+        rate=(40, 80),
+        length_s=(20, 25),
+        has_main_workload=True,
+        has_all_settings=True,
+        is_length_fixed=True,
+    )
+    """The declared settings make a system compact its log, so that a node needs a snapshot."""
+
+    def suits(self, situation: Situation) -> bool:
+        """Require a majority without two nodes. The test or the adapter decides the possible sizes."""
+        has_faults = situation.in_mix(_lets_a_follower_lag) and _elections(situation)
+        return situation.is_open and situation.options.replicas >= 5 and bool(has_faults)
+
+    def share(self, situation: Situation) -> Fixed:
+        """Take few runs in all, which is a good part of those that have drawn five nodes."""
+        return Fixed(0.02 if situation.has_transactions else 0.08)
+
+    def draw(self, situation: Situation) -> Drawn:
+        """Inject the outages, and one kind of fault that causes an election."""
+        kinds = [*situation.in_mix(_lets_a_follower_lag), _elections(situation)[0]]
+        drawn = self.profile.draw([kind.name for kind in kinds], situation)
+        return replace(drawn, fault_order="staggered outages")
+
+
+def _lets_a_follower_lag(kind: Kind) -> bool:
+    return kind.role is Role.NODE and Placement.ON_FOLLOWER in kind.placement
+
+
+def _elections(situation: Situation) -> list[Kind]:
+    """Return the kinds that cause an election. A star comes first, because it also picks the winner."""
+    of_leaders = situation.in_mix(lambda kind: kind.role is Role.LEADER)
+    has_splits = situation.in_mix(lambda kind: kind.role is Role.SPLIT)
+    if has_splits and f"-{PartitionStar.name}" not in situation.options.nemesis:
+        return [*situation.available([PartitionStar]), *of_leaders]
+    return of_leaders
