@@ -162,12 +162,20 @@ def plan_for(
         is_dense=SWARM in options.nemesis or bool(options.drawn_faults),
         named=tuple(name for name in options.nemesis if name in kinds),
         overlaps=options.mixes_faults if options.overlap is None else options.overlap,
+        preceding=_preceding(options, kinds),
         is_paced=options.vary and options.nemesis_interval_s is None,
         may_end_early=not options.progress_within_s,
         tried=frozenset(Memory(options.already_tried).tries(FAULT)) if options.vary else None,
     )
     planner = _SEQUENCES.get(options.fault_order, planner)
     return (*standing, *with_moments(planner(kinds, settings, registry), registry))
+
+
+def _preceding(options: RunOptions, kinds: Sequence[str]) -> str | None:
+    """Return the kind that the run's recipe wants to be in place when each other fault begins."""
+    if options.fault_order != "first precedes each" or len(kinds) < 2:
+        return None
+    return next((name for name in options.drawn_faults[:1] if name in kinds), None)
 
 
 def _names_for(planned: Sequence[str], names: Sequence[str], *, has_all: bool) -> tuple[str, ...]:

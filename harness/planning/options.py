@@ -19,7 +19,9 @@ from gong.harness.errors import InputError
 from gong.harness.faults.selection import ALL, SWARM
 
 BUSY_KEYS: Final = 10
-FaultOrder: TypeAlias = Literal["second crashes", "staggered outages", "full minutes"]
+FaultOrder: TypeAlias = Literal[
+    "second crashes", "staggered outages", "full minutes", "first precedes each"
+]
 _TIME_OF_DAY: Final = re.compile(r"([01][0-9]|2[0-3])(:[0-5][0-9]){1,2}")
 
 COMMON: Final = "Common options"

@@ -48,6 +48,8 @@ class Settings:
     named: tuple[str, ...] = ()
     """The kinds that come first if the plan chooses the order."""
     overlaps: bool = False
+    preceding: str | None = None
+    """If faults overlap, this kind has no turns of its own, and starts before each other fault."""
     is_dense: bool = False
     """Whether all kinds get equal turns with short gaps, as in a swarm."""
     is_paced: bool = False

@@ -80,9 +80,7 @@ class _Planner:
         self._of_followers = self._placed(Placement.ON_FOLLOWER) if has_followers else []
         """The kinds whose long faults hit a follower, because other kinds take out the leader."""
         self._building = self._placed(Placement.LONG_BEFORE)
-        continuous = self._placed(Placement.CONTINUOUS) if settings.overlaps else []
-        self._preceding = [n for n in continuous if n not in settings.named and len(kinds) > 1][:1]
-        """A kind that has no turns in a swarm, because it precedes each of the other faults."""
+        self._preceding = settings.preceding if settings.overlaps else None
         self._build_ups = cycle(self._building)
         self._delays = cycle(self._placed(Placement.BEFORE_FAILOVER))
         self._backgrounds = self._shuffled([n for n in self._background if n not in self._building])
@@ -107,7 +105,7 @@ class _Planner:
 
     def _swarm(self) -> Iterator[tuple[str, bool]]:
         """Yield the kinds in a new order each round. The first round measures the failover time."""
-        turns = [name for name in self._kinds if name not in self._preceding]
+        turns = [name for name in self._kinds if name != self._preceding]
         kinds = chain(self._settings.named, self._shuffled(turns))
         for number, name in enumerate(kinds):
             yield name, number < len(self._kinds) or self._random.random() < 0.5
@@ -204,7 +202,7 @@ class _Planner:
         if kind.during in self._settings.named:
             return self._after(kind.during, fault)
         if self._preceding:
-            return self._after(self._preceding[0], fault)
+            return self._after(self._preceding, fault)
         if not may_fail_over:
             return self._after(self._background_before_short(), fault)
         episode = self._after(self._delay_before(fault), fault)

@@ -1,6 +1,7 @@
 """The recipes that kill nodes at unusual moments, or for unusually long."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from gong.harness.faults.fault import Kind, Need, Placement, Role
 from gong.harness.planning.memory import Choices
@@ -32,10 +33,7 @@ class LongOutage(Recipe):
 
 
 class KillsDuringStalls(Recipe):
-    """For a race that stores a wrong state. The next write repairs it, so only a crash reveals it.
-
-    The planner starts a stall before each kill, as it does with any continuous fault in a swarm.
-    """
+    """For a race that stores a wrong state. The next write repairs it, so only a crash reveals it."""
 
     name = "kills during stalls"
     after_runs = 8
@@ -53,9 +51,9 @@ class KillsDuringStalls(Recipe):
         return Fixed(0.036 if situation.has_transactions else 0.11)
 
     def draw(self, situation: Situation) -> Drawn:
-        """Inject the stalls and the kills."""
+        """Start a stall before each kill."""
         faults = [*situation.first_allowed(stalls_threads), *_kill_of_all_nodes(situation)]
-        return self.profile.draw(faults, situation)
+        return replace(self.profile.draw(faults, situation), fault_order="first precedes each")
 
 
 def _one_method(names: Sequence[str], choices: Choices) -> Sequence[str]:
