@@ -28,7 +28,7 @@ from gong.harness.run.launch import FinishedRun, launch, launch_and_keep
 from gong.harness.run.preparation import PreparedRun, prepare_job
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.replay import project_of, replay_notices
-from gong.harness.run.supervised.parent import import_path_of
+from gong.harness.run.supervised.inputs import import_path_of
 
 _EXAMPLES = """\b
 Examples:

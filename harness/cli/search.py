@@ -22,7 +22,7 @@ from gong.harness.run.display import show_line, summary
 from gong.harness.run.job import Job
 from gong.harness.run.result import CODES
 from gong.harness.run.stored.directory import RunDirectory
-from gong.harness.run.supervised.parent import import_path_of
+from gong.harness.run.supervised.inputs import import_path_of
 from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.planning import try_check, try_out
 from gong.harness.search.replaced_calls import ReplacedCalls, calls_in

@@ -37,9 +37,9 @@ from gong.harness.run.result import CODES, RunResult
 from gong.harness.run.runner import run_cluster
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.masking import mask_files
+from gong.harness.run.supervised.inputs import preloaded_runner
 from gong.harness.run.supervised.migrated_data import migrated_data
 from gong.harness.run.supervised.parent import (
-    preloaded_runner,
     run_in_sandbox,
     run_virtually,
 )

@@ -5,21 +5,16 @@ process under the supervisor calls it without `decide`. Both need the system, wh
 creates from the user's code.
 """
 
-import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from importlib import import_module
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 from msgspec import structs
 
-from gong.checker import Model
-from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST, OWN, UnknownSystem
-from gong.harness.adapters.maelstrom.workloads import WORKLOADS as MAELSTROM_WORKLOADS
-from gong.harness.errors import InputError, UserCodeError, as_input_error
-from gong.harness.faults.fault import Fault, Kind
+from gong.harness.errors import InputError, as_input_error
+from gong.harness.faults.fault import Kind
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import with_needs_of
 from gong.harness.faults.strategies.old_plans import upgraded
@@ -27,32 +22,17 @@ from gong.harness.formatting.secret_values import Secrets
 from gong.harness.planning.faults import registry_for, select_faults
 from gong.harness.planning.options import OWN_OPTIONS, PartialOptions, RunOptions, partial_options
 from gong.harness.planning.variation import varied
-from gong.harness.run.factories.assembly import assembly_for
 from gong.harness.run.factories.configuration import fault_names
-from gong.harness.run.factories.images import images_chosen_by, with_image_ids
+from gong.harness.run.factories.from_options import load_system, load_test
+from gong.harness.run.factories.images import with_image_ids
 from gong.harness.run.job import Job, RunSpec
 from gong.harness.run.stored import secret_settings
 from gong.harness.run.stored.changes import CHANGES, Changes, read_changes
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import replayed_options, replayed_plan
 from gong.harness.run.system_under_test import SystemFactory
-from gong.harness.run.user_tests.definition import Test, adapter_of
-from gong.harness.run.user_tests.pickling import unpickled_test
-from gong.harness.run.user_tests.references import (
-    PYTEST,
-    UNNAMED,
-    is_compose_file,
-    is_reference,
-    load_reference,
-)
+from gong.harness.run.user_tests.definition import Test
 from gong.harness.virtual.supervisor import why_not as why_no_virtual_time
-from gong.harness.workloads import Workload
-
-_FACTORIES: Final = {
-    OWN: ("gong.harness.store.system", "OwnReplicas"),
-    MAELSTROM_TEST: ("gong.harness.run.maelstrom.exercise", "Exercise"),
-}
-"""The systems that are not adapters, by the part of their names before any colon."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -124,7 +104,7 @@ def decide(job: Job, system: SystemFactory, given: PartialOptions) -> RunSpec:
 def bind(spec: RunSpec, system: SystemFactory) -> PreparedRun:
     """Find the kinds of fault by their names. Raises InputError.
 
-    The system already has the options, either from `decide` or from its method `apply`.
+    The caller or `decide` has already passed the options to the system's `apply`.
     """
     options = spec.options
     registry = registry_for(options, system.test.own_faults, system.topology)
@@ -182,8 +162,8 @@ def _prepare_replay(job: Job, run: Path, test: Test | None) -> PreparedRun:
     options = replayed_options(run, job.options)
     plan = replayed_plan(run, options, job.plan)
     with as_input_error(InputError, where=f"cannot replay {run}"):
-        restatement = replace(job, replay=None, options=options, plan=plan, changes=None)
-        prepared = prepare_job(restatement, test)
+        as_new_run = replace(job, replay=None, options=options, plan=plan, changes=None)
+        prepared = prepare_job(as_new_run, test)
     if job.plan is not None:
         return prepared
     prepared = as_replay(prepared, run, job.options)
@@ -208,24 +188,28 @@ def as_replay(prepared: PreparedRun, run: Path, given: Mapping[str, Any]) -> Pre
     if not prepared.options.virtual_time:
         return prepared
     directory = RunDirectory(run.resolve())  # `latest` is about to name the new run
-    stored, options = directory.read_options(), prepared.options
-    stored = replace(stored, settings=secret_settings.restored(stored.settings, options.settings))
+    stored = directory.read_options()
+    settings = secret_settings.restored(stored.settings, prepared.options.settings)
+    stored = replace(stored, settings=settings)
+    prepared = replace(prepared, replayed=directory.path, is_repetition=False, changes=None)
+    if not (directory.virtual_inputs.exists() and _keeps_options(stored, prepared.options, given)):
+        return prepared
+    changes = read_changes(directory.path) if (directory.path / CHANGES).exists() else None
+    if directory.has_edited_plan():  # the edited plan replaces the faults that shrinking has kept
+        return replace(prepared, changes=changes and structs.replace(changes, faults=None))
+    options = replace(stored, out=prepared.options.out)
+    return replace(prepared, options=options, is_repetition=True, changes=changes)
+
+
+def _keeps_options(stored: RunOptions, options: RunOptions, given: Mapping[str, Any]) -> bool:
+    """Return whether the options that a replay was given leave those of its run as they were."""
     compared = given.keys() - {"out", "test", "nemesis", "images"}
-    is_exact = (
-        directory.virtual_inputs.exists()
-        and all(getattr(options, name) == getattr(stored, name) for name in compared)
+    return (
+        all(getattr(options, name) == getattr(stored, name) for name in compared)
         and fault_names(given.get("nemesis", stored.nemesis)) == fault_names(stored.nemesis)
         and options.test == stored.test
         and options.image_ids == stored.image_ids
     )
-    changes = (
-        read_changes(directory.path) if is_exact and (directory.path / CHANGES).exists() else None
-    )
-    if is_exact and directory.has_edited_plan():
-        is_exact, changes = False, changes and structs.replace(changes, faults=None)
-    if is_exact:
-        prepared = replace(prepared, options=replace(stored, out=options.out))
-    return replace(prepared, replayed=directory.path, is_repetition=is_exact, changes=changes)
 
 
 def _refuse_virtual_time(system: SystemFactory) -> None:
@@ -238,6 +222,7 @@ def _refuse_virtual_time(system: SystemFactory) -> None:
 
 
 def _refuse_misplaced(given: PartialOptions, system: SystemFactory) -> None:
+    """Raise InputError for an option that would have no effect on this system."""
     for name in OWN_OPTIONS:
         if name in given and name not in system.own_options:
             raise InputError(f"--{name} is for gong's own replicas, not for {given['system']}")
@@ -245,101 +230,3 @@ def _refuse_misplaced(given: PartialOptions, system: SystemFactory) -> None:
         raise InputError("--command is for the test templates of a Compose file")
     if given.get("transport") is not None and given.get("hosts") in (None, ()):
         raise InputError("--transport: name the machines with --hosts")
-
-
-def load_test(job: Job) -> Test:
-    """Load the test of a job, without what the job has cleared. Raises InputError."""
-    sys.path += [entry for entry in job.import_path if entry not in sys.path]
-    if job.pickled_test is not None:
-        return unpickled_test(job.pickled_test)
-    test = named_test(job.options)
-    changes: dict[str, Any] = dict.fromkeys(job.cleared)
-    if job.removed_faults and "faults" not in changes:
-        changes["faults"] = [f for f in test.own_faults if f.name not in job.removed_faults]
-    return replace(test, **changes) if changes else test
-
-
-def load_system(
-    given: PartialOptions, test: Test | None, factory: type[SystemFactory] | None = None
-) -> tuple[SystemFactory, PartialOptions]:
-    """Create the system that the options name, or else that of the test. Raises InputError.
-
-    The second result has the options of the test and `given`, with the names that a run stores.
-    """
-    test = test or named_test(given)
-    if given.get("settings"):
-        known = test.options.get("settings", ())
-        given = given | {"settings": secret_settings.restored(given["settings"], known)}
-    with images_chosen_by(given):
-        resolved, given = _resolve(test, test.options | given)
-        return factory(resolved) if factory else _system_of(given["system"], resolved), given
-
-
-def named_test(given: PartialOptions) -> Test:
-    """Load the test that the option `test` names. Raises InputError."""
-    reference = given.get("test")
-    if reference == PYTEST:
-        raise InputError("pytest made this run; use the command under `replay` in its result.json")
-    if reference == UNNAMED:
-        raise InputError(
-            "the test was not a global variable of a file, so gong cannot load it; name it with "
-            "--test FILE.py:NAME, or call gong.run(test, replay=RUN)"
-        )
-    with images_chosen_by(given):
-        if reference is not None and is_compose_file(reference):
-            test: Test = import_module("gong.harness.templates.definition").test_of_file(reference)
-            return test
-        return Test() if reference is None else load_reference(reference, Test)
-
-
-def _resolve(test: Test, given: PartialOptions) -> tuple[Test, PartialOptions]:
-    """Return the test with the parts that `given` names, and `given` with their stored names.
-
-    A stored run names the objects of its test, which are kept. FILE.py:NAME is loaded.
-    """
-    workload = test.workload
-    name = str(given.get("workload"))
-    if file := (name if is_reference(name) else given.get("workload_file")):
-        workload = load_reference(file, Workload)
-        given |= {"workload": workload.name, "workload_file": file}
-    elif given.get("workload") != test.options.get("workload"):
-        workload = name
-    if workload == "lin-kv":  # Maelstrom's name
-        given["workload"] = workload = "kv"
-
-    names = fault_names(given.get("nemesis", ()))
-    files = dict.fromkeys((*given.get("fault_files", ()), *filter(is_reference, names)))
-    loaded = {file: load_reference(file, Fault) for file in files}
-    if loaded:
-        given["nemesis"] = tuple(loaded[name].name if name in loaded else name for name in names)
-        given["fault_files"] = tuple(files)
-    replaced = {fault.name for fault in loaded.values()}
-    faults = [*(f for f in test.own_faults if f.name not in replaced), *loaded.values()]
-
-    given["system"] = _variant(given)
-    system = test.system if given["system"] == test.options["system"] else given["system"]
-    return replace(test, system=system, workload=workload, faults=faults), given
-
-
-def _variant(given: PartialOptions) -> str:
-    """Return the name of the system's variant that runs what the options ask for."""
-    system, workload = str(given["system"]), given.get("workload")
-    if system.startswith(f"{MAELSTROM}:") and workload in MAELSTROM_WORKLOADS:
-        return MAELSTROM_TEST + system.removeprefix(MAELSTROM)
-    is_level = given.get("consistency") not in (None, *Model.guarantees)
-    asks_for_level = is_level or given.get("isolation") is not None
-    has_transactions = asks_for_level if workload is None else str(workload).startswith("txn-")
-    return "postgres:transactions" if system == "postgres" and has_transactions else system
-
-
-def _system_of(name: str, test: Test) -> SystemFactory:
-    if place := _FACTORIES.get(name.partition(":")[0]):
-        return _imported(*place)(test)
-    with as_input_error(UnknownSystem, UserCodeError, where="--system"):
-        adapter = adapter_of(test.system)
-    return _imported(*assembly_for(adapter).factory)(test, adapter)
-
-
-def _imported(module: str, name: str) -> Callable[..., SystemFactory]:
-    factory: type[SystemFactory] = getattr(import_module(module), name)
-    return factory

@@ -13,7 +13,7 @@ import signal
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from math import inf
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 import trio
 
@@ -43,12 +43,13 @@ from gong.history import Recorder
 from gong.node.runtime.nursery import bare_errors
 
 Keep: TypeAlias = Callable[[Observed, Sequence[NodePlace]], Awaitable[None]]
-"""Is awaited after the last phase. The cluster stays up until it returns or a signal arrives."""
+"""A function that is awaited after the last phase. The cluster stays up until it returns or a signal arrives."""
 
 _PROBLEMS: Final = (DiskError, HostError, LoadError, UserCodeError)
 """The errors that end a run as undecided."""
 _FIRST_SUCCESS_S: Final = 15.0
-"""A varied run may draw a time limit that is shorter than the first election."""
+"""The least time for which a varied run waits for its first success. It may have drawn a time limit
+that is shorter than the first election."""
 _KEPT: Final = "kept"
 
 
@@ -64,22 +65,12 @@ async def run_cluster(
     for points in observed.fault_stats.points:
         points.remember(options.already_tried)
     directory.write_plan(_faults_of(run, directory))
-    header = {
-        "workload": options.workload,
-        "seed": options.seed,
-        "system": options.system,
-        "clients": options.clients,
-        "concurrency": options.clients + 1,
-        "nemesis": list(options.nemesis),
-        **run.system.header(options),
-        **({"consistency": options.consistency} if options.consistency else {}),
-    }
-
-    waits = run.system.topology.waits_for_quiet(run.test.own_workload)
+    header = _header_of(run)
+    waits_for_quiet = run.system.topology.waits_for_quiet(run.test.own_workload)
 
     def is_idle() -> bool:
-        """A pause that outlasts a lease can make healing as long as the wait that follows it."""
-        is_slow = waits or observed.fault_stats.backoff_s > 0
+        """Return whether the run only waits. Healing may take long if a pause outlasts a lease."""
+        is_slow = waits_for_quiet or observed.fault_stats.backoff_s > 0
         return progress.phase == DRAINING or (is_slow and progress.phase == "healing")
 
     def note_signal(number: int) -> None:
@@ -91,7 +82,7 @@ async def run_cluster(
         with (
             timing_logs(directory.path / "logs", time.monotonic_ns, is_idle),
             Recorder(
-                directory.history, time.monotonic_ns, header=header, keep_events=waits
+                directory.history, time.monotonic_ns, header=header, keep_events=waits_for_quiet
             ) as recorder,
         ):
             context = RunContext(
@@ -110,6 +101,23 @@ async def run_cluster(
     return observed
 
 
+def _header_of(run: PreparedRun) -> dict[str, Any]:
+    """Return the fields that describe the run in its history."""
+    options = run.options
+    header = {
+        "workload": options.workload,
+        "seed": options.seed,
+        "system": options.system,
+        "clients": options.clients,
+        "concurrency": options.clients + 1,
+        "nemesis": list(options.nemesis),
+        **run.system.header(options),
+    }
+    if options.consistency:
+        header["consistency"] = options.consistency
+    return header
+
+
 def _faults_of(run: PreparedRun, directory: RunDirectory) -> Plan:
     """Return the faults to inject. A shrunk run is set up for its original plan, but has fewer."""
     fewer = read_changes(directory.path).faults
@@ -122,24 +130,12 @@ async def _open_and_run(
     try:
         with bare_errors(*_PROBLEMS):
             async with open_testbed(prepared.system, context) as testbed:
-                tested = testbed.tested
                 run = _Run(prepared, testbed, context, watch, keeps=keep is not None)
                 try:
-                    async with trio.open_nursery() as branching:
-                        branching.start_soon(follow_branches, run.changes, run.schedule.redraw)
-                        await run.all_phases()
-                        branching.cancel_scope.cancel()
-                    watch.end()
-                    tested.end()
-                    if (observed := context.observed).problem is None and watch.alarm is None:
-                        observed.faults_skipped = never_injected(
-                            prepared.kinds,
-                            observed.fault_stats,
-                            has_success=context.progress.ok > 0,
-                        )
+                    await run.perform()
                     if keep is not None:
                         context.progress.phase = _KEPT
-                        await keep(context.observed, tested.places())
+                        await keep(context.observed, testbed.tested.places())
                 finally:
                     run.halt_after_alarm()
     except _PROBLEMS as error:
@@ -147,7 +143,7 @@ async def _open_and_run(
 
 
 def _message_of(error: Exception) -> str:
-    """The checks would take an empty message for the absence of a problem."""
+    """Return a message that is not empty, because the checks would take that for no problem."""
     return str(error) or f"the run ended with a {type(error).__name__} that has no message"
 
 
@@ -158,13 +154,15 @@ class _Run:
         self, run: PreparedRun, testbed: Testbed, context: RunContext, watch: Watch, *, keeps: bool
     ) -> None:
         self._plan = run.plan
-        self.changes = read_changes(context.directory.path)
+        self._kinds = run.kinds
+        self._changes = read_changes(context.directory.path)
         self._watch = watch
         self._keeps = keeps
         self._startup_s = 0.0
         self._topology = run.system.topology
         self._testbed = testbed
-        self._tested = tested = testbed.tested
+        tested = testbed.tested
+        self._tested = tested
         self._context = context
         self._options = context.options
         self._observed = context.observed
@@ -183,7 +181,7 @@ class _Run:
             maintenance=context.options.maintenance,
             secrets=run.secrets,
         )
-        self.schedule = Schedule(
+        self._schedule = Schedule(
             target,
             _faults_of(run, context.directory),
             required=context.options.named_faults,
@@ -201,7 +199,20 @@ class _Run:
             at_full_minutes=context.options.fault_order == "full minutes",
         )
 
-    async def all_phases(self) -> None:
+    async def perform(self) -> None:
+        """Go through all phases, and then record what is known only at the end."""
+        async with trio.open_nursery() as branching:
+            branching.start_soon(follow_branches, self._changes, self._schedule.redraw)
+            await self._all_phases()
+            branching.cancel_scope.cancel()
+        self._watch.end()
+        self._tested.end()
+        if self._observed.problem is None and self._watch.alarm is None:
+            self._observed.faults_skipped = never_injected(
+                self._kinds, self._observed.fault_stats, has_success=self._progress.ok > 0
+            )
+
+    async def _all_phases(self) -> None:
         """Start the system, run the workload with faults, heal, and perform the final reads."""
         began = trio.current_time()
         try:
@@ -237,25 +248,30 @@ class _Run:
             async with trio.open_nursery() as loading:
                 loading.start_soon(self._load, loading.cancel_scope)
                 with self._watch.until_alarm():
-                    end = await self._time_to_end()
-                    async with trio.open_nursery() as injecting:
-                        overtime_s, injected = self.changes.overtime_s, trio.Event()
-                        injecting.start_soon(self._inject_faults, end + overtime_s, injected)
-                        early = end - self._options.time_limit_s + (self.changes.load_s or inf)
-                        await trio.sleep_until(min(end, early))
-                        if overtime_s:
-                            with trio.move_on_after(overtime_s):
-                                await injected.wait()
-                        self._stop_loading()  # undoing the last fault counts as healing
-                        if early < end:
-                            await self.schedule.end_early()
-                            injecting.cancel_scope.cancel()
+                    await self._inject_until(await self._time_to_end())
                 if self._watch.alarm is not None:
                     loading.cancel_scope.cancel()
                     if not self._keeps:
                         self.halt_after_alarm()  # closing the clients can take a second
         finally:
             self._stop_loading()
+
+    async def _inject_until(self, end: float) -> None:
+        """Inject the faults, and stop the load at `end`, or when the run's `Changes` say."""
+        overtime_s = self._changes.overtime_s
+        first_success = end - self._options.time_limit_s
+        early_end = first_success + (self._changes.load_s or inf)
+        all_injected = trio.Event()
+        async with trio.open_nursery() as injecting:
+            injecting.start_soon(self._inject_faults, end + overtime_s, all_injected)
+            await trio.sleep_until(min(end, early_end))
+            if overtime_s:
+                with trio.move_on_after(overtime_s):
+                    await all_injected.wait()
+            self._stop_loading()  # undoing the last fault counts as healing
+            if early_end < end:
+                await self._schedule.end_early()
+                injecting.cancel_scope.cancel()
 
     def _stop_loading(self) -> None:
         """Send no more requests. Those in flight may finish, or their outcomes would be unknown."""
@@ -281,7 +297,8 @@ class _Run:
         no request succeeds within the time limit, the load ends at once.
         """
         limit_s = self._options.time_limit_s
-        with trio.move_on_after(max(limit_s, _FIRST_SUCCESS_S * self._options.vary)):
+        wait_s = max(limit_s, _FIRST_SUCCESS_S) if self._options.vary else limit_s
+        with trio.move_on_after(wait_s):
             await until(lambda: self._progress.ok)
             return trio.current_time() + limit_s
         return trio.current_time()
@@ -290,7 +307,7 @@ class _Run:
         """Carry out the plan. A node that cannot be restarted ends it."""
         try:
             with bare_errors(StartError):
-                await self.schedule.run(end, startup_s=self._startup_s)
+                await self._schedule.run(end, startup_s=self._startup_s)
         except StartError as error:
             self._observed.unexpected_ends.append(str(error))
         done.set()
@@ -298,7 +315,7 @@ class _Run:
     async def _heal_and_read(self) -> str | None:
         """Heal, wait until the system serves, and do the final reads. Return any problem."""
         try:
-            await self.schedule.heal()
+            await self._schedule.heal()
         except StartError as error:
             return str(error)
         self._context.recorder.annotate("nemesis", "heal")

@@ -13,10 +13,11 @@ from gong.harness.faults.selection import needs_virtual_time, requested
 from gong.harness.planning.faults import registry_for
 from gong.harness.planning.options import OPTIONS, PartialOptions, RunOptions, flags_of
 from gong.harness.run.factories.configuration import fault_names, settings_of
+from gong.harness.run.factories.from_options import load_test
 from gong.harness.run.job import Job
 from gong.harness.run.maelstrom.options import CLIENTS_PER_NODE
-from gong.harness.run.preparation import PreparedRun, load_test, prepare_job
-from gong.harness.run.supervised.parent import read_shell
+from gong.harness.run.preparation import PreparedRun, prepare_job
+from gong.harness.run.supervised.inputs import read_shell
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import UNNAMED, is_reference
 from gong.harness.search.retries import Retry

@@ -29,7 +29,7 @@ from gong.harness.run.job import Job
 from gong.harness.run.launch import launch
 from gong.harness.run.preparation import prepare_job
 from gong.harness.run.stored.replay import project_of
-from gong.harness.run.supervised.parent import import_path_of
+from gong.harness.run.supervised.inputs import import_path_of
 
 
 def _serve(cache: list[int]) -> None:

@@ -24,9 +24,10 @@ from gong.harness.faults.traits import Traits
 from gong.harness.files.full_disk import full_disk_error
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.mistakes import ClientOutline
+from gong.harness.run.factories.from_options import load_system
 from gong.harness.run.job import RunSpec
 from gong.harness.run.observations import Observed, Progress
-from gong.harness.run.preparation import PreparedRun, bind, load_system
+from gong.harness.run.preparation import PreparedRun, bind
 from gong.harness.run.runner import run_cluster
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.migration_child import migrate_if_wanted
@@ -52,7 +53,7 @@ _PROGRESS_BYTES: Final = 4096
 """The file is padded and overwritten, because truncating it makes ext4 write it to the disk."""
 
 
-class Dated(msgspec.Struct, frozen=True, kw_only=True):
+class KeptInputs(msgspec.Struct, frozen=True, kw_only=True):
     """The part of `Inputs` that a replay keeps even if it has other options."""
 
     day: date = date(2027, 1, 1)
@@ -61,7 +62,7 @@ class Dated(msgspec.Struct, frozen=True, kw_only=True):
     """The further entries of `sys.path` that the user's code may need."""
 
 
-class Inputs(Dated, frozen=True, kw_only=True):
+class Inputs(KeptInputs, frozen=True, kw_only=True):
     """What decides the course of a run, apart from programs, files and the environment."""
 
     options: RunOptions
@@ -70,7 +71,7 @@ class Inputs(Dated, frozen=True, kw_only=True):
     kinds: tuple[str, ...]
 
 
-class Shown(msgspec.Struct, frozen=True, kw_only=True):
+class PublishedProgress(msgspec.Struct, frozen=True, kw_only=True):
     """The part of `Progress` that the parent displays."""
 
     loaded_s: float | None
@@ -87,16 +88,18 @@ class Ending:
 
 
 class _Pickler(pickle.Pickler):
-    """Marks the strings that mention the run directory, whose path is another outside the run."""
+    """Marks the strings that mention the run directory, which has another path for the parent."""
 
     def persistent_id(self, obj: object) -> str | None:
         return obj if type(obj) is str and str(MOUNT_POINT) in obj else None
 
 
-def read_progress(directory: Path) -> Shown | None:
+def read_progress(directory: Path) -> PublishedProgress | None:
     """Return how far a run has come, or None if it has not begun or has ended."""
     with suppress(FileNotFoundError, msgspec.DecodeError):  # the process may be writing it
-        return msgspec.json.decode((directory / FOLDER / PROGRESS).read_bytes(), type=Shown)
+        return msgspec.json.decode(
+            (directory / FOLDER / PROGRESS).read_bytes(), type=PublishedProgress
+        )
     return None
 
 
@@ -135,7 +138,7 @@ async def _run(run: PreparedRun, folder: Path) -> Observed:
         names = ("phase", "ok", "failed", "unknown", "leader")
         began = trio.current_time()
         while True:
-            shown = Shown(
+            shown = PublishedProgress(
                 loaded_s=trio.current_time() - progress.started_at if progress.started_at else None,
                 faults=progress.fault_stats.faults,
                 figures={name: getattr(progress, name) for name in names},
@@ -156,8 +159,10 @@ def _without_live_objects(observed: Observed) -> Observed:
     """Replace the client and the faults, which may hold anything, by what the checks read of them."""
     observed.client = ClientOutline(observed.client)
     for kind, fault in observed.fault_stats.traits.items():
-        observed.fault_stats.traits[kind] = traits = Traits()
-        vars(traits).update({name: getattr(fault, name, kind) for name in Traits.__annotations__})
+        traits = Traits()
+        for name in Traits.__annotations__:
+            setattr(traits, name, getattr(fault, name, kind))  # only `name` has no default
+        observed.fault_stats.traits[kind] = traits
     return observed
 
 
@@ -183,12 +188,12 @@ def _perform() -> None:
         where = "virtual time" if is_supervised() else "its own namespaces"
         ending = Ending(Observed(problem=f"the run cannot start in {where}: {why}"))
     else:
-        # Servers would see the cache of a module that a client imports appear, but not in a replay.
+        # If a client's import wrote bytecode, servers would see a new file, but not in a replay.
         sys.dont_write_bytecode = True
-        ending = Ending(
-            _without_live_objects(trio.run(_run, run, folder)), run.system.state_for_checks()
-        )
-    with (unfinished := folder / f"{ENDING}.new").open("wb") as file:
+        observed = trio.run(_run, run, folder)
+        ending = Ending(_without_live_objects(observed), run.system.state_for_checks())
+    unfinished = folder / f"{ENDING}.new"
+    with unfinished.open("wb") as file:
         _Pickler(file).dump(ending)
     unfinished.replace(folder / ENDING)
     quick_exit(0)

@@ -19,8 +19,8 @@ from xxhash import xxh3_128_hexdigest
 from gong.harness.concurrency.shared_cache import shared_file, unnamed_file
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.supervised.child import Inputs
-from gong.harness.run.supervised.migration_child import TEST, Order
-from gong.harness.run.supervised.parent import inputs_of
+from gong.harness.run.supervised.inputs import inputs_of
+from gong.harness.run.supervised.migration_child import TEST, MigrationInputs
 from gong.harness.stack.migrations import ARCHIVE, WANTED
 from gong.harness.virtual import supervisor
 from gong.harness.virtual.snapshot import Program
@@ -51,24 +51,24 @@ def migrated_data(
         inputs_of(run, runner.day), type=Inputs, dec_hook=lambda kind, text: kind(text)
     )
     options = inputs.options
-    order = msgspec.json.encode(
-        Order(
-            options.test,
-            options.system,
-            options.settings,
-            inputs.import_path,
-            options.images,
-            options.image_ids,
+    wanted = msgspec.json.encode(
+        MigrationInputs(
+            test=options.test,
+            system=options.system,
+            settings=options.settings,
+            import_path=inputs.import_path,
+            images=options.images,
+            image_ids=options.image_ids,
         )
     )
     state = partial(state_of, sources, run.options.out.resolve())
     start = runner.day, options.start_time  # the data may have tokens that expire, or a date
-    key = xxh3_128_hexdigest(ascii((order, test, start, runner.variables)).encode())
+    key = xxh3_128_hexdigest(ascii((wanted, test, start, runner.variables)).encode())
     is_fresh = False
 
     def migrate(archive: int) -> str:
         nonlocal is_fresh
-        _migrate(order, test, runner, options.start_time, archive)
+        _migrate(wanted, test, runner, options.start_time, archive)
         is_fresh = True
         return state()
 
@@ -85,9 +85,10 @@ def migrated_data(
 def state_of(sources: Sequence[Path], out: Path) -> str:
     """Return a hash that changes with every file that a migration may have read or written."""
     files: _Files = {}
+    # gong's own output may be redirected to a file in the project.
     outputs = {os.path.realpath(f"/proc/{pid}/fd/{n}") for pid in _ancestors() for n in (1, 2)}
     roots = [*dict.fromkeys(map(Path.resolve, sources))]
-    for root in roots:
+    for root in roots:  # the list grows by the targets of links
         if root.is_file():
             files[str(root)] = root.stat().st_size, root.stat().st_ctime_ns
         for directory, folders, names in os.walk(root):
@@ -119,16 +120,23 @@ def _ancestors() -> Iterator[int]:
         while pid > 1:
             os.readlink(f"/proc/{pid}/fd/1")  # noqa: PTH115 - it raises for such a process
             yield pid
-            pid = int(Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[1])
+            pid = _parent_of(pid)
+
+
+def _parent_of(pid: int) -> int:
+    after_command = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2]
+    _state, parent, *_ = after_command.split()
+    return int(parent)
 
 
 def _migrate(
-    order: bytes, test: bytes | None, runner: Program, start_time: str | None, archive: int
+    wanted: bytes, test: bytes | None, runner: Program, start_time: str | None, archive: int
 ) -> None:
     """Fill the archive. After a failure it stays empty, and the run meets and reports the error."""
     with tempfile.TemporaryDirectory(dir=_scratch()) as name, unnamed_file() as output:
-        (directory := Path(name, "run")).mkdir()
-        (directory / WANTED.name).write_bytes(order)
+        directory = Path(name, "run")
+        directory.mkdir()
+        (directory / WANTED.name).write_bytes(wanted)
         (directory / TEST).write_bytes(test or b"")
         with supervisor.start(
             runner.command,

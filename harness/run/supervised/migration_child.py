@@ -13,7 +13,7 @@ from gong.harness.cluster.interface import System
 from gong.harness.cluster.nodes import open_system
 from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.run.factories.adapter import Adapted
-from gong.harness.run.preparation import load_system
+from gong.harness.run.factories.from_options import load_system
 from gong.harness.run.user_tests.pickling import unpickled_test
 from gong.harness.run.user_tests.references import UNNAMED
 from gong.harness.stack import migrations
@@ -23,7 +23,7 @@ TEST: Final = "test.pickle"
 _TEMPORARY: Final = Path("/tmp")  # noqa: S108 - the run has its own
 
 
-class Order(msgspec.Struct, frozen=True):
+class MigrationInputs(msgspec.Struct, frozen=True):
     """The inputs of a run on which its migrations may depend."""
 
     test: str | None
@@ -38,19 +38,19 @@ def migrate_if_wanted() -> bool:
     """Create the archive and return True, if that is all that this run is for."""
     if not migrations.WANTED.exists():
         return False
-    order = msgspec.json.decode(migrations.WANTED.read_bytes(), type=Order)
-    sys.path += [entry for entry in order.import_path if entry not in sys.path]
+    wanted = msgspec.json.decode(migrations.WANTED.read_bytes(), type=MigrationInputs)
+    sys.path += [entry for entry in wanted.import_path if entry not in sys.path]
     given = PartialOptions(
-        test=order.test,
-        system=order.system,
-        settings=order.settings,
-        images=order.images,
-        image_ids=order.image_ids,
+        test=wanted.test,
+        system=wanted.system,
+        settings=wanted.settings,
+        images=wanted.images,
+        image_ids=wanted.image_ids,
     )
-    test = unpickled_test((MOUNT_POINT / TEST).read_bytes()) if order.test == UNNAMED else None
+    test = unpickled_test((MOUNT_POINT / TEST).read_bytes()) if wanted.test == UNNAMED else None
     system, _ = load_system(given, test)
     assert isinstance(system, Adapted)
-    system.apply(RunOptions(settings=order.settings, seed=0))
+    system.apply(RunOptions(settings=wanted.settings, seed=0))
     sys.dont_write_bytecode = True
     trio.run(_migrate, system.adapter, {*_TEMPORARY.iterdir()})
     return True
