@@ -47,6 +47,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     links.Reorder,
     disk.PowerCut,
     disk.PowerCutAll,
+    disk.TornWrite,
     disk.DiskFull,
     disk.DiskErrors,
     disk.DiskWriteError,

@@ -6,6 +6,7 @@ It must never produce a state that the file system cannot. docs/faults/disk-faul
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
+from itertools import takewhile
 from random import Random
 from typing import ClassVar, Final, NamedTuple
 from weakref import WeakKeyDictionary, WeakSet
@@ -83,6 +84,19 @@ class CrashModel(ABC):
     @abstractmethod
     def keep_some(self, files: Sequence[Contents], random: Random) -> bool:
         """Make a random part of the unsynced changes durable. Return whether a block was torn."""
+
+    def keep_all_but_last_blocks(self, files: Sequence[Contents]) -> bool:
+        """Make all but each file's last unsynced block durable. Return whether a write was torn."""
+        self.commit()
+        is_torn = False
+        for file in (each for each in files if each.resized_to is None):
+            pages = sorted(file.pages.items())[:-1]
+            # The length of a file cannot pass a block whose sync has failed.
+            kept = takewhile(lambda each: each[1].is_dirty, pages)
+            if ends := {block: page.end for block, page in kept}:
+                file.write_back(ends)
+                is_torn = True
+        return is_torn
 
     def _keep_blocks(self, file: Contents, sequence: int, random: Random) -> bool:
         """Write back any of the overwritten blocks, and the first few of the appended ones.

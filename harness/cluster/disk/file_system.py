@@ -183,8 +183,8 @@ class FileSystem:
         match command, arguments:
             case "sync", ():
                 self._volume.sync_all()
-            case "cut-power", (seed,):
-                return self._volume.cut_power(None if seed is None else Random(seed))
+            case "cut-power", (seed, tears):
+                return self._volume.cut_power(None if seed is None else Random(seed), tears=tears)
             case "inject", (fault, *settings):
                 self._failures[fault] = Failure(fault, *settings)
             case "heal", (fault,):
@@ -211,6 +211,8 @@ class FileSystem:
             case "aim", (points, is_inverted, pattern, skip):
                 self._tripwire.to_skip = skip
                 self._aim(points, is_inverted=is_inverted, pattern=pattern)
+            case "aim-at-long-sync", ():
+                self._tripwire.awaits_long_sync = True
             case "reached", ():
                 return self._tripwire.reached
             case "crashed", ():

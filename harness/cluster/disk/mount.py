@@ -141,10 +141,13 @@ class Disk:
         """Make everything durable."""
         await self._ask("sync")
 
-    async def cut_power(self, seed: int | None = None) -> Loss:
-        """Discard what is not durable, or the part that `seed` chooses. The server must be down."""
+    async def cut_power(self, seed: int | None = None, *, tears: bool = False) -> Loss:
+        """Discard what is not durable, or the part that `seed` chooses. The server must be down.
+
+        With `tears`, only the last unsynced block of each file is discarded.
+        """
         self._faults.add("power-cut")
-        loss = Loss(*await self._ask("cut-power", seed))
+        loss = Loss(*await self._ask("cut-power", seed, tears))
         self.losses.append(loss._replace(details=loss.details[:_DETAILS_MAX]))
         self._write_log(describe_loss(len(self.losses), self._directory.name, loss))
         return loss
@@ -210,6 +213,11 @@ class Disk:
         self.is_aimed = True
         await self._ask("aim", points, is_inverted, pattern, skip)
         self.is_aimed = is_inverted or bool(points)
+
+    async def aim_at_long_sync(self) -> None:
+        """Hold the server before its next sync of several blocks, until it crashes or `aim` is called."""
+        self.is_aimed = True
+        await self._ask("aim-at-long-sync")
 
     async def wait_reached(self) -> None:
         """Wait until the server has been stopped at a crash point since the last call of `reached`."""

@@ -64,6 +64,8 @@ class Tripwire:
         self._pattern = ""
         self.to_skip = 0
         """How many more points the server passes, whether or not they are wanted."""
+        self.awaits_long_sync = False
+        """Whether it also stops before a sync of several blocks, which a power cut can tear."""
         self._previous = ""
         self._is_recovering = False
         self._names: dict[str, set[str]] = {}
@@ -72,6 +74,7 @@ class Tripwire:
     def aim(self, points: Collection[str], *, is_inverted: bool, pattern: str = "") -> None:
         """Stop as `Disk.aim` describes. A server that is held elsewhere may go on."""
         self._points, self._is_inverted, self._pattern = frozenset(points), is_inverted, pattern
+        self.awaits_long_sync = False
         if self.reached is not None and not self._wants(self.reached):
             self.reached = None
 
@@ -96,7 +99,7 @@ class Tripwire:
             self.seen[point] += 1
             if self.to_skip:
                 self.to_skip -= 1
-            elif self._wants(point):
+            elif self._wants(point) or (self.awaits_long_sync and _is_long_sync(request, inode_of)):
                 self.reached = point
         return self.reached is not None
 
@@ -134,6 +137,11 @@ class Tripwire:
                 self._names[general] = known
             general += f"/{name}" if name in known else f"/*{PurePosixPath(name).suffix}"
         return printable(general[1:])
+
+
+def _is_long_sync(request: Request, inode_of: Callable[[int], Inode]) -> bool:
+    contents = inode_of(request.node).contents if request.operation == "fsync" else None
+    return contents is not None and len(contents.pages) > 1
 
 
 @cache

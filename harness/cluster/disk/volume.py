@@ -179,15 +179,21 @@ class Volume:
         for file in self._unsynced_files():
             file.evict()
 
-    def cut_power(self, random: Random | None) -> Loss:
-        """Discard a random part of what is not durable, or all of it if `random` is None."""
+    def cut_power(self, random: Random | None, *, tears: bool = False) -> Loss:
+        """Discard a random part of what is not durable, or all of it if `random` is None.
+
+        With `tears`, only the last block of each file is lost, as if its sync had almost finished.
+        """
         model = self._model
         self._at_risk = model.replacements.copy()
         # The garbage collector decides when other files go, so they must not use random numbers.
         removed = [old for record in model.journal for _, _, old in record.undo if old]
         inodes = dict.fromkeys([*(inode for _, inode in self.walk()), *removed])
         files = [i.contents for i in inodes if i.contents and not i.contents.is_synced]
-        is_torn = random is not None and model.keep_some(files, random)
+        if tears:
+            is_torn = model.keep_all_but_last_blocks(files)
+        else:
+            is_torn = random is not None and model.keep_some(files, random)
         names = [record.description for record in model.journal if record.undo]
         for record in reversed(model.journal):
             self._set_entries(record.undo)

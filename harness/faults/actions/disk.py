@@ -11,6 +11,8 @@ from typing import ClassVar, Final
 import trio
 
 from gong.harness.cluster.disk.failures import DiskFault
+from gong.harness.cluster.disk.mount import Disk
+from gong.harness.cluster.disk.volume import Loss
 from gong.harness.errors import StartError
 from gong.harness.faults.actions.process import KillAll, KillOne, NodeFault
 from gong.harness.faults.control import ClusterControl
@@ -18,6 +20,8 @@ from gong.harness.faults.fault import Fault, Need, Needs, Placement, Role
 from gong.harness.faults.moments.watch import FILE
 
 _SYNC_DELAYS_S: Final = (0.02, 0.05, 0.15, 0.5)
+_LONG_SYNC_WAIT_S: Final = 2.0
+"""Small records seldom cross the end of a block, and some servers never sync."""
 _TRANSIENT_SHARE: Final = 0.6
 _SPARED_READS: Final = (0, 1, 2, 4, 8)
 """A recovery may get this far before its reads fail."""
@@ -42,19 +46,49 @@ class PowerCut(KillOne):
         await super().inject(cluster, random)
 
     async def heal(self, cluster: ClusterControl) -> None:
-        """Discard unsynced data. A disk's first cut loses all of it, and so does every third."""
-        seed = self._random.getrandbits
+        """Discard unsynced data."""
         # A later step of a strategy may have restarted a node.
         down = [node for node in cluster.affected if not cluster.running(node)]
-        losses = [
-            await disk.cut_power(seed(32) if len(disk.losses) % 3 and not self._loses_all else None)
-            for disk in cluster.disks(*down)
-        ]
+        losses = [await self._cut_power(disk) for disk in cluster.disks(*down)]
         cluster.results |= {
             "files_with_lost_data": sum(loss.files for loss in losses),
             "lost_names": sum(loss.names for loss in losses),
             "torn_writes": sum(loss.is_torn for loss in losses),
         }
+
+    async def _cut_power(self, disk: Disk) -> Loss:
+        """A disk's first cut loses all unsynced data, and so does every third."""
+        keeps_some = len(disk.losses) % 3 and not self._loses_all
+        return await disk.cut_power(self._random.getrandbits(32) if keeps_some else None)
+
+
+class TornWrite(PowerCut):
+    """Cuts a node's power in a sync of several blocks, so that only the last of them is lost."""
+
+    variant_of, during = "power-cut", ""
+    in_all = tests_failover = False
+    chooses_moment = True
+
+    async def wait(self, cluster: ClusterControl) -> None:
+        """Do nothing, because `inject` waits for the disk."""
+
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Wait for such a sync, and kill the targets."""
+        nodes = cluster.running(*cluster.targets)
+        for disk in cluster.disks(*nodes)[:1]:
+            async with disk.aiming:
+                try:
+                    await disk.aim_at_long_sync()
+                    with trio.move_on_after(_LONG_SYNC_WAIT_S):
+                        while not await disk.reached():
+                            await disk.wait_reached()
+                    await super().inject(cluster, random)
+                finally:
+                    with trio.CancelScope(shield=True):  # a server that is held cannot be killed
+                        await disk.aim(())
+
+    async def _cut_power(self, disk: Disk) -> Loss:
+        return await disk.cut_power(tears=True)
 
 
 class PowerCutAll(PowerCut, KillAll):

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
-from itertools import count
+from itertools import count, cycle
 from random import Random
 from typing import Final
 
@@ -21,14 +21,14 @@ from gong.harness.planning.episodes.plans import (
 )
 from gong.harness.streams import stream
 
-_FAILING_S: Final = (0.2, 1.0)
-"""How long a disk fails."""
+_FAILING_S: Final = (0.5, 1.2)
+"""How long a disk fails. It may have to wait for a write that it can cut short."""
 _FILE_WAIT_S: Final = 1.0
 """How long a fault waits for a file operation. A server may never sync, or may map its files."""
 _BEFORE_SYNC: Final = Moment(
     FILE, pattern="before `fsync ", nodes="same", within_s=_FILE_WAIT_S, is_optional=True
 )
-"""At this moment, a power cut has the most to tear."""
+"""At this moment, a power cut has something to lose."""
 _CHANGES: Final = (4, 8, 16, 32)
 """The file operations between a recovery and the second crash. After many more, a new log would
 have replaced the damaged one."""
@@ -46,8 +46,8 @@ def damages_disk(kind: Kind) -> bool:
 
 def is_crash(kind: Kind) -> bool:
     """Return whether the fault just kills one node or all nodes, perhaps by cutting their power."""
-    is_plain = {*kind.needs} - {Need.DISK} == {Need.KILL} and not kind.is_momentary
-    return is_plain and kind.role in {Role.NODE, Role.CLUSTER}
+    is_plain = {*kind.needs} - {Need.DISK} == {Need.KILL} and not kind.chooses_moment
+    return is_plain and not kind.is_momentary and kind.role in {Role.NODE, Role.CLUSTER}
 
 
 def plan_second_crashes(
@@ -62,7 +62,7 @@ def _second_crashes(kinds: Sequence[Kind], settings: Settings) -> Iterator[list[
     """Each fault is an episode of its own, so a paced plan awaits successful writes before it."""
     random, at = stream(settings.seed, "plan"), FAILOVER_S
     nodes, crashes = range(1, settings.nodes + 1), [*filter(is_crash, kinds)]
-    for damage in shuffled([*filter(damages_disk, kinds)], random):
+    for damage in cycle(filter(damages_disk, kinds)):
         # Intact replicas hide what one node has lost, unless it fails to start or to catch up.
         hits_all = damage.role is not Role.NODE or random.random() < 2 / 3
         hit = random.sample(nodes, len(nodes) if hits_all else 1)

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from gong.harness.faults.actions.disk import TornWrite
 from gong.harness.faults.actions.links import PartitionStar
 from gong.harness.faults.fault import Kind, Placement, Role
 from gong.harness.planning.episodes.sequences import damages_disk, is_crash
@@ -35,6 +36,9 @@ class SecondCrashes(Recipe):
     def draw(self, situation: Situation) -> Drawn:
         """Inject all kinds of damage, so that one run suffices if the nodes restart quickly."""
         kinds = situation.in_mix(lambda kind: damages_disk(kind) or is_crash(kind))
+        situation.choices.random.shuffle(kinds)
+        if any(kind.name == TornWrite.variant_of for kind in kinds):
+            kinds = [*_unless_left_out(TornWrite, situation), *kinds]  # the others seldom tear
         drawn = self.profile.draw([kind.name for kind in kinds], situation)
         return replace(drawn, fault_order="second crashes")
 
@@ -77,6 +81,9 @@ def _elections(situation: Situation) -> list[Kind]:
     """Return the kinds that cause an election. A star comes first, because it also picks the winner."""
     of_leaders = situation.in_mix(lambda kind: kind.role is Role.LEADER)
     has_splits = situation.in_mix(lambda kind: kind.role is Role.SPLIT)
-    if has_splits and f"-{PartitionStar.name}" not in situation.options.nemesis:
-        return [*situation.available([PartitionStar]), *of_leaders]
-    return of_leaders
+    return [*_unless_left_out(PartitionStar, situation), *of_leaders] if has_splits else of_leaders
+
+
+def _unless_left_out(kind: Kind, situation: Situation) -> list[Kind]:
+    """Return a kind that no mix has, if the test and the machine allow it."""
+    return [] if f"-{kind.name}" in situation.options.nemesis else situation.available([kind])

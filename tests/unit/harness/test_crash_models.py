@@ -153,3 +153,26 @@ def test_a_flipped_bit_is_in_the_named_file_and_can_be_repaired(tmp_path):
     assert int.from_bytes(inode.file.read(0, 4)).bit_count() == 7
     volume.repair_bit()
     assert inode.file.read(0, 4) == b"\0\0\xff\0"
+
+
+@pytest.mark.parametrize("model", ["ext4", "posix"])
+@pytest.mark.parametrize(
+    ("program", "expected"),
+    [
+        ("write f 2 xyz", "f=abxy"),
+        ("write f 0 xy", "f=xb"),
+        ("write f 2 x", "f=ab"),
+        ("write f 2 x; fail f; write f 3 yz", "f=ab"),
+        ("write g 0 xy", "f=ab g=x"),
+    ],
+)
+def test_a_torn_write_leaves_a_state_that_an_ordinary_power_cut_can_leave(
+    tmp_path, model, program, expected
+):
+    def state_after(seed, *, tears=False):
+        volume = after(program, tmp_path / str(seed), model)
+        volume.cut_power(Random(seed), tears=tears)
+        return state(volume)
+
+    assert state_after(0, tears=True) == expected
+    assert any(state_after(seed) == expected for seed in range(1, 100))
