@@ -118,11 +118,17 @@ def needs_virtual_time(names: Iterable[str]) -> bool:
 
 
 def unavailable(
-    names: Sequence[str], registry: Mapping[str, Kind], lacks: Lacks, nodes: int
+    names: Sequence[str],
+    registry: Mapping[str, Kind],
+    lacks: Lacks,
+    nodes: int,
+    *,
+    is_resizable: bool = True,
 ) -> dict[str, str]:
     """Return the kinds that `all` has to leave out, each with the reason and the remedy.
 
-    Raises InputError if a kind that was named is unavailable.
+    `is_resizable` says whether the system accepts `--nodes`. Raises InputError if a kind that was
+    named is unavailable.
     """
     skipped = {}
     for name in requested(names, registry):
@@ -131,6 +137,8 @@ def unavailable(
         if name in names:
             if problem:
                 raise InputError(f"--faults: {name}: {problem}")
+        elif nodes < kind.nodes_min and not is_resizable:
+            skipped[name] = problem or f"at least {kind.nodes_min} nodes are needed"
         elif nodes == 1 < kind.nodes_min:
             skipped[name] = "there is only one node; raise --nodes if the system is replicated"
         elif problem:

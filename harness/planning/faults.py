@@ -79,7 +79,9 @@ def select_faults(
     asked = selection.requested(mix, registry)
     lacks = _lacks(options, system, network, _needs([*asked, *planned], registry))
     selection.check_plan(plan or (), registry, lacks)
-    skipped = selection.unavailable(mix, registry, lacks, options.replicas)
+    skipped = selection.unavailable(
+        mix, registry, lacks, options.replicas, is_resizable=system.topology.is_resizable
+    )
     available = {name: registry[name] for name in asked if name not in skipped}
     skipped |= selection.not_drawn(mix, available, options.seed)
     names = [name for name in available if name not in skipped]

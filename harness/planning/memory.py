@@ -135,14 +135,19 @@ def with_injected(
     return {**made, **dict.fromkeys(learned, True)}
 
 
-def untried_note(made: Mapping[str, bool]) -> str | None:
-    """Name the choices that no run of a search has made."""
+def untried_values(made: Mapping[str, bool]) -> dict[str, list[str]]:
+    """Return the choices that no run of a search has made, by their subjects."""
     untried: dict[str, list[str]] = {}
     for choice, was_made in made.items():
         if not was_made:
             subject, _, value = choice.partition(": ")
             untried.setdefault(subject, []).append(value)
-    if not untried:
+    return untried
+
+
+def untried_note(made: Mapping[str, bool]) -> str | None:
+    """Name the choices that no run of a search has made."""
+    if not (untried := untried_values(made)):
         return None
     lines = [f"{subject}: {', '.join(values)}" for subject, values in untried.items()]
     return "\n    ".join(("The search has not yet tried:", *lines))

@@ -16,6 +16,8 @@ from gong.harness.workloads import Workload
 class PlannedTopology(Protocol):
     """How the nodes relate to each other."""
 
+    is_resizable: bool
+
     def layout(self, nodes: int) -> Layout:
         """Return the roles and the names of the nodes."""
 

@@ -135,20 +135,23 @@ def pattern_for(ids: Iterable[str]) -> re.Pattern[str]:
 
 
 def mentioning(
-    texts: Iterable[tuple[_T, Hashable, int, str]], pattern: re.Pattern[str], since: float
+    texts: Iterable[tuple[_T, Hashable, int, str]],
+    pattern: re.Pattern[str],
+    since: float,
+    routine: Collection[Hashable] = (),
 ) -> Iterator[_T]:
     """Yield the items whose text mentions an ID after `since`. Each also has a kind and a time.
 
     A number may equal a constant, as in `LIMIT 50`. It is one if all texts of a kind have it, and
-    one of them is older than the request.
+    one of them is older than the request, or the kind is `routine` for other requests.
     """
     kinds = defaultdict[Hashable, list[tuple[_T, int, int]]](list)
     for item, kind, time, text in texts:
         bare = _UUID.sub(lambda found: found[0] if found[0][:8] in pattern.pattern else "", text)
         kinds[kind].append((item, time, len(pattern.findall(bare))))
-    for group in kinds.values():
-        is_old = any(time < since for _, time, _ in group)
-        constant = min(count for _, _, count in group) if is_old else 0
+    for kind, group in kinds.items():
+        has_unrelated = kind in routine or any(time < since for _, time, _ in group)
+        constant = min(count for _, _, count in group) if has_unrelated else 0
         yield from (item for item, time, count in group if time >= since and count > constant)
 
 
@@ -197,6 +200,20 @@ def _shared(parent: _Serving, call: Exchange) -> int:
     return max((sum(map(occurs, (o.f, *_arguments(o)))) for o in parent.operations), default=0)
 
 
+def _routine_kinds(causes: dict[Exchange, list[Operation]], ids: Collection[str]) -> set[int]:
+    """Return the kinds of call that several requests with other IDs have caused.
+
+    Only a number can be a constant by chance, so there are none if no ID is a number.
+    """
+    if not any(each.isdigit() for each in ids):
+        return set()
+    others = defaultdict[int, set[int]](set)
+    for call, served in causes.items():
+        if served and not any(word in ids for each in served for word in _arguments(each)):
+            others[call.kind].add(served[0].index)
+    return {kind for kind, requests in others.items() if len(requests) > 1}
+
+
 def concerning(
     calls: Sequence[Exchange],
     causes: dict[Exchange, list[Operation]],
@@ -207,8 +224,11 @@ def concerning(
     pattern, since = pattern_for(ids), min(each.call_time for each in subjects)
     own = {each.index for each in subjects}
     kinds = {each.f for each in subjects}
-    asking = set(mentioning(((c, c.kind, c.start, c.request) for c in calls), pattern, since))
-    told = set(mentioning(((c, c.kind, c.end or 0, c.response) for c in calls), pattern, since))
+    routine = _routine_kinds(causes, ids)
+    requests = ((call, call.kind, call.start, call.request) for call in calls)
+    responses = ((call, call.kind, call.end or 0, call.response) for call in calls)
+    asking = set(mentioning(requests, pattern, since, routine))
+    told = set(mentioning(responses, pattern, since, routine))
 
     def is_foreign(operation: Operation) -> bool:
         """Deposit 7 has nothing to do with voucher 7, and a refused request is not in a race."""

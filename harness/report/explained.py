@@ -11,6 +11,7 @@ from msgspec import Meta, Struct
 from gong.harness.files.stored_json import read_json
 from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.text import visible
+from gong.harness.report.cause import cause_of
 from gong.harness.report.failure import Failure, locate_failure
 from gong.harness.report.sequence import RequestStory, request_story
 from gong.harness.report.story import Story, origin_of, story_between, story_of
@@ -136,6 +137,9 @@ class Explained:
     """The variables of the templates `sequence.html` and `explained.html`."""
 
     requests: RequestStory | None = None
+    cause: str | None = None
+    moments: Sequence[float] = ()
+    """When the failure came about, unless the operations of its counterexample show that."""
     shrunk_from: str = ""
     story: Story | None = None
     branching: Branching | None = None
@@ -153,11 +157,16 @@ def read_explained(run: Path, history: History, judged: Mapping[str, Any]) -> Ex
     source = read_json(changes, _Shrunk, expected=_EXPECTED).shrunk_from if changes.exists() else ""
     found = read_json(branches, Branching, expected=_EXPECTED) if branches.exists() else None
     requests = request_story(run, history, judged)
-    if judged.get("outcome") != "failed" or not (source or found):
+    if judged.get("outcome") != "failed":
         return Explained(requests=requests)
     failure, origin = locate_failure(run, history, judged), origin_of(history) or START
+    moments = requests.moments if requests else ()
+    if failure.time is not None and not failure.operations:
+        moments = [failure.time]
     return Explained(
         requests=requests,
+        cause=cause_of(run, history, judged, requests),
+        moments=moments,
         shrunk_from=visible(source or ""),
         story=story_of(run, history, failure, origin=origin) if source else None,
         branching=found,

@@ -44,6 +44,8 @@ def locate_failure(run: Path, history: History, judged: Mapping[str, Any]) -> Fa
     quoted = [] if found else _quoted(run / "logs", _quotes(run / "logs", judged))
     times = [int(o.call_time) if o.outcome is Outcome.UNKNOWN else end_of(o) for o in operations]
     times += [line.time for line in quoted if line.time is not None]
+    if not (times or found):
+        times = [each["time"] for each in judged.get("findings", [])[:1] if "time" in each]
     return Failure(
         operations=operations,
         quoted=quoted,

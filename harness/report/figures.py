@@ -178,12 +178,17 @@ def _timed(
 ) -> list[Figure]:
     seconds = max((timings.end - timings.calls[0]) / NS_PER_S, 1e-9)
     rate = _number(judged.get("throughput"), tally.ok / seconds)
-    figures = [
-        _duration(seconds, judged),
-        Figure(
-            name="throughput", value=f"{rate:,.0f}" if rate >= 10 else f"{rate:.2g}", note="ok/s"
-        ),
-    ]
+    figures = [_duration(seconds, judged)]
+    if not judged.get("virtual_time"):  # virtual time says nothing about performance
+        figures += _performance(timings, judged, rate)
+    longest = f"longest {outages.longest_s:.1f} s" if outages.windows else ""
+    figures.append(Figure(name="unavailable", value=f"{outages.total_s:.1f} s", note=longest))
+    return figures
+
+
+def _performance(timings: Timings, judged: Mapping[str, Any], rate: float) -> list[Figure]:
+    throughput = f"{rate:,.0f}" if rate >= 10 else f"{rate:.2g}"
+    figures = [Figure(name="throughput", value=throughput, note="ok/s")]
     latencies = judged.get("latency_ms")
     if not isinstance(latencies, Mapping):
         computed = latency(timings)
@@ -191,8 +196,6 @@ def _timed(
     if latencies:
         numbers = " / ".join(_milliseconds(latencies.get(name)) for name in ("p50", "p99", "max"))
         figures.append(Figure(name="latency p50 / p99 / max", value=numbers, note="ms"))
-    longest = f"longest {outages.longest_s:.1f} s" if outages.windows else ""
-    figures.append(Figure(name="unavailable", value=f"{outages.total_s:.1f} s", note=longest))
     return figures
 
 

@@ -62,6 +62,8 @@ class Subject:
     time_limit_s: float | None = None
     max_unavailable_s: float | None = None
     """The options of a run that determine what counts as an outage."""
+    moments: Sequence[float] = ()
+    """When the failure came about, if that is known more exactly than from its counterexample."""
     explained: object = None
     """The `Explained` of a run. Its module is not imported here, because it needs Linux."""
 
@@ -165,7 +167,7 @@ def render(history: History, judged: Mapping[str, Any], subject: Subject) -> str
             for each in judged.get("errors", ())
         ],
         calls=(judged.get("calls") or {}).get("calls", ()),
-        logs=_logs(shown, judged, subject.logs),
+        logs=_logs(shown, judged, subject),
         log_lines_max=LINES_MAX,
         explained=subject.explained,
         style=Markup(style),  # noqa: S704 - our own file
@@ -198,13 +200,15 @@ def _fault_tables(shown: Shown) -> dict[str, Any]:
     }
 
 
-def _logs(shown: Shown, judged: Mapping[str, Any], directories: Sequence[Path]) -> list[LogRow]:
+def _logs(shown: Shown, judged: Mapping[str, Any], subject: Subject) -> list[LogRow]:
     """Return the log lines around the violation, or the last ones if a run went wrong otherwise."""
-    if not (directories and (shown.suspects or judged.get("reason"))):
+    if not (subject.logs and (shown.suspects or judged.get("reason"))):
         return []
     steps = [shown.history.operations[index] for index in shown.suspects[:ANCHORS_MAX]]
     faults = faults_of(shown.history)
-    return log_rows(directories, steps, faults, origin=shown.origin, end=shown.end)
+    return log_rows(
+        subject.logs, steps, faults, origin=shown.origin, end=shown.end, moments=subject.moments
+    )
 
 
 def _data(shown: Shown, selection: Selection) -> dict[str, Any]:

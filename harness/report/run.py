@@ -26,7 +26,7 @@ _FEW: Final = msgspec.Meta(max_length=100_000)
 _OF_OWN_STORE: Final = frozenset({"protocol", "shards", "coordination", "tls"})
 """The options that every run stores, but that apply only to gong's own store."""
 _SHOWN_ELSEWHERE: Final = frozenset(
-    {"counterexample", "anomalies", "check", "coverage", "errors", "calls", "story"}
+    {"counterexample", "anomalies", "check", "coverage", "errors", "calls", "story", "cause"}
     | {"failures", "faults_skipped", "warnings", "notes"}
 )
 
@@ -64,6 +64,7 @@ class _Finding(msgspec.Struct):
     kind: str
     text: str
     quotes: dict[str, str] = {}
+    time: int = 0
 
 
 class _Result(msgspec.Struct):
@@ -109,6 +110,7 @@ def write_run_report(run_dir: Path) -> Path:
     _validated(judged, _Result, run_dir / "result.json")
     limits = _validated(options, _Description, run_dir / "run.json").options
     said = {name: value for name, value in judged.items() if name not in _SHOWN_ELSEWHERE}
+    explained = _explained(run_dir, history, judged)
     subject = Subject(
         title=place.name,
         subtitle=_subtitle(history, options),
@@ -124,7 +126,8 @@ def write_run_report(run_dir: Path) -> Path:
         logs=[run_dir / "logs"],
         time_limit_s=limits.time_limit_s,
         max_unavailable_s=limits.max_unavailable_s,
-        explained=_explained(run_dir, history, judged),
+        moments=explained.moments,
+        explained=explained,
     )
     report = run_dir / "report.html"
     write_page(report, render(history, judged, subject))
@@ -192,7 +195,10 @@ def _subtitle(history: History, options: Mapping[str, Any]) -> str:
     is_own = known.get("system", "gong") == "gong"
     # The options always have a protocol, but it applies only to gong's own store.
     workload = None if known.get("workload") == "custom" else known.get("workload")
-    words = [known.get("system"), known.get("protocol") if is_own else None, workload]
+    system, test = known.get("system"), known.get("test")
+    if str(system).startswith("gong.") and isinstance(test, str) and not test.startswith("<"):
+        system = Path(test).name.removesuffix(":test")  # a class of gong's says less than this
+    words = [system, known.get("protocol") if is_own else None, workload]
     for name, noun in (("replicas", "replica" if is_own else "node"), ("clients", "client")):
         count = known.get(name)
         if isinstance(count, int):

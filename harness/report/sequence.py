@@ -23,7 +23,7 @@ from gong.history import History, Operation
 from gong.history.analysis import NS_PER_S
 
 _ROWS_MAX, _LINES_MAX = 40, 9
-"""The limits of the diagram, and of the terminal."""
+"""The limits of the whole diagram, and of the outline that fits on the first screen."""
 _TEXT_MAX, _REPLY_MAX, _WIDTH = 200, 28, 110
 _NEARBY_MAX: Final = 3
 _SOON: Final = NS_PER_S // 10
@@ -31,11 +31,14 @@ _IN_HAND: Final = 5 * NS_PER_S
 """A service may still be working on a request for this long after the last call about it."""
 _TROUBLE: Final = re.compile(r"(?i)\S.*(error|exception|fatal|panic|timed? ?out|retry)")
 _NUMBER: Final = re.compile(r"\d+")
+_RESULT_ROW: Final = re.compile(r"\((?:'[^']*'|[^()'])*\)")
+"""One row in the result of a query."""
 
 
 class _Rank(IntEnum):
     """The order in which rows get the available room."""
 
+    CAUSE = auto()
     DUPLICATE = auto()
     AT_FAULT = auto()
     REQUEST = auto()
@@ -57,6 +60,8 @@ class Row:
     tag: str = ""
     """The letter of its request, if there are several and gong can tell."""
     reply: "Row | None" = None
+    mark: str = ""
+    """What makes a call a part of the evidence, such as "again"."""
     rank: _Rank = _Rank.CALL
 
 
@@ -70,6 +75,10 @@ class RequestStory:
     faults: Sequence[Fault]
     """The faults that may have hit the request, with the likeliest cause first."""
     remarks: Sequence[str]
+    blamed: Sequence[Fault] = ()
+    """Those of the faults that have hit one of its calls, or a node that was working on it."""
+    moments: Sequence[float] = ()
+    """When it went wrong, on the clock of the history."""
     uncited: Sequence[Operation] = ()
     """Its requests, if only the calls have shown that they belong to the failure."""
 
@@ -96,17 +105,39 @@ class RequestStory:
         )
         return [self.rows[n] for n in sorted(order[:count])]
 
+    def _outline(self) -> list[Row]:
+        return [row for row in self._best(_LINES_MAX) if row.rank < _Rank.LOG]
+
+    def outline(self) -> tuple[list[str], list[Row]]:
+        """Return a diagram of the main events. A response has its own row only if it was lost."""
+        rows = []
+        for row in self._outline():
+            if row.reply and row.reply.style == "lost":
+                rows += [replace(row, reply=None), row.reply]
+            elif row.reply:
+                reply = replace(row.reply, text=self._excerpt(row.reply.text, _REPLY_MAX))
+                rows.append(replace(row, reply=reply))
+            else:
+                rows.append(row)
+        return self._with_lifelines(rows)
+
     def diagram(self) -> tuple[list[str], list[Row]]:
-        """Return the lifelines and the rows of the diagram, where a response has its own row."""
-        rows = [each for row in self._best(_ROWS_MAX) for each in (row, row.reply) if each]
-        ends = [end for row in rows if row.target for end in (row.source, row.target)]
-        nodes = dict.fromkeys([*ends, *(row.source for row in rows if row.source)])
+        """Return the lifelines and the rows of the whole diagram, where each response has a row."""
+        best = self._best(_ROWS_MAX)
+        rows = [each for row in best for each in (replace(row, reply=None), row.reply) if each]
+        return self._with_lifelines(rows)
+
+    def _with_lifelines(self, rows: Sequence[Row]) -> tuple[list[str], list[Row]]:
+        """The nodes are in the order in which the request has reached them."""
+        ends = [end for row in self.rows if row.target for end in (row.source, row.target)]
+        shown = {end for row in rows for end in (row.source, row.target) if end}
+        nodes = dict.fromkeys(each for each in (*ends, *(r.source for r in rows)) if each in shown)
         rows = [replace(row, text=self._excerpt(row.text, _TEXT_MAX)) for row in rows]
         return [*nodes], sorted(rows, key=lambda row: row.at_s)
 
     def lines(self) -> list[str]:
         """Return the story for a terminal."""
-        rows = [row for row in self._best(_LINES_MAX) if row.rank < _Rank.LOG]
+        rows = self._outline()
         places = [_place(row) for row in rows]
         more = f" ({len(rows)} of {count_of(len(self.rows), 'event')})" * (
             len(rows) < len(self.rows)
@@ -172,24 +203,29 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
     tag_of = {
         c: tags.get(causes[c][0].index, "") if len(causes.get(c, ())) == 1 else "" for c in calls
     }
-    faults = sorted(_faults_at(calls, everything, history), key=lambda each: each[1])
+    duplicate = _duplicate(calls, ids, cited) if len(subjects) == 1 else ()
+    faults = _likeliest_first([*_faults_at(calls, everything, history)], duplicate)
+    blamed = [fault for fault, _ in faults]
     if not faults:  # a fault elsewhere may have kept a call from being made
         end = max(each.end or each.start for each in calls) + _SOON
         active = [each for each in everything if each.start <= end and calls[0].start <= each.end]
         faults = [(each, _Rank.CALL) for each in active[:_NEARBY_MAX]]
-    duplicate = _duplicate(calls, ids, cited) if len(subjects) == 1 else ()
-    rows = [*_call_rows(calls, tag_of, origin, duplicate), *_log_rows(run, calls, ids, origin)]
-    rows += (_fault_row(fault, rank, tag_of, origin) for fault, rank in faults)
-    if everything and all(rank is _Rank.CALL for _, rank in faults):
+    rows = [*_call_rows(calls, ids, tag_of, origin, duplicate), *_log_rows(run, calls, ids, origin)]
+    fault_rows = [_fault_row(fault, rank, tag_of, origin) for fault, rank in faults]
+    if blamed:
+        fault_rows[0] = replace(fault_rows[0], rank=_Rank.CAUSE)
+    elif everything:
         remarks.append(
             "gong saw no fault hit these calls. `gong shrink` finds the faults that matter."
         )
     return RequestStory(
         title=_title(subjects, tags),
-        rows=sorted(rows, key=lambda row: row.at_s),
+        rows=sorted((*rows, *fault_rows), key=lambda row: row.at_s),
         ids=ids,
         faults=[fault for fault, _ in faults],
         remarks=remarks,
+        blamed=blamed,
+        moments=[each.start for each in (*blamed[:1], *(duplicate or calls[-1:]))],
         uncited=subjects if suspect else (),
     )
 
@@ -221,12 +257,14 @@ def _duplicate(
 
 def _call_rows(
     calls: Sequence[Exchange],
+    ids: Sequence[str],
     tag_of: Mapping[Exchange, str],
     origin: int,
     duplicate: Sequence[Exchange],
 ) -> Iterator[Row]:
     hit = {each.kind for each in calls if each.held or each.end is None}
     seen, totals = Counter[int](), Counter(each.kind for each in calls)
+    marks = dict(zip(duplicate, ("first time", "again"), strict=False))
     for call in calls:
         seen[call.kind] += 1
         rank = _Rank.REQUEST if call.caller == CLIENT or call.kind in hit else _Rank.CALL
@@ -235,7 +273,7 @@ def _call_rows(
         was_late = call.held and call.end and call.end >= call.held[1]
         start = call.held[1] if call.held and was_late else call.start
         data = "" if call.response in {"null", call.status[4:]} else call.response
-        answer = f"{call.status} {data}".strip() or "a response"
+        answer = f"{call.status} {_relevant_part(data, ids)}".strip() or "a response"
         reply = Row(
             style="lost" if call.is_lost or call.end is None else "reply",
             at_s=((call.end or start) - origin) / NS_PER_S,
@@ -247,7 +285,38 @@ def _call_rows(
         )
         asked = replace(reply, style="call", source=reply.target, target=reply.source, reply=reply)
         at_s = (start - origin) / NS_PER_S
-        yield replace(asked, at_s=at_s, text=call.request) if call.request else reply
+        asked = replace(asked, at_s=at_s, text=call.request, mark=marks.get(call, ""))
+        yield asked if call.request else reply
+
+
+def _relevant_part(result: str, ids: Sequence[str]) -> str:
+    """Shorten the result of a query to the rows that have one of the IDs, if there are any."""
+    pattern = attribution.pattern_for(ids)
+    rows = _RESULT_ROW.findall(result) if result.startswith("(") else []
+    relevant = [row for row in rows if pattern.search(row)]
+    return f"{' '.join(relevant)} …" if 0 < len(relevant) < len(rows) else result
+
+
+def _likeliest_first(
+    faults: Sequence[tuple[Fault, _Rank]], duplicate: Sequence[Exchange]
+) -> list[tuple[Fault, _Rank]]:
+    """Order the faults that have hit a request. It has probably survived all but the last one.
+
+    Work is repeated because of what happens to one of its two callers between the two calls.
+    """
+
+    def explains_duplicate(fault: Fault) -> bool:
+        first, second = duplicate
+        is_between = fault.start <= second.start and first.start <= fault.end
+        return is_between and (_touches(fault, first) or _touches(fault, second))
+
+    def order(hit: tuple[Fault, _Rank]) -> tuple[bool, bool, _Rank, float]:
+        fault, rank = hit
+        if not duplicate:
+            return False, False, rank, -fault.start
+        return not _holds(fault, duplicate[0]), not explains_duplicate(fault), rank, -fault.start
+
+    return sorted(faults, key=order)
 
 
 def _faults_at(

@@ -77,19 +77,23 @@ def log_rows(
     *,
     origin: float,
     end: float,
+    moments: Sequence[float] = (),
 ) -> list[LogRow]:
     """Merge the log lines around the operations `steps` with those operations and the faults.
 
     The first of `steps` is the violating operation. Without steps, the lines are those around `end`.
+    If it is known at which `moments` the damage was done, the lines are those around them, and the
+    page scrolls to the first.
     """
-    moments = [time for o in steps for time in (o.call_time, o.return_time) if time is not None]
-    lines = log_lines(directories, moments or [end], {o.node for o in steps})
+    times_of_steps = [t for o in steps for t in (o.call_time, o.return_time) if t is not None]
+    lines = log_lines(directories, moments or times_of_steps or [end], {o.node for o in steps})
     timed: list[tuple[float, str, str, str]] = [
         (inf if line.time is None else line.time, line.log, line.text, "gap" * line.follows_gap)
         for line in lines
     ]
     if times := [line.time for line in lines if line.time is not None]:
-        first, last = min(times + moments), max(times + moments)
+        shown: list[float] = [*times, *moments, *times_of_steps]
+        first, last = min(shown), max(shown)
         for o in steps:
             node = "" if o.node is None else f" at {name_text(o.node)}"
             style = "step culprit" if o is steps[0] else "step"
@@ -100,11 +104,18 @@ def log_rows(
             for time, verb in ((fault.start, "starts"), (fault.end, "ends"))
             if first <= time <= last
         ]
+    timed.sort(key=lambda row: row[0])
+    opening = (
+        min(timed, key=lambda row: abs(row[0] - moments[0]), default=None) if moments else None
+    )
     return [
         LogRow(
-            at="" if time == inf else _seconds(time - origin), source=source, text=text, style=style
+            at="" if time == inf else _seconds(time - origin),
+            source=source,
+            text=text,
+            style=f"{style} opening".strip() if (time, source, text, style) == opening else style,
         )
-        for time, source, text, style in sorted(timed, key=lambda row: row[0])
+        for time, source, text, style in timed
     ]
 
 

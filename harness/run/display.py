@@ -7,7 +7,8 @@ import sys
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
+from math import ceil
 from textwrap import fill, indent
 from typing import Final
 
@@ -26,8 +27,9 @@ from gong.harness.report.coverage_table import COVERAGE_COLUMNS, columns_for, co
 from gong.harness.report.remarks import remarks_of
 from gong.harness.run.observations import Progress
 from gong.harness.run.result import FindingKind, Latency, RunResult, Searched
+from gong.harness.run.untested import is_summed_up, untested_line
 from gong.harness.timeline.coverage import Coverage
-from gong.harness.timeline.fault_context import without_faults
+from gong.harness.timeline.fault_context import with_fewer_faults, without_faults
 
 REFRESH_S: Final = 0.25
 LINE_EVERY_S: Final = 5.0
@@ -36,14 +38,19 @@ FAULTS_LISTED_MAX: Final = 30
 ERRORS_LISTED_MAX: Final = 8
 MESSAGE_MAX: Final = 120
 """The summary shortens longer lists and messages. The JSON and the report have more."""
-_BRIEF_MAX: Final = 3
-"""The number of notes, and of errors, that are shown without `--verbose`."""
 _KINDS_MAX: Final = 5
-_COLUMNS_MIN, _REQUEST_MIN, _REPLY_MIN = 80, 24, 15
+_COLUMNS_MIN, _ROWS_MIN = 80, 24
+_REQUEST_MIN, _REPLY_MIN = 24, 15
+_STEP: Final = re.compile(r"  \d+\. ")
 _EVENT: Final = re.compile(r"( *[\d.]+ s  (?:[A-C ] )?\S+ (?:→ \S+|logs)  +)(.*?)( ⇒ .*)?")
 """A call or a log line in a story. A fault is never shortened."""
 _COUNTS: Final = ("Requests of ", "Invariants checked: ")
 """These lines of the invariants' summary support a pass, but do not explain a violation."""
+_ROUTINE: Final = ("Invariants checked: ", "gong waited ")
+"""These lines are much the same in every pass."""
+_UNTESTED: Final = "not tested"
+_PROSE: Final = ("system", "faults", _UNTESTED)
+"""The labels of the rows that may be broken between words. Paths and commands stay whole."""
 
 
 async def show_progress(progress: Progress) -> None:
@@ -111,24 +118,66 @@ def progress_line(progress: Progress, now: float) -> str:
     ).rstrip()
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Detail:
+    """How much a summary has of the parts that it can do without."""
+
+    is_verbose: bool = False
+    faults: int | None = None
+    """The number of faults that an explanation lists, if that is to be shortened."""
+    notes: int = 3
+    errors: int = 3
+    has_figures: bool = True
+    has_steps: bool = True
+    has_reasoning: bool = True
+    """Whether an explanation keeps its numbered steps, and the text after them, next to a story."""
+
+
+_VERBOSE: Final = _Detail(is_verbose=True, errors=ERRORS_LISTED_MAX)
+_DETAILS: Final = (
+    _Detail(),
+    _Detail(faults=3, errors=1, has_figures=False),
+    _Detail(faults=2, notes=1, errors=0, has_figures=False, has_steps=False),
+    _Detail(faults=1, notes=0, errors=0, has_figures=False, has_reasoning=False),
+)
+"""A terminal gets the first of these at which the verdict does not scroll off the screen."""
+
+
 def summary(result: RunResult, *, is_verbose: bool = False) -> str:
     """Summarize a run: the verdict, its explanation, what it rests on and the next command.
 
     With `is_verbose`, it also has all remarks and figures, a row for each fault, and the errors.
     """
-    errors = ERRORS_LISTED_MAX if is_verbose else _BRIEF_MAX * bool(result.reason)
+    if is_verbose:
+        return _summary(result, _VERBOSE)
+    if not sys.stdout.isatty() or result.outcome == "passed" or result.run is None:
+        return _summary(result, _DETAILS[0])
+    texts = [_summary(result, detail) for detail in _DETAILS]
+    return next(filter(_fits_screen, texts), texts[-1])
+
+
+def _fits_screen(text: str) -> bool:
+    """Return whether the terminal shows all of a text, followed by the prompt."""
+    columns, rows = shutil.get_terminal_size()
+    needed = sum(max(1, ceil(len(line) / columns)) for line in text.split("\n"))
+    return needed < max(rows, _ROWS_MIN)
+
+
+def _summary(result: RunResult, detail: _Detail) -> str:
+    errors = detail.errors if detail.is_verbose or result.reason else 0
     paragraphs = [
-        [indent(visible_lines(result.answer), "  ")] if result.answer else [],
-        _wrapped(_explanation(result, is_verbose=is_verbose)),
-        _wrapped(_remarks(result, is_verbose=is_verbose)),
-        _coverage(result.coverage if is_verbose else ()),
+        _wrapped([indent(visible_lines(result.answer), "  ")] if result.answer else []),
+        _wrapped(_explanation(result, detail)),
+        _wrapped(_remarks(result, detail)),
+        _coverage(result.coverage if detail.is_verbose else ()),
         _errors(result.errors, result.tracebacks, errors),
-        _labelled(_ending(result, is_verbose=is_verbose)),
+        _labelled(_ending(result, detail)),
     ]
-    return f"{headline(result)}\n" + "\n\n".join("\n".join(each) for each in paragraphs if each)
+    body = "\n\n".join("\n".join(each) for each in paragraphs if each)
+    return "\n".join((*_wrapped([headline(result)]), body))
 
 
-def _wrapped(texts: list[str]) -> list[str]:
+def _wrapped(texts: list[str], *, hanging: int = 2) -> list[str]:
     """On a terminal, break long lines between words. Elsewhere they stay whole, for searches."""
     if not sys.stdout.isatty():
         return texts
@@ -136,7 +185,7 @@ def _wrapped(texts: list[str]) -> list[str]:
         fill(
             line,
             shutil.get_terminal_size().columns,
-            subsequent_indent=" " * (len(line) - len(line.lstrip()) + 2),
+            subsequent_indent=" " * (len(line) - len(line.lstrip()) + hanging),
             break_long_words=False,
             break_on_hyphens=False,
         )
@@ -145,18 +194,24 @@ def _wrapped(texts: list[str]) -> list[str]:
     ]
 
 
-def _explanation(result: RunResult, *, is_verbose: bool) -> list[str]:
-    texts = [result.counterexample.explanation] if result.counterexample else []
-    is_brief = bool(texts) and not is_verbose
-    texts += (each for each in result.summary if not (is_brief and each.startswith(_COUNTS)))
-    if story := result.details.get("story"):
-        is_brief &= _shows_fault(result)  # then the list of faults adds little
-        texts = [
-            without_faults(texts[0]) if is_brief else texts[0],
-            *texts[1:],
-            *map(_fitted, story),
-        ]
-    return [indent(each, "  ") for each in texts]
+def _explanation(result: RunResult, detail: _Detail) -> list[str]:
+    story, texts = result.details.get("story", ()), []
+    if result.counterexample:
+        text = result.counterexample.explanation
+        if _shows_fault(result) and not detail.is_verbose:  # the list of faults then adds little
+            text = without_faults(text)
+        texts = text.split("\n")
+    if story and not detail.has_reasoning:
+        texts = texts[:1]
+    elif story and not detail.has_steps:
+        texts = [line for line in texts if not _STEP.match(line)]
+    if result.cause:
+        texts.insert(1, visible_lines(result.cause))
+    if texts and detail.faults:
+        texts = [with_fewer_faults("\n".join(texts), detail.faults)]
+    minor = _ROUTINE if result.outcome == "passed" else _COUNTS
+    texts += (each for each in result.summary if detail.is_verbose or not each.startswith(minor))
+    return [indent(each, "  ") for each in (*texts, *map(_fitted, story))]
 
 
 def _shows_fault(result: RunResult) -> bool:
@@ -177,38 +232,51 @@ def _fitted(line: str) -> str:
     return head + text + reply
 
 
-def _remarks(result: RunResult, *, is_verbose: bool) -> list[str]:
+def _remarks(result: RunResult, detail: _Detail) -> list[str]:
     """What a run did not test limits a pass, but is of no use in understanding a failure."""
     remarks = remarks_of(result.as_json(), is_brief=True)
-    if is_verbose:
+    if detail.is_verbose:
         return [f"  {remark}" for remark in remarks]
+    if result.outcome == "passed":
+        warnings = (each for each in result.warnings if not is_summed_up(each, result))
+        return [f"  warning: {visible_lines(each)}" for each in dict.fromkeys(warnings)]
     limits = {visible_lines(f.text) for f in result.findings if f.kind == FindingKind.COVERAGE}
     if _shows_fault(result):  # the story has the logged errors that concern the request
         errors = (f for f in result.findings if f.kind == FindingKind.LOGGED_ERROR)
         limits |= {visible_lines(f.text) for f in errors if f.level == "note"}
     if result.outcome == "failed":
         remarks = [r for r in remarks if r.label != "not tested" and r.text not in limits]
-    hidden = [r for r in remarks if r.label == "note" and r.text not in limits][:-_BRIEF_MAX]
+    notes = [r for r in remarks if r.label == "note" and r.text not in limits]
+    hidden = notes[: max(len(notes) - detail.notes, 0)]
     lines = [f"  {remark}" for remark in remarks if remark not in hidden]
-    return lines + [f"  The report has {count_of(len(hidden), 'more note')}."] * bool(hidden)
+    if hidden:
+        lines.append(f"  The report has {count_of(len(hidden), 'more note')}.")
+    return lines
 
 
-def _ending(result: RunResult, *, is_verbose: bool) -> Iterator[tuple[str, str]]:
-    search = result.search
+def _ending(result: RunResult, detail: _Detail) -> Iterator[tuple[str, str]]:
+    search, is_verbose = result.search, detail.is_verbose
+    if result.tested and (is_verbose or result.outcome == "passed"):
+        yield "system", visible(result.tested)
     # After a search, the story takes the place of the figures of its run.
-    has_figures = is_verbose or not _shows_fault(result)
-    if not search or (result.run is not None and has_figures):
+    has_figures = is_verbose or (detail.has_figures and not (search and _shows_fault(result)))
+    if has_figures and (result.run is not None or not search):
         yield from _figures(result, is_verbose=is_verbose)
+    elif not search:
+        yield from _about_repeating(result)
     if search:
         yield "search", _extent(search)
-        if any(search.cpu_s.values()) and (is_verbose or result.outcome != "failed"):
+        if any(search.cpu_s.values()) and (is_verbose or result.outcome == "undecided"):
             yield "CPU time", _shares(search.cpu_s)
         if result.run is None:
             yield from _totals(result, search, is_verbose=is_verbose)
-            return
-        if search.runs > 1 and search.operations and has_figures:
+        elif search.runs > 1 and search.operations and has_figures:
             yield "all runs", _in_all(search)
         yield from _failures(search)
+    if result.outcome == "passed" and not is_verbose:
+        yield _UNTESTED, f"{visible(untested_line(result))} (see --verbose)"
+    if search and result.run is None:
+        return
     yield "report", f"{result.run}/report.html"
     if result.replay and result.outcome != "passed":
         yield "replay", result.replay
@@ -228,9 +296,10 @@ def _failures(search: Searched) -> Iterator[tuple[str, str]]:
 
 def _extent(search: Searched) -> str:
     undecided = f" ({search.undecided:,} undecided)" * bool(search.undecided)
+    unfinished = f"; {search.unfinished:,} more did not finish" if search.unfinished else ""
     return (
         f"{count_of(search.runs, 'run')}{undecided} in {search.seconds:,.0f} s, "
-        f"starting with seed {search.first_seed}"
+        f"starting with seed {search.first_seed}{unfinished}"
     )
 
 
@@ -258,7 +327,7 @@ def _totals(result: RunResult, search: Searched, *, is_verbose: bool) -> Iterato
         yield "leader", f"changed {times(changes)}"
     elif search.saw_leader:
         yield "leader", "no change was observed"
-    if search.points_tried:
+    if search.points_tried and is_verbose:
         yield "aimed at", count_of(search.points_tried, "distinct point")
     if total := len(result.satisfied) + len(result.unsatisfied):
         yield "assertions", f"{len(result.satisfied):,} of {total:,} were satisfied at least once"
@@ -271,7 +340,11 @@ def _operations(result: RunResult) -> str:
 
 
 def _labelled(figures: Iterable[tuple[str, str]]) -> list[str]:
-    return [f"  {label:<12} {text}" for label, text in figures]
+    lines = []
+    for label, text in figures:
+        line = f"  {label:<12} {text}"
+        lines += _wrapped([line], hanging=len(line) - len(text) - 2) if label in _PROSE else [line]
+    return lines
 
 
 def _faults(result: RunResult, *, is_verbose: bool) -> str:
@@ -303,6 +376,13 @@ def _figures(result: RunResult, *, is_verbose: bool) -> Iterator[tuple[str, str]
         yield "faults", faults + f"; the leader changed {times(changes)}" * bool(changes)
     if is_verbose:
         yield from _measurements(result)
+    yield from _about_repeating(result)
+    if is_verbose or not result.counterexample:
+        yield from result.system_figures.items()
+
+
+def _about_repeating(result: RunResult) -> Iterator[tuple[str, str]]:
+    """Say how a replay compares, and where a run that was stopped has left its data."""
     if virtual := result.virtual_time:
         replay = f"; {virtual.comparison}" if virtual.comparison else ""
         yield "virtual time", f"{virtual.seconds:.1f} s, digest {virtual.digest}{replay}"
@@ -311,8 +391,6 @@ def _figures(result: RunResult, *, is_verbose: bool) -> Iterator[tuple[str, str]
         where = f"the data is in {data}" if data else "data on hosts is kept only during --keep"
         yield "stopped", f"at the first alarm; {where}"
         yield from _in_place(result)
-    if is_verbose or not result.counterexample:
-        yield from result.system_figures.items()
 
 
 def _measurements(result: RunResult) -> Iterator[tuple[str, str]]:

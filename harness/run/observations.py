@@ -27,7 +27,7 @@ class Streaming:
     """The reasons why it may not stop the run at a violation."""
 
 
-WaitEnding: TypeAlias = Literal["quiet", "periodic", "changing", "cut short"]
+WaitEnding: TypeAlias = Literal["quiet", "periodic", "changing", "no effect", "cut short"]
 """With "periodic", the results kept changing, but the invariants held and no request was completed."""
 
 

@@ -68,6 +68,10 @@ class Found(Struct, frozen=True, kw_only=True):
     """The message."""
     quotes: dict[str, str] | UnsetType = UNSET
     """The parts of the text that are from a log, by the name of that log."""
+    untested: str | UnsetType = UNSET
+    """If the finding only limits a pass, a few words on what was not tested."""
+    time: int | UnsetType = UNSET
+    """When an assertion was broken, on the clock of the history."""
 
     def __hash__(self) -> int:
         return hash((self.kind, self.subject, self.text))
@@ -203,6 +207,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """The guarantee that was checked."""
     run: str | None = None
     """The run directory, or None if the run broke before it had a result of its own."""
+    tested: str | None = None
+    """A description of the system under test."""
     program: str | None = None
     """The server's program, if it is known."""
     images: dict[str, str] = {}
@@ -280,6 +286,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     file that has their tracebacks."""
     reason: str | None = None
     """Why the run failed or is undecided."""
+    cause: str | None = None
+    """The fault that probably caused a failure, or those around it if it has no counterexample."""
     answer: str | None = None
     """What a replay or a search shows about the fix of an earlier failure."""
     counterexample: Violation | None = None

@@ -20,6 +20,7 @@ from gong.harness.faults.fault import Kind, Lacks
 from gong.harness.faults.interface import ClientBarrier, Cluster
 from gong.harness.faults.plan import Plan
 from gong.harness.faults.selection import SWARM
+from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.secret_values import Secrets, Variable, secrets_among
 from gong.harness.planning.declarations import Declared
 from gong.harness.planning.options import PartialOptions, RunOptions
@@ -181,6 +182,10 @@ class SystemFactory(ABC):
     def node_names(self, options: RunOptions) -> Sequence[str]:
         """Return the names of the nodes, which are also those of their data directories."""
         return self.topology.layout(options.replicas).names
+
+    def describe(self, options: RunOptions) -> str:
+        """Name the system for the summary of a run."""
+        return f"{options.system}, {count_of(options.replicas, 'node')}"
 
     @abstractmethod
     def header(self, options: RunOptions) -> Mapping[str, Any]:

@@ -28,6 +28,8 @@ class Topology:
     """Whether in virtual time the wait for unfinished work may advance the nodes' clocks."""
     has_short_operations = True
     """Whether each operation is one request, so that their rate shows how busy the system was."""
+    is_resizable = True
+    """Whether `--nodes` decides the number of nodes."""
     terms = Terms()
     drain_limit_s: float | None = None
     """How long after healing the results of the final reads may change, if the system says so."""

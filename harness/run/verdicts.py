@@ -17,6 +17,7 @@ from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
 from gong.harness.formatting.verdict_json import explanation_json, findings_json
 from gong.harness.planning.memory import with_injected
+from gong.harness.report.cause import cause_of
 from gong.harness.report.sequence import request_story
 from gong.harness.run.checks import CHECKS
 from gong.harness.run.checks.assertions import satisfaction
@@ -32,6 +33,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import why_no_fix
 from gong.harness.run.user_tests.references import UNNAMED
 from gong.harness.timeline.bands import read_faults
+from gong.harness.timeline.fault_context import with_faults
 from gong.harness.timeline.outages import outages_of
 from gong.harness.timeline.timeline import Timeline
 from gong.history import History, load
@@ -83,6 +85,7 @@ def judge(
         _with_figures(_conclusion(verdict, found, observed), ended),
         consistency=guarantee,
         run=str(directory.path),
+        tested=run.system.describe(options),
         program=observed.program or None,
         images=dict(options.image_ids),
         faults_skipped={**observed.faults_skipped, **run.faults_skipped},
@@ -97,11 +100,24 @@ def judge(
     )
     if run.original is not None:
         result = replace(result, answer=why_no_fix(run.original, result))
-    if result.counterexample and (
-        story := request_story(directory.path, history, result.as_json())
-    ):
-        result = replace(result, details=result.details | {"story": story.lines()})
+    if result.outcome == "failed":
+        result = _with_cause(result, ended)
     return run.system.complete(ended, result)
+
+
+def _with_cause(result: RunResult, run: EndedRun) -> RunResult:
+    """Add the story of the request that went wrong, and the faults that are to blame."""
+    path, judged = run.directory.path, result.as_json()
+    story = request_story(path, run.history, judged)
+    result = replace(result, cause=cause_of(path, run.history, judged, story))
+    if story is None:
+        return result
+    result = replace(result, details=result.details | {"story": story.lines()})
+    if not story.blamed:
+        return result
+    is_of_state = run.observed.has_broken_invariant
+    verdict = with_faults(run.verdict, run.history, is_of_state=is_of_state, blamed=story.blamed)
+    return replace(result, counterexample=_violation(verdict))
 
 
 def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> RunResult:

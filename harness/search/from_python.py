@@ -2,6 +2,7 @@
 
 import os
 import sys
+import warnings
 from dataclasses import replace
 from math import inf
 from os import PathLike
@@ -95,6 +96,9 @@ def search(
         result = searching.run()
     if searching.signal is not None:
         raise_signal(searching.signal)  # Ctrl-C must also stop the caller, such as pytest
+    for retry in trial.retries if result.outcome == "passed" else ():
+        if not retry.times_reached:  # pytest shows nothing of a test that passes, except warnings
+            warnings.warn(f"{retry.source} was not tested: {retry.why_untested()}", stacklevel=2)
     directory = RunDirectory(Path(result.run or searching.out))
     return FinishedRun(directory, result.as_json(), CODES[result.outcome])
 

@@ -126,6 +126,11 @@ class Retry:
             for old, new in self.replaced.successors(self.scenario).items()
         ]
 
+    def is_about_replaced_call(self, warning: str) -> bool:
+        """Return whether a run has missed a call only because gong did not yet know its successor."""
+        replaced = self.replaced.successors(self.scenario)
+        return any(f"did not reach {old}" in warning for old in replaced)
+
     def comparison(self, failure: RunResult) -> str:
         """Say how a run of the scenario has failed."""
         if not self.scenario.anomaly:

@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from gong.harness.concurrency.futures import processors
 from gong.harness.concurrency.interrupts import until_signal
 from gong.harness.errors import InputError, WorkLost, as_input_error
+from gong.harness.formatting.plurals import count_of
 from gong.harness.report import write_run_report
 from gong.harness.run.job import Job
 from gong.harness.run.result import DistinctFailure, FindingKind, RunResult
@@ -196,6 +197,8 @@ class Search:
         """Store the failures, and add what the search has shown about the earlier ones."""
         assert result.search is not None
         notes, warnings = [*result.notes], [*self.trial.warnings, *result.warnings]
+        for retry in (*self.trial.retries, *filter(None, [self.checked])):
+            warnings = [each for each in warnings if not retry.is_about_replaced_call(each)]
         if self.checked:
             notes += self.checked.replacements()
         if self._why_real_time:
@@ -215,13 +218,17 @@ class Search:
                 )
             elif retry.outcomes:
                 warnings.append(f"{retry.source} was not tested: {retry.why_untested()}")
+        tested = sum(bool(retry.times_reached) for retry in self.trial.retries)
+        if tested and self.checked is None and result.outcome == "passed":
+            answer = f"gong tried {count_of(tested, 'stored failure')} again, and no run failed."
+            return replace(result, answer=answer)
         if self.checked is None or self.tally.problem or not result.ok:
             return result
         if not self.checked.scenario.anomaly:
             warnings.insert(0, f"{self.checked.source} did not fail either, so this shows no fix")
         if self.checked.is_verified:
-            is_passed = result.outcome == "passed"
-            return replace(result, answer=self.checked.evidence()) if is_passed else result
+            answer = "\n".join((self.checked.evidence(), *self.checked.replacements()))
+            return replace(result, answer=answer) if result.outcome == "passed" else result
         return replace(
             result,
             outcome="undecided",

@@ -11,9 +11,10 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.planning.costs import Usage, costs_of
-from gong.harness.planning.memory import Experience, untried_note
+from gong.harness.planning.memory import Experience, untried_note, with_injected
 from gong.harness.run.checks.application import untried_calls
 from gong.harness.run.result import FindingKind, Found, RunResult, Searched, same_failure
 from gong.harness.run.stored.directory import RunDirectory
@@ -225,6 +226,13 @@ class Tally:
         self._warnings.add(seed, [each for each in result.warnings if each not in of_calls])
         self._warnings.forget(gap.text for gap in self._gaps if gap.subject in self._fully_tested)
 
+    def _open_gaps(self) -> list[Found]:
+        """Return the findings behind the warnings about what no run has tested."""
+        examples = {line for _, line in self._warnings.examples.values()}
+        gaps = sorted((gap for gap in self._gaps if gap.text in examples), key=lambda gap: gap.text)
+        calls = untried_calls(self._calls)
+        return [calls.stored(LastWords()), *gaps] if calls else gaps
+
     def deciding_run(self) -> RunResult | None:
         """Return a run that failed or broke an invariant, or an undecided one if most were."""
         if self.failures:
@@ -255,11 +263,15 @@ class Tally:
             notes = [*deciding.notes, *[gave_up] * self._is_hopeless]
             return replace(deciding, search=searched, notes=notes)
         passed = self._latest.get("passed") or RunResult(outcome="undecided")
+        gaps = self._open_gaps()
+        # The runs of a stored failure inject faults without choosing them.
+        choices = with_injected(self._choices, self.faults)
         return RunResult(
             outcome="undecided" if self.problem else passed.outcome,
             verdict="undecided" if self.problem else passed.verdict,
             consistency=passed.consistency,
             reason=self.problem,
+            tested=passed.tested,
             program=passed.program,
             images=passed.images,
             operations=self._sums["operations"],
@@ -276,10 +288,11 @@ class Tally:
                 *["no run injected a fault"] * bool(self.runs and not self.faults),
                 *self._undecided.most_common("no verdict for"),
                 *self._warnings.most_common("in"),
-                *filter(None, [untried_calls(self._calls)]),
+                *(each.text for each in gaps if each.kind == FindingKind.UNTRIED_CALLS),
             ],
-            choices=self._choices,
-            notes=[*filter(None, [untried_note(self._choices)])],
+            findings=gaps,
+            choices=choices,
+            notes=[*filter(None, [untried_note(choices)])],
             search=searched,
         )
 
@@ -319,6 +332,7 @@ def _as_retried(result: RunResult, retry: Retry) -> RunResult:
         answer=retry.comparison(result) if result.outcome == "failed" else None,
         warnings=[each for each in result.warnings if each not in summed_up],
         faults_skipped={},
+        choices={},  # they are those of the run that failed
     )
 
 

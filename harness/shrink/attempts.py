@@ -2,10 +2,12 @@
 
 import shutil
 from pathlib import Path
+from typing import Final
 
 import trio
 
 from gong.harness.errors import InputError, as_input_error
+from gong.harness.report.sequence import request_story
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult, Violation
 from gong.harness.run.stored.directory import RunDirectory
@@ -14,6 +16,9 @@ from gong.harness.shrink.search import Attempt
 from gong.harness.workers.local import run_in_child
 from gong.history import History, HistoryError, load
 from gong.history.analysis import NS_PER_S, Timings
+
+_LATE_S: Final = 0.05
+"""The times of the faults in a result and in its history may differ by this much."""
 
 
 def read_failure(run: Path) -> Attempt:
@@ -50,7 +55,9 @@ async def perform(candidate: Candidate, *, original: Path, out: Path) -> Attempt
 def _attempt_of(result: RunResult, run: Path | None) -> Attempt:
     found, faults = result.counterexample, result.fault_times
     times = _times_of(found, run) if run else []
-    if len(times) > 1:
+    if run and found and (blamed_s := _blamed_at_s(run, result)) is not None:
+        faults = [fault for fault in faults if fault.start_s <= blamed_s + _LATE_S] or faults
+    elif len(times) > 1:
         # A lost write may be noticed much later, but the first fault after it is the usual cause.
         faults = faults[: 1 + sum(fault.end_s < times[-2] for fault in faults)]
     return Attempt(
@@ -62,6 +69,19 @@ def _attempt_of(result: RunResult, run: Path | None) -> Attempt:
         failed_at_s=max(times, default=None),
         suspects=tuple(faults),
     )
+
+
+def _blamed_at_s(run: Path, result: RunResult) -> float | None:
+    """Return when the fault struck that the story of the failed request blames, if it has one."""
+    try:
+        history = read_history(run)
+        story = request_story(run, history, result.as_json())
+    except InputError:
+        return None  # this is only a hint, as are the times below
+    served = Timings(history.operations).ok_returns
+    if not (story and story.blamed and served):
+        return None
+    return (story.blamed[0].start - served[0]) / NS_PER_S
 
 
 def _times_of(found: Violation | None, run: Path) -> list[float]:

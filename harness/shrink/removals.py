@@ -100,13 +100,15 @@ class Parts:
         return has_steps and self.changes.kept is None and not self.suspects
 
     def _guesses(self) -> Iterator[Removal]:
-        """Try short runs with no fault or a single suspect."""
+        """Try short runs with the likeliest suspect, with no fault, and with each other suspect."""
         faults = [_name(each) for each in self.faults]
+        *likely, least_likely = self.suspects
+        if len(faults) > 1:
+            yield from map(self._all_but, likely[:1])
         yield Removal(frozenset(faults), self._end_after(0), is_guess=True)
         if len(faults) == 1:
             return
-        *likely, least_likely = self.suspects
-        yield from map(self._all_but, likely)
+        yield from map(self._all_but, likely[1:])
         # An earlier end changes nothing before it, so a bisection finds the last fault that matters.
         yield from (_ending(f.start_s - 2 * _STEP_S) for f in _middles(self.faults[1:]))
         yield self._all_but(least_likely)

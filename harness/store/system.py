@@ -13,6 +13,7 @@ from gong.harness.cluster.network.interface import Ability, Network
 from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.errors import InputError, as_input_error
 from gong.harness.faults.fault import Lacks, Need
+from gong.harness.formatting.plurals import count_of
 from gong.harness.planning.faults import NO_MESSAGES, OF_PACKETS, best_network, lacks_of_network
 from gong.harness.planning.options import OWN_OPTIONS, PartialOptions, RunOptions
 from gong.harness.run.factories.configuration import checked_as, complete_options
@@ -109,6 +110,10 @@ class OwnReplicas(SystemFactory):
     def node_names(self, options: RunOptions) -> Sequence[str]:
         """Return the names of the replicas of all shards."""
         return [f"replica-{n}" for n in range(1, options.replicas * options.shards + 1)]
+
+    def describe(self, options: RunOptions) -> str:
+        """Say that this is not the user's system, in case they forgot to name that."""
+        return f"gong's own store, {count_of(options.replicas, 'replica')} of {options.protocol}"
 
     def header(self, options: RunOptions) -> Mapping[str, Any]:
         """Return the fields that describe the cluster and its guarantee."""

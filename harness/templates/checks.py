@@ -8,6 +8,7 @@ from textwrap import indent
 from typing import Final
 
 from gong.harness.cluster.assertions import DELAY_MAX_S, Assertion
+from gong.harness.formatting.plurals import count_of
 from gong.harness.run.checks.findings import IF_FAILED, UNLESS_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
 from gong.harness.templates.commands import Command, Kind, of_kind
@@ -106,4 +107,6 @@ def check_commands(run: EndedRun, commands: Sequence[Command]) -> Iterator[Findi
         if each.name not in started
     )
     if unused:
-        yield Finding(Level.NOTE, f"This run did not use {', '.join(unused)}.", UNLESS_FAILED)
+        text = f"This run did not use {', '.join(unused)}."
+        untested = count_of(sum(each.name not in started for each in commands), "command")
+        yield Finding(Level.NOTE, text, UNLESS_FAILED, untested=untested)

@@ -21,31 +21,51 @@ LISTED_MAX: Final = 6
 _UNKNOWN_TIME: Final = (
     "The damage may be older than these operations, and gong cannot tell its time."
 )
-_BEGINNING: Final = re.compile(rf"\n(?:Faults at calls|Faults active|No fault was|{_UNKNOWN_TIME})")
+_BEGINNING: Final = re.compile(rf"\n(?:Faults at |Faults active|No fault was|{_UNKNOWN_TIME})")
+_ITEM: Final = "  - "
 
 
 def with_faults(
-    verdict: V, history: History, model: Model | None = None, *, is_of_state: bool = False
+    verdict: V,
+    history: History,
+    model: Model | None = None,
+    *,
+    is_of_state: bool = False,
+    blamed: Sequence[Fault] = (),
 ) -> V:
-    """Return the verdict, with `faults_in_words` appended to the explanation of a violation.
+    """Return the verdict, with `faults_in_words` at the end of the explanation of a violation.
 
     Given the `model`, this also distinguishes a lost write from a stale read, which depends on
     when the faults ended. `is_of_state` says that the operations may only show earlier damage, as
-    those that an invariant names do.
+    those that an invariant names do. `blamed` are faults that are known to have hit those operations.
     """
     found: Any = getattr(verdict, "counterexample", None)
     if found is None:
         return verdict
     if model is not None:
         found = with_lost_write(found, history, model, _recovery(history))
-    lines = faults_in_words(found, history, is_of_state=is_of_state)
-    explained = replace(found, explanation="\n".join((found.explanation, *lines)))
+    lines = faults_in_words(found, history, is_of_state=is_of_state, blamed=blamed)
+    evidence = without_faults(found.explanation) if blamed else found.explanation
+    explained = replace(found, explanation="\n".join((evidence, *lines)))
     return replace(verdict, counterexample=explained)
 
 
 def without_faults(explanation: str) -> str:
     """Return an explanation without what `with_faults` has appended."""
     return _BEGINNING.split(explanation, maxsplit=1)[0]
+
+
+def with_fewer_faults(explanation: str, most: int) -> str:
+    """Return an explanation that lists only this many faults. The likeliest causes come first."""
+    padded = f"\n{explanation}"  # the faults may come first
+    evidence = without_faults(padded)
+    lines = padded.removeprefix(evidence).split("\n")
+    items = [number for number, line in enumerate(lines) if line.startswith(_ITEM)]
+    if len(items) <= most:
+        return explanation
+    kept = lines[: items[most - 1] + 1]
+    shortened = evidence + "\n".join((*kept, f"{_ITEM}other faults, which the report lists"))
+    return shortened.removeprefix("\n")
 
 
 def _recovery(history: History) -> Recovery:
@@ -60,9 +80,16 @@ def _recovery(history: History) -> Recovery:
 
 
 def faults_in_words(
-    found: Counterexample, history: History, *, is_of_state: bool = False
+    found: Counterexample,
+    history: History,
+    *,
+    is_of_state: bool = False,
+    blamed: Sequence[Fault] = (),
 ) -> list[str]:
-    """Describe the faults during and between the steps. A history without faults has no lines."""
+    """Describe the faults during and between the steps, starting with the likeliest cause.
+
+    A history without faults has no lines.
+    """
     faults = faults_of(history)
     if not faults:
         return []
@@ -73,49 +100,79 @@ def faults_in_words(
     involved = [*steps.values(), history.operations[found.operation]]
     begin, end = min(o.call_time for o in involved), max(map(_end, involved))
     active = [fault for fault in faults if fault.start <= end and begin <= fault.end]
-    if not active and is_of_state and (earlier := [each for each in faults if each.end < begin]):
-        kinds = Counter(each.action or each.name for each in earlier)
-        listed = ", ".join(f"{name} ({count})" for name, count in kinds.most_common(LISTED_MAX))
-        return [
-            (
-                f"{_UNKNOWN_TIME} "
-                f"These faults came before: {listed}{' and others' * (len(kinds) > LISTED_MAX)}. "
-                "`gong shrink` finds those that matter."
-            )
-        ]
-    if not active:
+    if not (active or blamed):
+        if is_of_state and (earlier := [each for each in faults if each.end < begin]):
+            return [f"{_UNKNOWN_TIME} {_came_before(earlier)}"]
         return [f"No fault was active at that time. {_nearest(faults, begin, history)}"]
     only_looks = is_of_state and all(each.value is None for each in involved)
-    lines = [_UNKNOWN_TIME] if only_looks else []
-    carried: dict[str, list[Fault]] = {}
+    lines = [_UNKNOWN_TIME] if only_looks and not blamed else []
+    at_calls = {"the calls of this work": [*blamed]} if blamed else {}
     others: list[Fault] = []
-    for fault in active:
-        shared = _mentioned_ids(fault, steps.values())
-        (carried.setdefault(min(shared), []) if shared else others).append(fault)
-    for known, at_calls in carried.items():
-        lines.append(f"Faults at calls that mentioned {known}:")
-        lines += [f"  - {fault}" for fault in at_calls[:LISTED_MAX]]
+    for fault in (each for each in active if each not in blamed):
+        if shared := _mentioned_ids(fault, steps.values()):
+            at_calls.setdefault(f"calls that mentioned {min(shared)}", []).append(fault)
+        else:
+            others.append(fault)
+    for calls, hits in at_calls.items():
+        lines += [f"Faults at {calls}:", *_listed(map(str, hits), LISTED_MAX)]
     if others:
-        lines.append(f"{'Other faults' if carried else 'Faults'} active at that time:")
-        if not is_of_state:  # the faults during a step come last, so they are kept
-            others.sort(key=lambda fault: any(active_during(o, [fault]) for o in involved))
-        most = LISTED_MAX // 2 if carried else LISTED_MAX
         # The state is damaged soon after a request, and long before the final reads show it.
-        lines += _listed(others, steps, most, keeps_first=is_of_state)
+        ordered = others if is_of_state else _likeliest_first(others, involved)
+        texts = (f"{fault}{_when(fault, steps)}" for fault in ordered)
+        lines.append(f"{'Other faults' if at_calls else 'Faults'} active at that time:")
+        lines += _listed(texts, LISTED_MAX // 2 if at_calls else LISTED_MAX)
     return lines
 
 
-def _listed(
-    faults: Sequence[Fault], steps: dict[int, Operation], most: int, *, keeps_first: bool
-) -> list[str]:
-    """Return a line for each of the first or the last faults, and one that counts the others."""
-    times = Counter(f"{fault}{_when(fault, steps)}" for fault in faults)
-    lines = [f"  - {text}{f' ({n} times)' if n > 1 else ''}" for text, n in times.items()]
+def faults_around(history: History, begin: float, end: float) -> list[str]:
+    """Describe the faults of a failure that has no counterexample, given when it was seen.
+
+    If that is unknown, both times are infinite.
+    """
+    faults = faults_of(history)
+    earlier = [fault for fault in faults if fault.start <= end]
+    if not earlier:
+        return ["No fault had been injected yet."] if faults else []
+    if begin == inf:
+        return [_came_before(earlier)]
+    if active := [fault for fault in reversed(earlier) if begin <= fault.end]:
+        return ["Faults active at that time:", *_listed(map(str, active), LISTED_MAX)]
+    return [f"No fault was active at that time. {_came_before(earlier)}"]
+
+
+def _came_before(faults: Sequence[Fault]) -> str:
+    """Count the faults by kind. A crash can do lasting damage, so the latest crash comes first."""
+    ordered = sorted(faults, key=lambda fault: (not fault.is_crash, -fault.start))
+    kinds = Counter(each.action or each.name for each in ordered)
+    listed = ", ".join(f"{name} ({count})" for name, count in [*kinds.items()][:LISTED_MAX])
+    more = " and others" if len(kinds) > LISTED_MAX else ""
+    return f"These faults came before: {listed}{more}. `gong shrink` finds those that matter."
+
+
+def _likeliest_first(faults: Sequence[Fault], involved: Sequence[Operation]) -> list[Fault]:
+    """Prefer the faults during an operation, and then those right after the last one but one.
+
+    That is usually a write, whose loss may be noticed much later.
+    """
+    since = sorted({each.call_time for each in involved})[-2:][0]
+
+    def rank(fault: Fault) -> tuple[bool, bool, float]:
+        is_during = any(active_during(operation, [fault]) for operation in involved)
+        return not is_during, fault.end < since, abs(fault.start - since)
+
+    return sorted(faults, key=rank)
+
+
+def _listed(texts: Iterable[str], most: int) -> list[str]:
+    """Return a line for each of the first faults, and one that counts the others."""
+    lines = [
+        f"{_ITEM}{text} ({count} times)" if count > 1 else f"{_ITEM}{text}"
+        for text, count in Counter(texts).items()
+    ]
     if len(lines) <= most:
         return lines
-    omitted = count_of(len(lines) - most, "later fault" if keeps_first else "other fault")
-    rest = f"  - {omitted}, which the report lists"
-    return [*lines[:most], rest] if keeps_first else [rest, *lines[-most:]]
+    omitted = count_of(len(lines) - most, "other fault")
+    return [*lines[:most], f"{_ITEM}{omitted}, which the report lists"]
 
 
 def _mentioned_ids(fault: Fault, operations: Iterable[Operation]) -> set[str]:

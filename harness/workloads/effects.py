@@ -22,6 +22,7 @@ from gong.checker.counterexamples import Line
 from gong.checker.values import show
 from gong.harness.errors import UserCodeError
 from gong.harness.formatting.plurals import count_of, times
+from gong.harness.timeline.faults import faults_of
 from gong.harness.workloads.effect_counts import Counts, id_text, outcome_of
 from gong.harness.workloads.load import require_one_argument
 from gong.history import Event, History, Ok, Operation, Outcome, Recorder
@@ -51,6 +52,8 @@ class Violation:
     """Whether waiting cannot undo it."""
     surplus: Sequence[str] = ()
     """The IDs of effects that match no request."""
+    has_never_worked: bool = False
+    """Whether no request has had an effect, although a single fault cannot explain that."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,7 +106,7 @@ class Effects:
         }
         allowed = {"at least once": "duplicate effect", "at most once": "lost effect"}
         violations = [
-            self._explain(anomaly, names, counts)
+            self._explain(anomaly, names, counts, history)
             for anomaly, names in found.items()
             if names and anomaly != allowed.get(self.guarantee)
         ]
@@ -281,7 +284,12 @@ class Effects:
             is_permanent=True,
         )
 
-    def _explain(self, anomaly: str, names: Sequence[str], counts: Counts) -> Violation:
+    def _explain(
+        self, anomaly: str, names: Sequence[str], counts: Counts, history: History
+    ) -> Violation:
+        has_never_worked = not counts.new and (
+            len(names) >= _SILENT_REQUESTS or not faults_of(history)
+        )
         name, count = names[0], counts.new[names[0]]
         subject = f"{self.request} {name}"
         if anomaly == "duplicate effect":
@@ -291,11 +299,13 @@ class Effects:
                 reason = "Requests with this ID overlapped, so they may have raced."
         elif anomaly == "lost effect":
             summary = f"{subject} was acknowledged, but had no effect"
-            reason = (
-                "The application accepted the work, and then dropped it or left it waiting."
-                if counts.new
-                else f"No {self.request} took effect at all, so look at the workers' logs first."
-            )
+            reason = "The application accepted the work, and then dropped it or left it waiting."
+            if has_never_worked and not faults_of(history):
+                reason = (
+                    f"No {self.request} took effect at all, so look at the workers' logs first."
+                )
+            elif not counts.new:
+                reason += f" {self.effects} listed no effect at all."
             if (counts.looks_cut_off or counts.has_page_size) and not self.all_pages:
                 reason += f" Also check that {self.effects} does not return only one page."
         else:
@@ -319,6 +329,7 @@ class Effects:
             reason=reason,
             count=len(names),
             is_permanent=anomaly != "lost effect",
+            has_never_worked=has_never_worked,
         )
 
 

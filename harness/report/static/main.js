@@ -332,7 +332,7 @@ function start() {
   window.addEventListener("hashchange", followAddress);
   element("faults").hidden = !FAULT_ROWS.length;
   element("charts").hidden = !hasClock || !operations.count;
-  const violation = document.querySelector("#logs tr.culprit");
+  const violation = document.querySelector("#logs tr.opening") ?? document.querySelector("#logs tr.culprit");
   if (violation) element("logs").scrollTop = violation.offsetTop - element("logs").clientHeight * 0.7;
   skipLongWait();
   followAddress();

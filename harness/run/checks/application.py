@@ -118,11 +118,11 @@ def why_suspect(suspect: Suspect, faults: Sequence[Fault]) -> tuple[Level, str] 
 
 def check_calls(run: EndedRun) -> Iterator[Finding]:
     """Name the calls that may change something, but that no fault has hit."""
-    if text := untried_calls([run.observed.fault_stats.calls.as_json()]):
-        yield Finding(Level.WARNING, text, ["passed"], kind=FindingKind.UNTRIED_CALLS)
+    if found := untried_calls([run.observed.fault_stats.calls.as_json()]):
+        yield found
 
 
-def untried_calls(of_runs: Iterable[Mapping[str, Any] | None]) -> str | None:
+def untried_calls(of_runs: Iterable[Mapping[str, Any] | None]) -> Finding | None:
     """Return a warning about the calls that no fault has hit, given the field `calls` of results."""
     was_hit: dict[str, bool] = {}
     polls: set[str] = set()
@@ -145,4 +145,10 @@ def untried_calls(of_runs: Iterable[Mapping[str, Any] | None]) -> str | None:
         return None
     total, more = count_of(len(was_hit), "call"), len(untried) - _CALLS_SHOWN
     heading = f"no fault hit {len(untried)} of the {total} that may change something:"
-    return "\n    ".join((heading, *untried[:_CALLS_SHOWN], *[f"and {more} more"] * (more > 0)))
+    return Finding(
+        Level.WARNING,
+        "\n    ".join((heading, *untried[:_CALLS_SHOWN], *[f"and {more} more"] * (more > 0))),
+        ["passed"],
+        kind=FindingKind.UNTRIED_CALLS,
+        untested=f"faults at {len(untried)} of {total}",
+    )

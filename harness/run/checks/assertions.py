@@ -43,6 +43,7 @@ def check_assertions(run: EndedRun) -> Iterator[Finding]:
                 f"broken assertion: {_describe(failed, run.timeline.timings.calls)}",
                 kind=FindingKind.BROKEN_ASSERTION,
                 subject=message,
+                time=int(failed[0].time),
             )
         else:
             text = _describe(reports, run.timeline.timings.calls)

@@ -3,7 +3,7 @@
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from math import inf
-from typing import Final
+from typing import Final, NamedTuple
 
 from gong.harness.adapters.catalogue import MAELSTROM, MAELSTROM_TEST
 from gong.harness.cluster.clocks import UNHANDLED_CALLS
@@ -28,6 +28,12 @@ _BYPASS: Final = (
 )
 
 
+class _Gap(NamedTuple):
+    text: str
+    untested: str = ""
+    """What was not tested during the fault. It is empty if the gap suggests a mistake in the test."""
+
+
 def check_coverage(run: EndedRun) -> Iterator[Finding]:
     """The load and the faults must have tested what the options ask for."""
     options, stats, operations = run.options, run.observed.fault_stats, run.history.operations
@@ -45,9 +51,7 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     )
     has_served_by = "served_by" in dir(run.observed.client)
     gaps = run_warnings(run.timeline, has_served_by=has_served_by, topology=run.topology)
-    for fault, gap in gaps.items():
-        yield Finding(Level.WARNING, gap, UNLESS_FAILED, kind=FindingKind.FAULT_GAP, subject=fault)
-    yield from findings(Level.WARNING, effect_warnings(options, stats), UNLESS_FAILED)
+    yield from (*gaps, *effect_warnings(options, stats))
     for at, text in stats.missed.items():
         yield Finding(Level.WARNING, text, UNLESS_FAILED, kind=FindingKind.NOT_REACHED, subject=at)
     level = Level.INCONCLUSIVE if run.requires_stress else Level.WARNING
@@ -92,16 +96,25 @@ def why_faults_proved_nothing(options: RunOptions, stats: FaultStats) -> str | N
     return None
 
 
-def effect_warnings(options: RunOptions, stats: FaultStats) -> list[str]:
+def effect_warnings(options: RunOptions, stats: FaultStats) -> list[Finding]:
     """Return a warning for each kind of fault that had no effect, or that failed at times."""
-    warnings = []
+    gaps, warnings = [], []
     for name, count in stats.faults.items():
         if why := _why_no_effect(name, options, stats):
             if name not in options.named_faults:  # otherwise it is the reason for the verdict
-                warnings.append(f"{why}; this fault does not count as tested")
+                # A fault that always fails has a bug, which the summary must show in full.
+                untested = "" if name in stats.errors else f"{name}, which had no effect"
+                text = f"{why}; this fault does not count as tested"
+                gaps.append(_gap_in(name, text, untested))
         elif errors := stats.errors.get(name):
             warnings.append(f"{name} failed in {len(errors)} of {count} attempts: {errors[-1]}")
-    return [*warnings, *stats.caveats.values(), *_weak_kills(options, stats)]
+    warnings += (*stats.caveats.values(), *_weak_kills(options, stats))
+    return [*gaps, *findings(Level.WARNING, warnings, UNLESS_FAILED)]
+
+
+def _gap_in(fault: str, text: str, untested: str) -> Finding:
+    kind = FindingKind.FAULT_GAP
+    return Finding(Level.WARNING, text, UNLESS_FAILED, kind=kind, subject=fault, untested=untested)
 
 
 def _weak_kills(options: RunOptions, stats: FaultStats) -> list[str]:
@@ -191,22 +204,24 @@ def run_warnings(
     *,
     has_served_by: bool = False,
     topology: Topology = REPLICAS,
-) -> dict[str, str]:
+) -> list[Finding]:
     """Return a warning for each kind of fault that left something untested in a run."""
     history = timeline.history
     size = history.header.get("nodes", history.header.get("replicas"))
     unread, unstopped = timeline.unread_clocks, _unstopped(timeline)
     of_failovers = {fault.name for fault in timeline.faults if fault.declared.tests_failover}
-    warnings = {}
+    warnings = []
     for kind, faults in _by_kind(timeline.coverage).items():
-        gaps = []
+        gaps: list[_Gap] = []
         # Nothing can succeed while all nodes are down. Such a fault tests the recovery.
         if any(topology.may_serve_without(len(each.nodes), size) for each in faults):
             gaps += _missing_operations(faults, timeline)
         if kind in of_failovers:
             gaps += _missing_failover(faults, size)
         if kind in unread:
-            gaps.append("the server never read its wall clock while it lasted")
+            gaps.append(
+                _Gap("the server never read its wall clock while it lasted", "the use of time")
+            )
         if kind in unstopped:
             mistake = (
                 "the client's `served_by` names the wrong node"
@@ -214,12 +229,13 @@ def run_warnings(
                 else "the client uses other nodes and should set `served_by` (in a "
                 "`ProgramClient`, `chooses_node`)"
             )
-            gaps.append(
-                "its target kept answering throughout, so either the server was not stopped, or "
-                + mistake
-            )
+            text = "its target kept answering throughout, so either the server was not stopped, or "
+            gaps.append(_Gap(text + mistake))
         if gaps:
-            warnings[kind] = f"{kind} was injected {times(len(faults))}: {'; '.join(gaps)}"
+            reasons, parts = zip(*gaps, strict=True)
+            text = f"{kind} was injected {times(len(faults))}: {'; '.join(reasons)}"
+            untested = f"{' and '.join(parts)} during {kind}" if all(parts) else ""
+            warnings.append(_gap_in(kind, text, untested))
     return warnings
 
 
@@ -250,27 +266,41 @@ def _unstopped(timeline: Timeline) -> set[str]:
     return {f.name for f in faults if f.nodes and kept_serving(f.nodes[0], f.start, f.end)}
 
 
-def _missing_failover(faults: Sequence[Coverage], size: object) -> list[str]:
+def _missing_failover(faults: Sequence[Coverage], size: object) -> list[_Gap]:
     """Say why these faults tested no failover in a cluster of this size, if they did not."""
     if all(each.hit_leader is False for each in faults):
-        return ["it never hit the leader, so it tested no failover"]
+        return [_Gap("it never hit the leader, so it tested no failover", "a failover")]
     if all(each.leader_changed is False for each in faults) and any(
         each.hit_leader and each.nodes and len(each.nodes) != size for each in faults
     ):
-        return ["it hit the leader but no other node took over, so it tested no failover"]
+        return [
+            _Gap(
+                "it hit the leader but no other node took over, so it tested no failover",
+                "a failover",
+            )
+        ]
     return []
 
 
-def _missing_operations(faults: Sequence[Coverage], timeline: Timeline) -> list[str]:
+def _missing_operations(faults: Sequence[Coverage], timeline: Timeline) -> list[_Gap]:
     """Say which of the workload's operations never succeeded during these faults."""
     reads, writes = sum(each.reads for each in faults), sum(each.writes for each in faults)
     if not reads and not writes:
-        return ["no operation succeeded while it lasted, so only the recovery was tested"]
+        return [
+            _Gap(
+                "no operation succeeded while it lasted, so only the recovery was tested",
+                "requests",
+            )
+        ]
     are_reads = [timeline.accesses.is_read(f) for f in timeline.names if not f.startswith("final-")]
     if not reads and any(are_reads):
-        return ["no read succeeded while it lasted, so a stale read could not show"]
+        return [_Gap("no read succeeded while it lasted, so a stale read could not show", "reads")]
     if not writes and not all(are_reads):
-        return ["no write succeeded while it lasted, so only earlier writes were at risk"]
+        return [
+            _Gap(
+                "no write succeeded while it lasted, so only earlier writes were at risk", "writes"
+            )
+        ]
     return []
 
 

@@ -5,6 +5,8 @@ from dataclasses import KW_ONLY, dataclass, field
 from enum import IntEnum, auto
 from typing import Final, TypeAlias
 
+from msgspec import UNSET
+
 from gong.checker import Invalid, NotLinearizable, Verdict
 from gong.harness.cluster.assertions import Assertion
 from gong.harness.cluster.log_excerpt import LastWords
@@ -83,6 +85,9 @@ class Finding:
     subject: str = ""
     """See `Found`. It contains no node, time or count, because those differ between runs."""
     quotes: Mapping[str, str] = field(default_factory=dict, compare=False)
+    untested: str = ""
+    time: int | None = None
+    """See `Found` for both."""
 
     def __post_init__(self) -> None:
         is_remark = self.kind is FindingKind.REMARK
@@ -97,6 +102,8 @@ class Finding:
             subject=self.subject,
             text=self.text,
             quotes={**last_words.quoted_in(self.text), **self.quotes},
+            untested=self.untested or UNSET,
+            time=UNSET if self.time is None else self.time,
         )
 
 

@@ -56,6 +56,9 @@ def check_history(run: EndedRun) -> Iterator[Finding]:
     is_broken = isinstance(run.verdict, Unconfirmed)
     kind = FindingKind.UNCONFIRMED if is_broken else FindingKind.NOT_CHECKED
     yield from findings(Level.INCONCLUSIVE, [why], kind=kind)
+    if is_broken and run.observed.quiet and run.observed.quiet.ending == "no effect":
+        # A search gives up if its first runs all have this kind of finding.
+        yield Finding(Level.INCONCLUSIVE, "no request had an effect", kind=FindingKind.NEVER_WORKED)
     yield from findings(Level.WARNING, [late_work(run.observed.quiet)], ["passed"])
 
 

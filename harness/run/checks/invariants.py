@@ -48,6 +48,7 @@ class Complaint(NamedTuple):
     evidence: tuple[int, ...]
     """The operations of the load that it cites. A ready-made invariant has its count instead."""
     is_permanent: bool = False
+    has_never_worked: bool = False
 
     @property
     def is_specific(self) -> bool:
@@ -117,8 +118,7 @@ def check_invariants(
     if tally.examples:
         tally.summary += (f"Not confirmed by waiting: {each}." for each in unconfirmed)
     elif quiet is not None and unconfirmed:
-        reason = f"{' and '.join(unconfirmed)}, but that may be temporary: {_why_early(quiet)}"
-        return Unconfirmed(reason, findings=tally)
+        return Unconfirmed(_why_unconfirmed(unconfirmed, quiet, invariants), findings=tally)
     if quiet is not None and quiet.ending not in {"quiet", "periodic"}:
         tally.undecided = _why_early(quiet)
     elif quiet is not None and not tally.examples:
@@ -157,8 +157,15 @@ def first_look(history: History, invariants: Sequence[Invariant], *, load_size: 
             name = _name_of(invariant)
             for found in _call(invariant, name, history, deadline):
                 if isinstance(found, Violation):
-                    evidence = (found.count,)
-                    complaints.add(Complaint(name, found.summary, evidence, found.is_permanent))
+                    complaints.add(
+                        Complaint(
+                            invariant=name,
+                            message=found.summary,
+                            evidence=(found.count,),
+                            is_permanent=found.is_permanent,
+                            has_never_worked=found.has_never_worked,
+                        )
+                    )
                 elif isinstance(found, tuple):
                     cited = tuple(each.index for each in found[0] if each.index < load_size)
                     complaints.add(Complaint(name, found[1], cited))
@@ -213,6 +220,20 @@ def late_work(quiet: Quiet | None) -> str | None:
     return (
         f"some work was done only after gong had {_advanced(quiet)}; it probably waited for a "
         "visibility timeout or a lease; to make such a delay fail the run, set `settle_s`"
+    )
+
+
+def _why_unconfirmed(broken: Sequence[str], quiet: Quiet, invariants: Sequence[Invariant]) -> str:
+    if quiet.ending != "no effect":
+        return f"{' and '.join(broken)}, but that may be temporary: {_why_early(quiet)}"
+    counting = [e for e in invariants if isinstance(e, Effects) and e.__name__ != "at_most_once"]
+    lists = " or ".join(dict.fromkeys(each.effects for each in counting))
+    advanced = f", and {_advanced(quiet)}" if quiet.advanced_s else ""
+    return (
+        f"requests were acknowledged, but {lists} never listed an effect\n"
+        f"    gong waited {quiet.waited_s:,.0f} s after the load{advanced}. Look at the workers' "
+        f"logs, and check that {lists} reads what they write. If the work takes longer, set the "
+        "system's `settle_s` to that time; gong then also fails a run in which nothing takes effect."
     )
 
 

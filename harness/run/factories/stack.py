@@ -23,6 +23,7 @@ from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.phases.stack import StackRun
 from gong.harness.run.result import FindingKind
 from gong.harness.run.user_tests.definition import Test
+from gong.harness.run.user_tests.references import PYTEST, UNNAMED
 from gong.harness.stack.given_values import variables_of
 from gong.harness.stack.stack import Stack
 from gong.harness.virtual import supervisor
@@ -113,6 +114,16 @@ class Stacked(Adapted):
         """Let the dependencies prepare their data."""
         with as_input_error(StartError, where="cannot set up a dependency"):
             self.stack.fill_caches()
+
+    def describe(self, options: RunOptions) -> str:
+        """Name the file of the test, if it has one, and the roles."""
+        roles = ", ".join(
+            role if len(nodes) == 1 else f"{role} ({len(nodes)})"
+            for role, nodes in self.topology.layout(options.replicas).roles.items()
+        )
+        if options.test in {None, UNNAMED, PYTEST}:
+            return roles
+        return f"{Path(str(options.test)).name.removesuffix(':test')}: {roles}"
 
     def header(self, options: RunOptions) -> Mapping[str, Any]:
         """Add the names of each role's nodes, and those of the dependencies."""

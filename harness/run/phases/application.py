@@ -28,6 +28,7 @@ class Application(Topology):
     """Services with different roles, each of which is needed."""
 
     errors_spread = advances_clocks = True
+    is_resizable = False
 
     def __init__(self, system: WithRoles) -> None:
         self._system = system

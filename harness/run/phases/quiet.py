@@ -8,6 +8,10 @@ violations to believe. A system that states `settle_s` then need not wait for it
 
 Some queues redeliver a job only after hours, which would take too long even in virtual time. Before
 gong reports missing work there, it advances the wall clocks of all nodes, and waits again.
+
+If no request has ever had an effect, the test is probably still being written, and its author should
+not sit through all that. gong sends new requests, waits briefly before and after one step of the
+clocks, and leaves the run undecided, because the application may only be slow.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
@@ -53,10 +57,12 @@ class Patience:
     """What the system states, so that the verdict can quote it."""
     steady_s: float = inf
     """The time after which it ignores changes that neither repair nor complete any request."""
+    first_effect_s: float = inf
+    """The time after which it stops waiting for a system in which nothing has ever had an effect."""
 
 
 _REAL: Final = Patience(holds_s=5.0, broken_s=60.0, drain_limit_s=180.0)
-_VIRTUAL: Final = Patience(holds_s=45.0, broken_s=900.0, drain_limit_s=1800.0)
+_VIRTUAL: Final = Patience(holds_s=45.0, broken_s=900.0, drain_limit_s=1800.0, first_effect_s=60.0)
 """Many queues redeliver after 30 s. RQ, with its defaults, may need more than 13 minutes."""
 _ADVANCES_S: Final = (3600.0, 12 * 3600.0)
 """Celery on Redis redelivers after an hour, and others after four. The smaller step comes first,
@@ -84,6 +90,7 @@ def patience_for(
         else (),
         settle_s=settle_s,
         steady_s=steady_s + backoff_s,
+        first_effect_s=(default.first_effect_s if settle_s is None else inf) + backoff_s,
     )
 
 
@@ -110,7 +117,7 @@ async def wait_quiet(
 
     `read` performs the final reads and returns their events, or None if they cannot be completed.
     `before` has the events of the run so far. `when_idle` is awaited once, when the invariants hold
-    and the system seems to have finished its work. It returns whether it has added to `before`.
+    and the system seems to have finished its work, or when it has done none. It returns whether it has added to `before`.
     `initial_reads` are the final reads as they were performed before the load, if they all succeeded.
     """
     wait, persistence = _Wait(patience, advance_clocks), Persistence()
@@ -130,7 +137,8 @@ async def wait_quiet(
             if any(each.is_permanent for each in look.complaints):
                 return wait.ended("cut short"), known
             persistence.note(look.complaints, events, wait.asked_at)
-        if when_idle and not wait.is_broken and (wait.is_steady or not has_changed):
+        has_backlog = wait.is_broken and not wait.has_never_worked
+        if when_idle and not has_backlog and (wait.is_steady or not has_changed):
             if await when_idle():
                 known = None
                 wait.note_new_work()
@@ -139,7 +147,7 @@ async def wait_quiet(
             if ending := await _end_despite_change(wait, persistence, look_at, initial_reads):
                 return ending, known
         elif wait.is_quiet and not (wait.is_broken and wait.advance()):
-            return wait.ended("quiet"), known
+            return wait.ended("no effect" if wait.has_never_worked else "quiet"), known
         await wait.pause()
 
 
@@ -176,7 +184,7 @@ class _Wait:
         self._advances_s, self._advanced_s = iter(patience.advances_s), 0.0
         self.asked_at = self._began
         """When the latest reads began."""
-        self.is_broken = False
+        self.is_broken = self.has_never_worked = False
         self._effects, self._steady_at = 0, self._began + patience.steady_s
 
     @property
@@ -203,6 +211,13 @@ class _Wait:
             self._steady_at = self._changed_at + self.patience.steady_s
         self.is_broken, self._effects = is_broken, look.effects
         patience_s = self.patience.broken_s if is_broken else self.patience.holds_s
+        self.has_never_worked = (
+            is_broken
+            and self.patience.first_effect_s < patience_s
+            and all(each.has_never_worked for each in look.complaints)
+        )
+        if self.has_never_worked:
+            patience_s = self.patience.first_effect_s
         self._quiet_at = self._changed_at + patience_s
 
     def note_new_work(self) -> None:
@@ -212,6 +227,8 @@ class _Wait:
 
     def advance(self) -> bool:
         """Take the next step of the clocks, and return whether there was one."""
+        if self.has_never_worked and self._advanced_s:
+            return False
         if (offset_s := next(self._advances_s, None)) is None:
             return False
         self._advance_clocks(offset_s - self._advanced_s)

@@ -94,7 +94,7 @@ def test_a_fault_at_an_empty_poll_counts_only_until_the_poll_finds_work():
     coverage.tried[point_of(at_empty_poll("lose-response"), call)] += 1
     coverage.learn(calls.seen, {}, calls.contents)
     assert coverage.tries(point_of("lose-response", call)) == 1
-    assert '"LPOP jobs" (no fault lost a response' in untried_calls([coverage.as_json()])
+    assert '"LPOP jobs" (no fault lost a response' in untried_calls([coverage.as_json()]).text
     coverage.learn(calls.seen, {}, offered(poll, b"$-1\r\n", poll, b"$1\r\n7\r\n")[0].contents)
     assert coverage.tries(point_of("lose-response", call)) == 0
     coverage.lost[call] += 1

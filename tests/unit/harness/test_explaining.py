@@ -75,11 +75,11 @@ async def shrunk(fails, *, schedules=3, jobs=2, given=GIVEN):
     return search.best
 
 
-def test_an_application_is_tried_without_faults_and_then_with_one_suspect_and_its_set_up():
+def test_an_application_is_tried_with_one_suspect_and_its_set_up_and_then_without_faults():
     parts = dataclasses.replace(GIVEN, suspects=GIVEN.faults[4:], set_up=frozenset({(0, 0)}))
-    first, changes, *others, last = map(parts.without, parts.removals())
-    assert first.faults == ()
-    assert not any(GIVEN.requests[0] in each.removed for each in (first, *others))
+    changes, second, *others, last = map(parts.without, parts.removals())
+    assert second.faults == ()
+    assert not any(GIVEN.requests[0] in each.removed for each in (second, *others))
     assert last.removed == (GIVEN.requests[0],)
     assert changes.faults == (GIVEN.faults[4],)
     assert [each.end_s for each in changes.kept[:2]] == [0, 2]

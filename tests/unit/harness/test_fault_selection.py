@@ -97,7 +97,7 @@ def test_a_partition_that_cut_nothing_is_not_credited(place, said):
     reason = why_faults_proved_nothing(options, stats)
     assert said in reason if said else reason is None
     (warning,) = effect_warnings(options, stats)
-    assert warning.startswith("partition-one affected no traffic")
+    assert warning.text.startswith("partition-one affected no traffic")
 
 
 @pytest.mark.parametrize(("caller", "is_decided"), [("worker", True), ("clients", False)])
@@ -115,7 +115,8 @@ def test_a_fault_must_succeed_at_least_once():
     assert "failed in every attempt: refused" in why_faults_proved_nothing(options, stats)
     stats.count("mine")
     assert why_faults_proved_nothing(options, stats) is None
-    assert effect_warnings(options, stats) == ["mine failed in 1 of 2 attempts: refused"]
+    (warning,) = effect_warnings(options, stats)
+    assert warning.text == "mine failed in 1 of 2 attempts: refused"
 
 
 @pytest.mark.parametrize("down_for", [0, 10])
@@ -145,3 +146,8 @@ async def test_a_partition_drops_every_address_that_only_the_source_host_has(mon
     links.renew()
     dropped = [line.split()[6] for line in sent[0].splitlines() if line.startswith("add element")]
     assert dropped == ["192.0.2.1", "192.0.2.11"]
+
+
+def test_more_nodes_are_advised_only_if_the_system_has_that_option():
+    assert "--nodes" in unavailable(["all"], KINDS, {}, 1)["kill-all"]
+    assert "--nodes" not in str(unavailable(["all"], KINDS, {}, 1, is_resizable=False))

@@ -9,6 +9,7 @@ from gong.harness.cluster.network.call_names import Namer
 from gong.harness.cluster.network.call_texts import Reader, public_ids
 from gong.harness.cluster.network.calls import Calls, Conversation
 from gong.harness.report.attribution import pattern_for, set_up_of
+from gong.harness.report.cause import cause_of
 from gong.harness.report.sequence import RequestStory, Row, request_story
 from gong.harness.run.display import summary
 from gong.harness.run.result import RunResult
@@ -18,9 +19,16 @@ MS = 10**6
 STARTUP = b"\0\0\0\x10\0\x03\0\0user\0a\0\0"
 
 
-def history_of(run, operations):
-    """Each operation is a name, a value and two times. Healing is at 900 ms."""
+def history_of(run, operations, kills=()):
+    """Each operation is a name, a value and two times. Healing is at 900 ms.
+
+    Each kill is a node and a time.
+    """
     events = [{"process": "nemesis", "type": "info", "f": "heal", "time": 900 * MS}]
+    for node, time in kills:
+        for f, at in ("kill", time), ("restart", time + 1):
+            events.append({"process": "nemesis", "type": "info", "f": f, "time": at * MS})
+            events[-1]["value"] = {"node": node}
     for process, (f, value, *times) in enumerate(operations):
         for kind, time in zip(("invoke", "ok"), times, strict=True):
             events.append(
@@ -47,10 +55,10 @@ def call(link, start, end, request, response=""):
     )
 
 
-def told(run, operations, calls, cited, message="", **more):
+def told(run, operations, calls, cited, message="", *, kills=(), **more):
     (run / CALLS_FILE).write_bytes(msgspec.json.encode(StoredCalls(calls)))
     judged = {"counterexample": {"operations": cited, "explanation": message, **more}}
-    return request_story(run, history_of(run, operations), judged)
+    return request_story(run, history_of(run, operations, kills), judged)
 
 
 ORDERS = [
@@ -246,3 +254,43 @@ def test_calls_that_faults_hit_do_not_displace_the_duplicate(tmp_path):
     lines = told(tmp_path, ORDERS, calls, [0, 4]).lines()
     assert "9 of 18 events" in lines[0]
     assert sum("CHARGE" in line for line in lines) == 2
+
+
+def test_a_constant_in_the_calls_of_later_requests_is_not_the_id_of_the_first(tmp_path):
+    orders = [("order", n, 100 + 20 * n, 110 + 20 * n) for n in range(3)]
+    calls = []
+    for _, n, start, end in orders:
+        calls.append(call("client api", start + 1, end - 1, f"POST /orders/{n}"))
+        calls.append(call("api db", start + 2, start + 3, f"INSERT ({n}, 0)"))
+    story = told(tmp_path, orders, calls, [0])
+    assert [row.text for row in story.rows] == ["POST /orders/0", "INSERT (0, 0)"]
+
+
+def test_the_fault_between_two_effects_is_the_cause_of_a_duplicate(tmp_path):
+    calls = [
+        call("client api", 101, 109, "POST /orders/50"),
+        call("worker db", 150, 151, "SELECT jobs", "(49) (50) (51)"),
+        call("worker bank", 200, 201, "CHARGE 50"),
+        call("worker bank", 300, 301, "CHARGE 50"),
+    ]
+    kills = [("api", 105), ("worker", 160), ("worker", 250), ("worker", 310)]
+    story = told(tmp_path, ORDERS, calls, [0, 4], kills=kills)
+    cause = cause_of(tmp_path, load(tmp_path / "history.jsonl"), {"outcome": "failed"}, story)
+    assert cause == "Likely cause, at 0.150 s: kill on worker."
+    rows = [row for row in story.outline()[1] if row.target]
+    assert [row.mark for row in rows] == ["", "", "first time", "again"]
+    assert rows[1].reply.text == "(50) …"
+
+
+@pytest.mark.parametrize(
+    ("at_ms", "expected"),
+    [
+        (150, "No fault had been injected yet."),
+        (200, "Faults active at that time:\n  - kill on api"),
+        (250, "No fault was active at that time. These faults came before: kill (1)."),
+    ],
+)
+def test_a_broken_assertion_is_shown_with_the_faults_at_its_time(tmp_path, at_ms, expected):
+    history = history_of(tmp_path, ORDERS, kills=[("api", 200), ("db", 300)])
+    judged = {"outcome": "failed", "findings": [{"kind": "broken assertion", "time": at_ms * MS}]}
+    assert cause_of(tmp_path, history, judged, None).startswith(expected)

@@ -266,8 +266,8 @@ def test_an_explanation_names_the_nodes_and_the_faults(run):
     assert [step["node"] for step in result["counterexample"]["steps"]] == [None, "n2", "n1"]
     assert result["counterexample"]["explanation"].endswith(
         "Faults active at that time:\n"
-        "  - kill on n3, between steps 2 and 3\n"
-        "  - partition-one on n1, during steps 2 and 3"
+        "  - partition-one on n1, during steps 2 and 3\n"
+        "  - kill on n3, between steps 2 and 3"
     )
     assert "<td>partition-one on n1</tr>" in report_of(run, result)
     checked = CliRunner().invoke(check_command, [str(run.history)]).output

@@ -48,10 +48,34 @@ def test_a_failure_has_its_explanation_first_and_its_command_last():
         assert hidden in summary(result, is_verbose=True)
 
 
-def test_a_pass_says_what_it_did_not_test():
-    text = summary(RunResult(outcome="passed", **BUSY))
-    assert "not tested: power-cut: no FUSE" in text
-    assert "2 of 9 calls were tried." in text
+def test_a_pass_names_its_system_and_says_in_one_line_what_it_did_not_test():
+    result = RunResult(outcome="passed", tested="etcd", events={"seen": 9, "tried": 2}, **BUSY)
+    lines = summary(result).splitlines()
+    assert len(lines) == 8
+    assert lines[1] == "  warning: a log has a panic"
+    assert lines[3] == "  system       etcd"
+    assert lines[6] == "  not tested   power-cut and other faults; 7 of 9 events (see --verbose)"
+    for text in ("not tested: power-cut: no FUSE", "2 of 9 calls were tried."):
+        assert text in summary(result, is_verbose=True)
+
+
+def test_a_pass_with_named_faults_mentions_the_others():
+    text = summary(RunResult(outcome="passed", run="runs/x", faults={"kill": 1}))
+    assert "not tested   other kinds of fault" in text
+
+
+def test_a_failure_fits_on_the_screen_with_its_likeliest_fault(monkeypatch):
+    faults = [f"  - kill on n{n} {'and so on ' * 20}" for n in range(6)]
+    explanation = "\n".join(["Stale read", "  1. put", "Faults active at that time:", *faults])
+    result = RunResult(outcome="failed", counterexample=Violation(explanation=explanation), **BUSY)
+    assert "kill on n5" in summary(result)
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setenv("LINES", "24")
+    text = summary(result)
+    assert len(text.splitlines()) < 24
+    for shown in ("1. put", "kill on n0", "other faults, which the report lists", "a panic"):
+        assert shown in text
 
 
 def test_a_terminal_gets_whole_words_and_an_unbroken_command(monkeypatch):

@@ -10,6 +10,7 @@ from gong.harness.run.factories.stack import Stacked
 from gong.harness.run.preparation import prepare
 from gong.harness.run.topology import REPLICAS, Topology
 from gong.harness.timeline.fault_context import faults_in_words
+from gong.harness.timeline.faults import faults_of
 from gong.history import Recorder, load
 
 HARNESS = Path(__file__).parents[3] / "harness"
@@ -52,7 +53,12 @@ def test_a_flag_of_the_topology_decides_only_one_thing():
     flags = [name for name, value in vars(Topology).items() if isinstance(value, bool)]
     readers = {name: sum(f"topology.{name}" in text for text in sources) for name in flags}
     # One module installs the clocks that the other advances.
-    assert readers == {"errors_spread": 1, "advances_clocks": 2, "has_short_operations": 1}
+    assert readers == {
+        "errors_spread": 1,
+        "advances_clocks": 2,
+        "has_short_operations": 1,
+        "is_resizable": 1,
+    }
 
 
 def test_a_stack_is_run_as_one_however_it_is_named():
@@ -70,7 +76,7 @@ def test_only_replicas_must_serve_without_a_minority():
     assert assembly_for(Shop()).topology.spare_nodes(3) == 0
 
 
-def test_the_violation_decides_which_faults_are_listed(tmp_path):
+def test_a_fault_that_is_known_to_have_hit_the_request_is_listed_first(tmp_path):
     with Recorder(path := tmp_path / "history.jsonl") as recorder:
         call = recorder.invoke(0, "order", value=7)
         for node in range(1, 9):
@@ -79,6 +85,7 @@ def test_the_violation_decides_which_faults_are_listed(tmp_path):
         recorder.ok(call, None)
     found = SimpleNamespace(timeline=(), operation=0)
     _, first, *_, last = faults_in_words(found, load(path), is_of_state=True)
-    assert (first, last) == ("  - kill on n1", "  - 2 later faults, which the report lists")
-    _, first, *_, last = faults_in_words(found, load(path))
-    assert (first, last) == ("  - 2 other faults, which the report lists", "  - kill on n8")
+    assert (first, last) == ("  - kill on n1", "  - 2 other faults, which the report lists")
+    blamed = faults_of(load(path))[-1:]
+    lines = faults_in_words(found, load(path), is_of_state=True, blamed=blamed)
+    assert lines[1:4] == ["  - kill on n8", "Other faults active at that time:", "  - kill on n1"]

@@ -92,7 +92,8 @@ def test_stored_failures_go_first_and_leave_time_for_new_runs(search, runs):
     ]
     assert tried == [(7, 3, 4), (101, 3, 4), (7, 3, 4), None, None]
     assert runs.prepared[2].changes.branches
-    assert "reached 3 times" in done.out
+    assert "gong tried 1 stored failure again, and no run failed." in done.out
+    assert "reached 3 times" in search([PASSED] * 5, *SEARCH, "--verbose").out
 
 
 def test_a_failure_is_stored_once(search):

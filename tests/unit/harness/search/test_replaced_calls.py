@@ -63,3 +63,9 @@ def test_a_call_that_is_gone_without_a_regular_successor_shows_no_fix(calls):
     retry, _ = checked(*calls)
     assert not retry.is_verified
     assert "no longer reaches" in retry.why_untested()
+
+
+def test_a_call_that_was_replaced_is_not_missed():
+    retry, _ = checked({"UPSERT b": 50})
+    assert retry.is_about_replaced_call(f"no verdict: the replay did not reach {STEP.at.place}")
+    assert not retry.is_about_replaced_call('the replay did not reach the call worker → db: "X"')

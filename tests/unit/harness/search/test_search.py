@@ -92,7 +92,7 @@ def test_a_pass_says_what_was_covered_and_keeps_nothing(runs, gong):
     }
     done = gong(*SEARCH, "--search=0.05")
     assert (done.code, kept()) == (0, [])
-    for text in ("5 runs in", "kill 10", "changed 5 times", "not tested: power-cut: no FUSE"):
+    for text in ("5 runs in", "kill 10", "changed 5 times", "not tested   power-cut and"):
         assert text in done.out
     assert "in 5 runs, such as the one with seed 1: n1 was slow\n" in done.out
     assert "never satisfied: a snapshot" in done.out
@@ -266,3 +266,28 @@ def test_a_run_that_virtual_time_prevents_is_repeated_without_it(runs, gong, mon
     (warning,) = json.loads(done.out)["warnings"]  # the other job's run does not count
     assert (done.code, "changed to real time" in warning) == (0, True)
     assert runs.calls[0]["seed"] == 1
+
+
+def test_a_pass_sums_up_the_gaps_of_its_runs_in_one_line(runs, gong):
+    gap = {"level": "warning", "kind": "gap in a fault", "subject": "kill", "text": "no read"}
+    call = {
+        "caller": "a",
+        "callee": "b",
+        "request": "SET",
+        "seen": 9,
+        "may_write": True,
+        "tried": {},
+    }
+    runs.fields = lambda seed: {
+        "tested": "a store",
+        "findings": [gap | {"untested": "reads during kill"}],
+        "warnings": ["no read"],
+        "calls": {"calls": [call]},
+        "choices": {"fault: kill": False, "fault: pause": False},
+    }
+    out = gong(*SEARCH, "--search=0.05").out
+    assert out.startswith("LINEARIZABLE\n  system       a store\n")
+    assert "not tested   pause and other faults; faults at 1 of 1 call; reads during kill" in out
+    verbose = gong(*SEARCH, "--search=0.05", "--verbose").out
+    for text in ("seed 1: no read", "a → b: SET", "fault: pause\n"):
+        assert text in verbose

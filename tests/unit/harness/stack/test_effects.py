@@ -155,9 +155,59 @@ async def test_the_wait_outlasts_pauses_but_not_a_duplicate(
 
 def test_a_stated_settle_s_replaces_both_defaults_even_if_it_is_the_default_of_adapters():
     api = gong.Service("serve")
-    default = Patience(45, 900, 1800, (3600, 43200))
+    default = Patience(45, 900, 1800, (3600, 43200), first_effect_s=60)
     stack = gong.Stack(api=api)
     assert patience_for(stack, Application(stack), is_virtual=True) == default
     stated = Patience(10, 10, 1800, settle_s=10, steady_s=50)
     stack = gong.Stack(api=api, settle_s=10)
     assert patience_for(stack, Application(stack), is_virtual=True) == stated
+
+
+def annotations(has_kill):
+    nemesis = gong.Recorder(None, keep_events=True)
+    for f in ("kill", "restart") if has_kill else ():
+        nemesis.annotate("nemesis", f, {"node": "api"})
+    return nemesis.events
+
+
+@pytest.mark.parametrize(
+    ("orders", "has_kill", "charged_at", "ending", "waited_s"),
+    [
+        (2, False, 10**6, "no effect", 181),
+        (10, True, 10**6, "no effect", 181),
+        (2, True, 10**6, "quiet", 1141),  # the kill may have lost both
+        (2, False, 50, "quiet", 110),
+        (2, False, 3000, "quiet", 110),  # a job that runs every hour
+    ],
+)
+async def test_the_wait_is_short_if_nothing_has_ever_had_an_effect(
+    autojump_clock, monkeypatch, *, orders, has_kill, charged_at, ending, waited_s
+):
+    async def in_place(function, *arguments, **_):
+        return function(*arguments)
+
+    async def read():
+        is_charged = trio.current_time() + sum(advances) >= charged_at
+        return events_of([], [*range(orders)] if is_charged else [])
+
+    advances, stack = [], gong.Stack(api=gong.Service("serve"))
+    monkeypatch.setattr(trio.to_thread, "run_sync", in_place)
+    workload = gong.Workload(gong.Request("order"), invariants=EXACTLY_ONCE)
+    patience = patience_for(stack, Application(stack), is_virtual=True)
+    before = [*annotations(has_kill), *events_of([(n, "ok") for n in range(orders)])]
+    quiet, _ = await wait_quiet(read, before, workload, patience, advances.append)
+    assert quiet.ending == ending
+    assert waited_s - 15 < quiet.waited_s <= waited_s
+
+
+def test_an_application_that_may_only_be_slow_is_undecided():
+    verdict = check([(1, "ok")], [], quiet=Quiet("no effect", waited_s=180))
+    assert isinstance(verdict, gong.Undecided)
+    assert "charges never listed an effect" in verdict.reason
+
+
+@pytest.mark.parametrize("has_kill", [False, True])
+def test_the_workers_are_not_blamed_for_what_a_kill_may_have_lost(has_kill):
+    events = enumerate([*annotations(has_kill), *events_of([(1, "ok")], [])], start=1)
+    violation, _ = EXACTLY_ONCE(history_of(events, source=None, format="gong", warnings=()))
+    assert ("workers' logs" in violation.reason) != has_kill

@@ -78,5 +78,5 @@ def test_a_search_names_the_calls_that_none_of_its_runs_has_hit():
             ]
         }
 
-    assert untried_calls([run("a"), None, run("b")]).endswith("something:\n    api → db: c")
+    assert untried_calls([run("a"), None, run("b")]).text.endswith("something:\n    api → db: c")
     assert untried_calls(map(run, "abc")) is None

@@ -1,0 +1,52 @@
+"""Say in one line what a run or a search that passed has not tested."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from gong.harness.formatting.plurals import count_of
+from gong.harness.planning.memory import FAULT, untried_values
+from gong.harness.run.result import RunResult
+
+_KINDS_MAX, _PARTS_MAX = 3, 4
+_POINTS: Final = {"crash_points": "crash point", "events": "event"}
+"""The fields of a result that count the points which a run has seen and tried."""
+
+
+def untested_line(result: RunResult) -> str:
+    """Return the main gaps in what the faults and the load have covered."""
+    parts = list(dict.fromkeys(_parts(result)))
+    if len(parts) > _PARTS_MAX:
+        parts[_PARTS_MAX - 1 :] = [count_of(len(parts) - _PARTS_MAX + 1, "other gap")]
+    return "; ".join(parts)
+
+
+def is_summed_up(warning: str, result: RunResult) -> bool:
+    """Return whether the line stands for this warning. A search adds a prefix to those of its runs."""
+    return any(each.untested and warning.endswith(each.text) for each in result.findings)
+
+
+def _parts(result: RunResult) -> Iterator[str]:
+    untried = untried_values(result.choices) if result.search else {}
+    yield _faults(result, [*result.faults_skipped, *untried.pop(FAULT, ())])
+    if result.unsatisfied:
+        yield count_of(len(result.unsatisfied), "unsatisfied assertion")
+    yield from (each.untested for each in result.findings if each.untested)
+    for field, noun in _POINTS.items():
+        points = getattr(result, field)
+        if points and (missed := points["seen"] - points["tried"]) > 0:
+            yield f"{missed:,} of {count_of(points['seen'], noun)}"
+    if untried:
+        yield count_of(sum(map(len, untried.values())), "variation")
+
+
+def _faults(result: RunResult, missing: list[str]) -> str:
+    """Name the kinds that were never injected, or else say that some targets were spared."""
+    if not result.faults:
+        return "any fault"
+    injected = {name.partition(":")[0] for name in result.faults}
+    bases = dict.fromkeys(name.partition(":")[0] for name in missing)
+    kinds = [each for each in bases if each not in injected]
+    kinds.sort(key=lambda kind: "-" in kind)  # `kill` says more than its variant `kill-all`
+    if kinds:
+        return f"{', '.join(kinds[:_KINDS_MAX])} and other faults"
+    return "faults at some targets" if missing else "other kinds of fault"
