@@ -6,19 +6,15 @@ other runs follow the shares.
 
 Independent draws would let the shares drift. A strict rotation would give the same recipe to all jobs
 that start together, because they know the same earlier runs. The choice is therefore random, but a
-fixed share that is a whole run behind comes first, and the recipes that divide the rest become much
-less likely while they are ahead of each other.
+fixed share comes first if it is a whole run behind, and waits while it is ahead. The recipes that
+divide the rest become much less likely while they are ahead of each other.
 """
 
 from collections.abc import Mapping, Sequence
-from typing import Final
 
 from gong.harness.planning.memory import RECIPE, Memory
 from gong.harness.planning.recipe import Fixed, OfTheRest, Recipe, Repertoire
 from gong.harness.planning.situation import Situation
-
-_REST_MIN: Final = 0.15
-"""If the fixed shares leave less than this, they all shrink, so that no recipe can starve the rest."""
 
 
 def choose(repertoire: Repertoire, situation: Situation) -> Recipe:
@@ -51,13 +47,18 @@ def _draw(suitable: Sequence[Recipe], situation: Situation) -> Recipe:
 
 
 def _fractions(shares: Mapping[str, Fixed | OfTheRest]) -> dict[str, float]:
-    """Return the fraction of all runs that each recipe should get."""
+    """Return the fraction of all runs that each recipe should get.
+
+    Many small fixed shares must not starve the recipes that find most bugs. Those therefore get at
+    least half of what the largest fixed share leaves, and the fixed shares shrink to make room.
+    """
     fixed = {name: share.fraction for name, share in shares.items() if isinstance(share, Fixed)}
     parts = {name: share.weight for name, share in shares.items() if isinstance(share, OfTheRest)}
     assert parts, "no recipe takes the rest of the runs"
 
-    rest = max(_REST_MIN, 1 - sum(fixed.values()))
-    excess = max(1.0, sum(fixed.values()) / (1 - _REST_MIN))
+    rest_min = (1 - max(fixed.values(), default=0)) / 2
+    rest = max(rest_min, 1 - sum(fixed.values()))
+    excess = max(1.0, sum(fixed.values()) / (1 - rest_min))
     fractions = {name: fraction / excess for name, fraction in fixed.items()}
     return fractions | {name: rest * weight / sum(parts.values()) for name, weight in parts.items()}
 
@@ -67,7 +68,10 @@ def _untried(fractions: Mapping[str, float], memory: Memory) -> dict[str, float]
     if memory.number is None or memory.number % 3 == 0:
         return {}
     tries = memory.tries(RECIPE)
-    return {name: fraction for name, fraction in fractions.items() if not tries[name]}
+    untried = {name: fraction for name, fraction in fractions.items() if not tries[name]}
+    if untried and not memory.runs_in_progress:  # no other job can have made the same choice
+        return {max(untried, key=untried.__getitem__): 1.0}
+    return untried
 
 
 def _by_share(
@@ -82,6 +86,7 @@ def _by_share(
     if overdue := {name: runs for name, runs in owed.items() if runs >= 1}:
         return overdue
 
-    rest = 1 - sum(fixed.values())
+    not_ahead = {name: fraction for name, fraction in fixed.items() if owed[name] + fraction > 0}
+    rest = max(0.0, 1 - sum(not_ahead.values()))
     turns = memory.in_rotation(RECIPE, parts)
-    return fixed | {name: rest * weight / sum(turns.values()) for name, weight in turns.items()}
+    return not_ahead | {name: rest * weight / sum(turns.values()) for name, weight in turns.items()}

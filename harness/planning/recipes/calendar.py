@@ -35,7 +35,7 @@ class PeriodicJobs(Recipe):
 
     def share(self, situation: Situation) -> Fixed:
         """Take a good part of the runs, which still test the requests too."""
-        return Fixed(0.25)
+        return Fixed(0.15)
 
     def draw(self, situation: Situation) -> Drawn:
         """Draw the length, and either all faults or only kills and pauses of the services."""

@@ -35,7 +35,7 @@ class Basics(Recipe):
         return attempts < 2 and not situation.named and bool(_missed_basics(situation))
 
     def share(self, situation: Situation) -> Fixed:
-        """Take the very next run."""
+        """Take one of the next runs."""
         return Fixed(1.0)
 
     def draw(self, situation: Situation) -> Drawn:

@@ -32,8 +32,8 @@ class AllFaults(Recipe):
         return True
 
     def share(self, situation: Situation) -> OfTheRest:
-        """Take all other runs."""
-        return OfTheRest(1)
+        """Take more runs than any other recipe, because each tries new calls."""
+        return OfTheRest(1.5)
 
     def draw(self, situation: Situation) -> Drawn:
         """Keep the faults and the length of the test."""
@@ -51,8 +51,8 @@ class DependencyOutage(Recipe):
         return situation.is_open and bool(self._outages(situation))
 
     def share(self, situation: Situation) -> Fixed:
-        """Take a quarter of the runs."""
-        return Fixed(0.25)
+        """Take enough runs for a few dependencies."""
+        return Fixed(0.15)
 
     def draw(self, situation: Situation) -> Drawn:
         """Take the dependencies in turn. The load is short, because the outage goes on after it."""

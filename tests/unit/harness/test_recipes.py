@@ -9,8 +9,9 @@ import pytest
 
 import gong
 from gong.harness.planning.chooser import choose
-from gong.harness.planning.memory import Choices, Memory, untried_note
-from gong.harness.planning.recipe import Drawn, Fixed, OfTheRest, Recipe
+from gong.harness.planning.costs import Costs
+from gong.harness.planning.memory import Choices, Experience, Memory, untried_note
+from gong.harness.planning.recipe import Drawn, Fixed, OfTheRest, Recipe, Repertoire
 from gong.harness.planning.variation import varied
 from gong.harness.run.preparation import prepare
 
@@ -32,16 +33,19 @@ class Made(Recipe):
 RECIPES = (Made("large", OfTheRest(3)), Made("small", OfTheRest(1)), Made("rare", Fixed(0.1)))
 
 
-def choice(recipes, earlier, random):
-    choices = Choices(random, Memory(f"focus: {name}" for name in earlier))
-    return choose(recipes, SimpleNamespace(choices=choices)).name, choices.made
+def choice(recipes, earlier, random, *, number=None, opening=()):
+    experience = None if number is None else Experience(number=number, costs=Costs())
+    choices = Choices(random, Memory((f"focus: {name}" for name in earlier), experience))
+    repertoire = Repertoire(steps=(), recipes=recipes, opening=opening)
+    return choose(repertoire, SimpleNamespace(choices=choices)).name, choices.made
 
 
-def search(recipes, runs, *, seed=0, jobs=1):
+def search(recipes, runs, *, seed=0, jobs=1, opening=()):
     """Return the names of the recipes. The jobs of one round know nothing of each other."""
     random, names = Random(seed), []
     while len(names) < runs:
-        names += [choice(recipes, names, random)[0] for _ in range(jobs)]
+        numbers = range(len(names), len(names) + jobs)
+        names += [choice(recipes, names, random, number=n, opening=opening)[0] for n in numbers]
     return names
 
 
@@ -53,6 +57,27 @@ def test_each_recipe_gets_its_share(jobs):
 
 def test_no_search_misses_a_rare_recipe_for_long():
     assert all("rare" in search(RECIPES, 13, seed=seed) for seed in range(50))
+
+
+@pytest.mark.parametrize("jobs", [1, 4])
+def test_a_search_begins_with_the_suitable_recipes_of_its_opening(jobs):
+    opening = [Made(name, Fixed(0), suits=name != "b") for name in "abc"]
+    names = search(RECIPES, 8, jobs=jobs, opening=opening)
+    assert names[:2] == ["a", "c"]
+    assert not {"a", "b", "c"} & set(names[2:])
+
+
+def test_very_rare_recipes_get_one_early_run_and_then_wait():
+    recipes = (*RECIPES, *(Made(name, Fixed(0.01)) for name in "abcd"))
+    for seed in range(20):
+        names = search(recipes, 50, seed=seed)
+        assert set("abcd") <= set(names[:11])
+        assert not set("abcd") & set(names[11:])
+
+
+def test_many_fixed_shares_cannot_starve_the_rest():
+    recipes = (Made("usual", OfTheRest(1)), *(Made(str(n), Fixed(0.1)) for n in range(15)))
+    assert search(recipes, 200).count("usual") > 70
 
 
 def test_jobs_that_start_together_differ():
