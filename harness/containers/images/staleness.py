@@ -11,9 +11,15 @@ from typing import Final
 _YEAR_2000: Final = 946_684_800
 """Reproducible builds, such as those of Bazel, Nix and Buildpacks, claim an earlier date."""
 _GENERATED: Final = frozenset({"__pycache__", "node_modules"})
-_MARKS_OF_OUTPUT: Final = ("run.json", "suite.json", "pyvenv.cfg", "oci-layout", "CACHEDIR.TAG")
+_MARKS_OF_OUTPUT: Final = (
+    *("run.json", "shrink.json", "suite.json"),
+    *("pyvenv.cfg", "oci-layout", "CACHEDIR.TAG"),
+)
 _NOT_SOURCES: Final = re.compile(r"(docker-)?compose(\..*)?\.ya?ml|.*\.(log|tar(\.\w+)?|tgz)")
-_IMPORT_OF_GONG: Final = re.compile(rb"(?m)^(from|import) (.*, )?gong\b")
+_CONTENTS_OF_TESTING: Final = {
+    ".py": re.compile(rb"(?m)^(from|import) (.*, )?gong\b"),
+    ".json": re.compile(rb'\A\{\s*"version": \d+,\s*"test": '),  # a stored failure
+}
 _WILDCARDS: Final = {"**/": "(.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]"}
 
 
@@ -41,7 +47,8 @@ def _is_of_testing(file: Path) -> bool:
         return True
     if any(file.samefile(f"/proc/self/fd/{output}") for output in (1, 2)):
         return True
-    return file.suffix == ".py" and bool(_IMPORT_OF_GONG.search(file.read_bytes()))
+    contents = _CONTENTS_OF_TESTING.get(file.suffix)
+    return bool(contents and contents.search(file.read_bytes()))
 
 
 def _files_in(context: Path) -> Iterator[Path]:

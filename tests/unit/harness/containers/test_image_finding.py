@@ -266,6 +266,9 @@ def test_the_configuration_has_dockers_defaults(tmp_path):
         ("compose.override.yaml", False),
         ("shop_test.py", False),
         ("runs/first/run.json", False),
+        ("runs/shrunk/shrink.json", False),
+        ("failures/lost-write.json", False),
+        ("package.json", True),
     ],
 )
 def test_an_image_that_is_older_than_its_source_has_a_warning(tmp_path, changed, is_stale):
@@ -274,7 +277,8 @@ def test_an_image_that_is_older_than_its_source_has_a_warning(tmp_path, changed,
     (tmp_path / "app/.dockerignore").write_text("# comment\n/docs/\n!docs/keep.md\n**/*.out\n")
     (old := tmp_path / "app/Dockerfile").touch()
     os.utime(old, (MTIME, MTIME))
-    file.write_text("import gong" if "test" in changed else "")
+    contents = {"shop_test.py": "import gong", "lost-write.json": '{\n  "version": 1,\n  "test": "'}
+    file.write_text(contents.get(file.name, '{"version": 1}'))
     warning = find("a:1", tmp_path, sources=[tmp_path / "app"]).warning
     assert (f"is older than its source: {file} has changed" in warning) if is_stale else not warning
 
