@@ -179,6 +179,10 @@ class ClusterControl(FaultRecord):
         self._cluster.check_alive()
         return [node for node in nodes if self._cluster.is_up(node)]
 
+    def has_finished(self, node: int) -> bool:
+        """Return whether the node has exited by itself because its work is done."""
+        return self._cluster.has_finished(node)
+
     async def sleep(self, seconds: float) -> None:
         """Wait for this long, or until the time limit of the run."""
         await trio.sleep_until(min(trio.current_time() + seconds, self.deadline))

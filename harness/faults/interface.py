@@ -126,6 +126,9 @@ class Cluster(Protocol):
     def is_up(self, node: int) -> bool:
         """Return whether the node's server is running."""
 
+    def has_finished(self, node: int) -> bool:
+        """Return whether the node has exited by itself because its work is done."""
+
     def check_alive(self) -> None:
         """Detect servers that exited unexpectedly."""
 

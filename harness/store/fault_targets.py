@@ -33,6 +33,7 @@ class Replicas:
         self.nodes = cluster.replicas
         self.start, self.log_of = cluster.start, cluster.log_of
         self.is_up, self.processes = cluster.is_up, cluster.processes
+        self.has_finished = cluster.has_finished
         self.check_alive, self.allow_exit = cluster.check_alive, cluster.allow_exit
         self.pause, self.resume, self.use_clock = cluster.pause, cluster.resume, cluster.use_clock
         self.network = network

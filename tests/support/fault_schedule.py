@@ -33,6 +33,7 @@ class Cluster:
     """Node 2 leads. Another node takes over `failover_s` after it has been asked to."""
 
     nodes = (1, 2, 3)
+    finished = ()
 
     def __init__(self, *, failover_s=1.0, restart_s=0.0):
         self.network, self.down, self.graces_s = Links(), set(), []
@@ -43,6 +44,9 @@ class Cluster:
 
     def is_up(self, node):
         return node not in self.down
+
+    def has_finished(self, node):
+        return node in self.finished
 
     def kill(self, node):
         self.down.add(node)

@@ -37,11 +37,11 @@ tenth of its speed."""
 def links_in_use(fault: Fault, cluster: ClusterControl) -> list[Cut]:
     """Return the fault's links in a stack, including those that only a connection has shown."""
     connected = getattr(cluster.network, "connected", ())
-    return [
-        *dict.fromkeys(
-            (*fault.links, *(each for each in fault.possible_links if each in connected))
-        )
-    ]
+    links = (*fault.links, *(each for each in fault.possible_links if each in connected))
+    finished = {
+        node for link in links for node in link if node != CLIENTS and cluster.has_finished(node)
+    }
+    return [link for link in dict.fromkeys(links) if finished.isdisjoint(link)]
 
 
 class Links(Fault):

@@ -32,6 +32,7 @@ from gong.harness.cluster.network.traffic import traffic_of
 from gong.harness.concurrency.waiting import move_on_when, notify, until
 from gong.harness.faults.cues import Cues
 from gong.harness.faults.execution.downtime import Downtime, wait_change
+from gong.harness.faults.execution.finished import redirected
 from gong.harness.faults.execution.full_minutes import wait_for_full_minute_s
 from gong.harness.faults.execution.injection import Injection
 from gong.harness.faults.execution.progress import ProgressWait
@@ -141,7 +142,8 @@ class Schedule:
                     is_due = await self._wait_turn(index, began, end)
                     if is_due and self._at_full_minutes:
                         is_due = await self._wait_full_minute(index, end)
-                    if is_due and await self._wait_cue(end) and not self._has_ended:
+                    is_due = is_due and await self._wait_cue(end)
+                    if is_due and not self._has_ended and self._find_target(index):
                         self._running.append(index)
                         faults.start_soon(self._inject, index, began)
                     else:
@@ -209,6 +211,18 @@ class Schedule:
             if not cues.is_quiet():
                 return True
         return False
+
+    def _find_target(self, index: int) -> bool:
+        """Redirect a fault whose target has finished. Return False if it must be left out."""
+        fault = self._plan[index]
+        is_named = fault.kind in self._required
+        substitutes = () if is_named else dict.fromkeys(each.kind for each in self._plan)
+        found = redirected(fault, self._target.cluster, self._kinds, substitutes=substitutes)
+        if found is None:
+            self._target.fault_stats.not_injected[fault.kind] = "its target had already finished"
+        elif found is not fault:
+            self._amend(index, kind=found.kind, target=found.target)
+        return found is not None
 
     async def _wait_start_or_end(self) -> None:
         before = self._next, len(self._running)
