@@ -100,6 +100,7 @@ class TemplateRun(StackRun):
                 "test command cannot do that, because commands start only afterwards"
             )
         for command in of_kind(self._commands, Kind.FIRST):
+            context.progress.phase = f"running {command.name}"
             self._is_prepared = await self._run_alone(command)
         return None
 
