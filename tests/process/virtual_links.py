@@ -9,6 +9,7 @@ import sys
 import time
 from contextlib import suppress
 from inspect import iscoroutinefunction
+from math import inf
 from pathlib import Path
 from random import Random
 
@@ -75,14 +76,20 @@ class Nodes:
 
 
 def heard(sock, within_s=0.5):
-    """Return the next bytes, "reset", or None after a silence."""
+    """Return the next bytes, "reset", "timed out", or None after a silence."""
     sock.settimeout(within_s)
     try:
         return sock.recv(1 << 20)
-    except TimeoutError:
-        return None
+    except TimeoutError as error:
+        return "timed out" if error.errno == errno.ETIMEDOUT else None
     except ConnectionResetError:
         return "reset"
+
+
+def keep_alive(sock, **options):
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    for name, value in options.items():
+        sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
 
 
 def hosts():
@@ -180,15 +187,79 @@ async def resets_cross_only_open_links(network, nodes):
 async def the_timeouts_of_tcp_run_during_a_cut(network, nodes):
     caller, callee = nodes.connect(1, 2)
     caller.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 3000)
-    callee.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    for name in socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL, socket.TCP_KEEPCNT:
-        callee.setsockopt(socket.IPPROTO_TCP, name, 3)
+    keep_alive(callee, TCP_KEEPIDLE=3, TCP_KEEPINTVL=3, TCP_KEEPCNT=3)
     assert heard(callee, 100) is None
     network.cut(1, 2)
     assert heard(caller, 5) is None
     caller.send(b"a")
-    assert (heard(caller, 2.8), heard(caller)) == (None, "reset")
-    assert (heard(callee, 3.8), heard(callee)) == (None, "reset")
+    assert (heard(caller, 2.8), heard(caller)) == (None, "timed out")
+    # The last probe that got a response was sent 1 s before the cut.
+    assert (heard(callee, 2.8), heard(callee)) == (None, "timed out")
+
+
+async def a_half_open_connection_ends_when_linux_would_end_it(network, nodes):
+    for options, is_sending, seconds in (
+        ({}, False, 7200 + 9 * 75),
+        ({}, True, 924.6),
+        ({"TCP_KEEPIDLE": 5, "TCP_KEEPINTVL": 2, "TCP_KEEPCNT": 3}, False, 11),
+        ({"TCP_KEEPIDLE": 5, "TCP_KEEPINTVL": 2, "TCP_KEEPCNT": 3}, True, 924.6),
+        ({"TCP_KEEPIDLE": 1, "TCP_KEEPINTVL": 11, "TCP_USER_TIMEOUT": 5000}, False, 12),
+        ({"TCP_KEEPIDLE": 5, "TCP_KEEPINTVL": 10, "TCP_USER_TIMEOUT": 30_000}, False, 35),
+        ({"TCP_USER_TIMEOUT": 4000}, True, 4),
+    ):
+        caller, callee = nodes.connect(1, 2)
+        keep_alive(caller, **options)
+        assert network.silence(1, 2) >= 1
+        if is_sending:
+            caller.send(b"a")
+        assert (heard(caller, seconds - 0.2), heard(caller)) == (None, "timed out"), options
+        caller.close()
+        assert heard(callee, 10_000) is None
+
+
+async def a_timeout_is_reported_once_by_any_call(network, nodes):
+    def pending(end):
+        raise OSError(end.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR), "")
+
+    for call, after_s in (
+        (pending, 3),
+        (lambda end: end.send(b"a"), 3),
+        (lambda end: end.recv(1), 0),
+    ):
+        caller, _callee = nodes.connect(1, 2)
+        caller.setblocking(True)
+        keep_alive(caller, TCP_KEEPIDLE=1, TCP_KEEPINTVL=1, TCP_KEEPCNT=1)
+        network.silence(1, 2)
+        await trio.sleep(after_s)
+        try:
+            call(caller)
+        except OSError as error:
+            number = error.errno
+        else:
+            number = 0
+        assert (number, caller.recv(1)) == (errno.ETIMEDOUT, b"")
+
+
+async def after_a_silence_only_data_and_probes_get_a_reset(network, nodes):
+    pairs = [nodes.connect(1, 2) for _ in range(4)]
+    (reader, its_peer), (sender, _), (prober, _), (slow_prober, _) = pairs
+    keep_alive(prober, TCP_KEEPIDLE=4, TCP_KEEPINTVL=3)
+    keep_alive(slow_prober)
+    network.silence(2, 1)
+    sender.send(b"a")
+    its_peer.close()
+    network.break_connections(1, 2)
+    network.heal()
+    new, its_callee = nodes.connect(1, 2)
+    new.send(b"a")
+    assert (heard(its_callee), heard(sender, 5)) == (b"a", None)
+    network.end_silence(1, 2)
+    assert heard(sender) == "reset"
+    assert (heard(prober, 1.8), heard(prober)) == (None, "reset")
+    left = [end.left_s for end in network.half_open_ends() if end.is_caller]
+    assert [round(each, -2) for each in left[-2:]] == [inf, 7200]
+    network.probe_half_open()
+    assert (heard(slow_prober), heard(reader, 10_000)) == ("reset", None)
 
 
 async def a_cut_loses_datagrams_however_they_are_sent(network, nodes):
@@ -297,6 +368,14 @@ async def a_held_response_is_lost_however_its_connection_ends(network, nodes):
         await trio.sleep(1)
         assert (heard(link.caller), heard(link.callee)) == (expected, "reset")
         assert [(call.is_lost, bool(call.held)) for call in link.stored()] == [(True, True)]
+
+
+async def the_connection_ends_after_a_part_of_a_response(network, nodes):
+    link = Followed(network, nodes)
+    stop = await link.stop("response")
+    stop.connection.answer(stop.held[:1])
+    await trio.sleep(1)
+    assert (heard(link.caller), heard(link.caller)) == (stop.held[:1], b"")
 
 
 async def jitter_splits_neither_a_request_nor_its_response(network, nodes):

@@ -273,6 +273,7 @@ class RelayedConnection:
             return
         with suppress(OSError), trio.move_on_after(_LINGER_S):  # the initiator may have gone
             await _send_all(self._initiator, self._backward, self._answer)
+            self._initiator.shutdown(socket.SHUT_WR)
             # To close with the rest of a request unread would reset the connection.
             await trio.lowlevel.wait_readable(self._initiator)
             while self._initiator.recv(_CHUNK_BYTES):

@@ -12,9 +12,10 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from enum import IntEnum
 from functools import partial
+from math import inf
 from random import Random
 from ssl import SSLContext
-from typing import Final
+from typing import Final, NamedTuple
 
 import trio
 
@@ -34,12 +35,12 @@ _LEVEL: Final = int.from_bytes(b"gong")
 _Order = IntEnum(
     "_Order",
     "OPEN CLOSE ALIAS WATCH CUT SLOW BREAK HEAL NAME MOVE PUBLISH DECRYPT FLUSH PASS HAND_OVER "
-    "CREATE_HUB OWN SHARE_LOCALHOST",
+    "CREATE_HUB OWN SHARE_LOCALHOST SILENCE END_SILENCE PROBE_HALF_OPEN LIST_HALF_OPEN",
     start=0,
 )
 _Notice = IntEnum(
     "_Notice",
-    "CONNECTED DELAYED BYPASSED UNANSWERED LISTENING CAPTURED HANDED_OVER REFUSED",
+    "CONNECTED DELAYED BYPASSED UNANSWERED LISTENING CAPTURED HANDED_OVER REFUSED HALF_OPEN",
     start=0,
 )
 _NOTICE_HEAD: Final = struct.Struct("3i")
@@ -49,6 +50,18 @@ _CATCH_UP_MAX: Final = 300
 """This exceeds the supervisor's backlog of batches. Busy links may add further ones forever."""
 _COUNTED: Final = (Ability.CUT, Ability.SLOW, Ability.BREAK)
 _HITS: Final = struct.Struct("3Q")
+_HALF_OPEN_END: Final = struct.Struct("2q")
+
+
+class HalfOpenEnd(NamedTuple):
+    """A node's socket whose connection has died without its knowledge."""
+
+    node: int
+    peer: int
+    is_caller: bool
+    """Whether the node has opened the connection."""
+    left_s: float
+    """The time until TCP ends it, unless the node sends something first. It may be infinite."""
 
 
 class _Taps(list[Tap]):
@@ -77,6 +90,8 @@ class RoutedProxies(AddressedProxies):
         self._capture: Capture | None = None
         self._waiting = 0
         self._hits: dict[Ability, int] = {}
+        self._half_open: list[HalfOpenEnd] | None = None
+        """The ends that the supervisor has listed last. It is None until a link has been silenced."""
         self._is_open = True
         self._channel, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET | socket.SOCK_NONBLOCK)
         with theirs:
@@ -152,6 +167,35 @@ class RoutedProxies(AddressedProxies):
         super().break_connections(source, target)
         if source != target:
             self._order(_Order.BREAK, source, target)
+
+    def silence(self, first: int, second: int) -> int:
+        """Make the connections between two nodes half-open, and return their number.
+
+        Neither end learns of that, and all that they send is lost. New connections succeed. `heal`
+        does not undo this, and the connections that this process relays are spared.
+        """
+        self._half_open = []
+        before = self.hits_of(Ability.BREAK)
+        self._order(_Order.SILENCE, first, second)
+        self.bypasses.note_fault(first, second)
+        return self.hits_of(Ability.BREAK) - before
+
+    def end_silence(self, first: int, second: int) -> None:
+        """Answer data and keepalive probes on these half-open connections with a reset."""
+        self._order(_Order.END_SILENCE, first, second)
+
+    def probe_half_open(self) -> None:
+        """Let the ends of half-open connections send their next keepalive probe now, if any."""
+        self._order(_Order.PROBE_HALF_OPEN)
+
+    def half_open_ends(self) -> list[HalfOpenEnd]:
+        """Return the ends of half-open connections that their nodes have not closed."""
+        if self._half_open is None:
+            return []
+        self._half_open = []
+        self._order(_Order.LIST_HALF_OPEN)
+        self._catch_up()
+        return self._half_open
 
     def heal(self) -> None:
         """Restore all links, and deliver the data that was held back."""
@@ -241,6 +285,11 @@ class RoutedProxies(AddressedProxies):
             (self.listening_privately if is_private else self.listening).append((source, int(body)))
         elif kind == _Notice.REFUSED:
             self.refused.append((source, target, body.decode()))
+        elif kind == _Notice.HALF_OPEN:
+            assert self._half_open is not None
+            left_ns, side = _HALF_OPEN_END.unpack(body)
+            left_s = inf if left_ns < 0 else left_ns / 1e9
+            self._half_open.append(HalfOpenEnd(source, target, side == 0, left_s))
         elif kind == _Notice.HANDED_OVER:
             assert self._capture is not None
             end = partial(self._capture.end, int(body))

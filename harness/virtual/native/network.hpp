@@ -43,6 +43,7 @@ struct Network {
   size_t settings_max = 10'000;     // at this number, those of closed sockets are removed
   std::map<Port, ino_t> listeners;  // the socket from which the connections to each port inherit their options
   std::map<int, ino_t> accepted;    // those connections that have settings, by the port of their peer
+  std::set<ino_t> timed_out;        // the sockets whose pending ECONNRESET stands for ETIMEDOUT
   bool has_low_water_marks = false;
 
   Descriptor stamped_socket;                  // is opened when a program first asks for timestamps

@@ -27,7 +27,11 @@ enum class Order {
   kHandOver,
   kCreateHub,
   kOwn,
-  kShareLocalhost
+  kShareLocalhost,
+  kSilence,
+  kEndSilence,
+  kProbeHalfOpen,
+  kListHalfOpen
 };
 
 constexpr size_t kNotedMax = 1000;
@@ -186,6 +190,10 @@ Action on_order(World& world, Thread& thread) {
     case Order::kCreateHub: open_hub(relay, thread.read_bytes(thread.call[3], thread.call.integer(4))); break;
     case Order::kOwn: relay.hub.value().owners[htonl(first)] = second; break;
     case Order::kShareLocalhost: relay.sharing_localhost.insert(first); break;
+    case Order::kSilence: silence_connections(world, relay, first, second); break;
+    case Order::kEndSilence: end_silence(world, relay, first, second); break;
+    case Order::kProbeHalfOpen: probe_half_open(relay); break;
+    case Order::kListHalfOpen: announce_half_open(world, relay); break;
     default:
       if (first == second && order != Order::kHeal) return respond(-EINVAL);
       change_links(relay, order, relay.link(first, second), third, fourth);

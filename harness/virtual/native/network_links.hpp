@@ -63,7 +63,12 @@ struct Connection {
   bool is_open = false;  // the handshake has reached the callee
   bool is_broken = false;
   bool is_captured = false;
-  Time cut_since = kNever;
+  Time last_active = 0;
+  Time silent_since = kNever;  // since then, the ends have heard nothing from each other
+  // A half-open connection has been forgotten by a machine or a middlebox, so it never delivers anything again.
+  bool is_half_open = false;
+  Time resets_since = kNever;   // from then on, data and keepalive probes on it get a reset
+  bool probes_at_once = false;  // its ends need not be idle before they send a probe
 };
 
 struct Datagram {
@@ -74,7 +79,7 @@ struct Datagram {
 
 // A message for gong.
 struct Notice {
-  enum Kind { kConnected, kDelayed, kBypassed, kUnanswered, kListening, kCaptured, kHandedOver, kRefused };
+  enum Kind { kConnected, kDelayed, kBypassed, kUnanswered, kListening, kCaptured, kHandedOver, kRefused, kHalfOpen };
   std::string bytes;
   Descriptor sockets[2];
 };
@@ -88,6 +93,12 @@ struct Captured {
   Kind kind;
   uint16_t side;
   uint32_t size;
+};
+
+// An end of a half-open connection that a program has not closed; see gong.harness.cluster.network.routed.
+struct HalfOpenEnd {
+  Time left;  // until TCP ends it, or -1 if it never does
+  int64_t side;
 };
 
 struct Relay {
@@ -142,6 +153,11 @@ struct Relay {
 
 // network_streams.cpp
 void open_listeners(World& world, Relay& relay);
+void reset_socket(Descriptor& socket);
+bool is_cut(const Connection& connection);
+bool is_between(const Connection& connection, int first, int second);
+// Resets each end as soon as the link to it is open.
+void break_off(Connection& connection);
 void break_connections(Relay& relay, int first, int second);
 void let_pass(Relay& relay, uint64_t id, bool side);
 // Discards the chunks of a connection, and gives gong its sockets.
@@ -150,6 +166,18 @@ void move_streams(World& world, Relay& relay);
 // Is like `start_connecting`, but returns nothing if the callee refuses.
 std::optional<long> connect_behind_hub(World& world, Relay& relay, Link& link, const Descriptor& socket,
                                        const Destination& caller, const Address& asked, const Destination& callee);
+
+// network_timeouts.cpp
+// Ends a connection if the timers of an end have run out during a cut.
+void enforce_timeouts(World& world, Relay& relay, uint64_t id, Connection& connection);
+// Closes the ends that have timed out or got a reset, and returns whether any is left.
+bool advance_half_open(World& world, Relay& relay, uint64_t id, Connection& connection);
+// Makes the connections between two ends half-open, and drops all their packets until `end_silence`.
+void silence_connections(const World& world, Relay& relay, int first, int second);
+void end_silence(const World& world, Relay& relay, int first, int second);
+// Lets the ends that have keepalives send their next probe now.
+void probe_half_open(Relay& relay);
+void announce_half_open(const World& world, Relay& relay);
 
 // network_containers.cpp
 void open_hub(Relay& relay, std::string_view plan);

@@ -24,11 +24,6 @@ Descriptor open_listener(World& world) {
   return listener;
 }
 
-void reset_socket(Descriptor& socket) {
-  set_socket_option(socket, SO_LINGER, linger{1, 0});
-  socket = Descriptor();
-}
-
 // Returns a connected socket, or an invalid one if nothing listens. The port 0 in `own` stands for any.
 Descriptor connect_from(World& world, Descriptor socket, const Address& own, const Destination& destination) {
   const Address& peer = destination.address;
@@ -58,10 +53,6 @@ Descriptor reach_callee(World& world, const Relay& relay, const Connection& conn
   return connect_from(world, open_socket(own.any.sa_family, SOCK_STREAM), own.with_port(0), callee);
 }
 
-bool is_cut(const Connection& connection) {
-  return connection.directions[0].link->is_cut || connection.directions[1].link->is_cut;
-}
-
 // Completes the handshake at both ends. Returns whether the supervisor goes on to relay the connection.
 bool open_connection(World& world, Relay& relay, uint64_t id, Connection& connection) {
   auto& [forward, backward] = connection.directions;
@@ -84,6 +75,7 @@ bool open_connection(World& world, Relay& relay, uint64_t id, Connection& connec
     epoll_event event{EPOLLIN | EPOLLOUT | EPOLLET, {.u64 = 2 * id + side}};
     check(epoll_ctl(*relay.events, EPOLL_CTL_ADD, *connection.directions[side].source, &event), "watch a socket");
   }
+  connection.last_active = world.now();
   return connection.is_open = true;
 }
 
@@ -91,15 +83,6 @@ void discard(Direction& direction) {
   direction.held.clear();
   direction.held_bytes = 0;
   direction.has_ended = true;
-}
-
-// Each end is reset as soon as the link to it is open.
-void break_off(Connection& connection) {
-  connection.is_broken = true;
-  for (Direction& direction : connection.directions) {
-    discard(direction);
-    direction.held.push_back({0, "", true});
-  }
 }
 
 // Reads one chunk, and returns whether there was any.
@@ -144,6 +127,7 @@ bool deliver_chunk(World& world, Connection& connection, int side) {
   Direction &direction = connection.directions[side], &opposite = connection.directions[1 - side];
   Direction::Chunk& chunk = direction.held.front();
   note_moment(world);
+  if (connection.silent_since == kNever) connection.last_active = world.now();
   if (chunk.is_reset) {
     reset_socket(opposite.source);
     if (!connection.is_broken) discard(opposite);
@@ -177,34 +161,13 @@ bool advance_direction(World& world, Relay& relay, uint64_t id, Connection& conn
          take_chunk(world, relay, direction);
 }
 
-// Resets an end whose TCP_USER_TIMEOUT or keepalive probes have run out during a cut.
-void enforce_timeouts(World& world, Relay& relay, uint64_t id, Connection& connection) {
-  connection.cut_since = is_cut(connection) ? std::min(connection.cut_since, world.now()) : kNever;
-  for (const int side : {0, 1}) {
-    Direction& direction = connection.directions[side];
-    Time& sent_at = direction.unacknowledged_since;
-    if (!is_cut(connection) || !direction.source) {
-      sent_at = kNever;
-      continue;
-    }
-    if (direction.may_read && !direction.has_ended) sent_at = std::min(sent_at, world.now());
-    const ino_t socket = side == 0 ? connection.caller_socket
-                                   : accepted_socket(world, {connection.callee_container, connection.callee.port()},
-                                                     Address::of(direction.source).port());
-    const Time deadline = when_tcp_gives_up(world, socket, connection.cut_since, sent_at);
-    if (deadline <= world.now()) {
-      ++relay.hits.cut;
-      break_off(connection);
-      reset_socket(direction.source);
-    } else if (deadline < kNever) {
-      relay.alarms.emplace(deadline, id);
-    }
-  }
-}
-
 // Moves all that can move now. Returns whether the connection still exists.
 bool advance_connection(World& world, Relay& relay, uint64_t id, Connection& connection) {
   if (!connection.is_open) return is_cut(connection) || open_connection(world, relay, id, connection);
+  if (connection.is_half_open) {
+    if (std::exchange(connection.is_captured, false)) capture(world, relay, id, connection, Captured::kEnded);
+    return advance_half_open(world, relay, id, connection);
+  }
   enforce_timeouts(world, relay, id, connection);
   while (advance_direction(world, relay, id, connection, 0) || advance_direction(world, relay, id, connection, 1)) {
   }
@@ -252,6 +215,28 @@ long connect_over(World& world, Relay& relay, Link& link, const Descriptor& sock
 
 }  // namespace
 
+void reset_socket(Descriptor& socket) {
+  set_socket_option(socket, SO_LINGER, linger{1, 0});
+  socket = Descriptor();
+}
+
+bool is_cut(const Connection& connection) {
+  return connection.directions[0].link->is_cut || connection.directions[1].link->is_cut;
+}
+
+bool is_between(const Connection& connection, int first, int second) {
+  const Link& link = *connection.directions[0].link;
+  return std::minmax(link.source, link.target) == std::minmax(first, second);
+}
+
+void break_off(Connection& connection) {
+  connection.is_broken = true;
+  for (Direction& direction : connection.directions) {
+    discard(direction);
+    direction.held.push_back({0, "", true});
+  }
+}
+
 void open_listeners(World& world, Relay& relay) {
   relay.events = Descriptor(check(epoll_create1(EPOLL_CLOEXEC), "create an epoll instance"));
   relay.entrance = open_listener(world);
@@ -285,7 +270,7 @@ void let_pass(Relay& relay, uint64_t id, bool side) {
 
 void hand_over(Relay& relay, uint64_t id) {
   const auto entry = relay.connections.find(id);
-  if (entry == relay.connections.end() || entry->second.is_broken) return;
+  if (entry == relay.connections.end() || entry->second.is_broken || entry->second.is_half_open) return;
   auto& [forward, backward] = entry->second.directions;
   for (const int socket : {*forward.source, *backward.source}) {
     check(epoll_ctl(*relay.events, EPOLL_CTL_DEL, socket, nullptr), "stop watching a socket");
@@ -323,10 +308,8 @@ long route_connection(World& world, const Thread& thread, const Descriptor& sock
 
 void break_connections(Relay& relay, int first, int second) {
   for (auto& [id, connection] : relay.connections) {
-    const Link& link = *connection.directions[0].link;
-    if (!connection.is_open || connection.is_broken ||
-        std::minmax(link.source, link.target) != std::minmax(first, second))
-      continue;
+    const bool is_alive = connection.is_open && !connection.is_broken && !connection.is_half_open;
+    if (!is_alive || !is_between(connection, first, second)) continue;
     ++relay.hits.broken;
     break_off(connection);
   }

@@ -92,6 +92,7 @@ std::optional<std::string> virtual_option(World& world, const Thread& thread, Op
     const std::optional<ucred> peer = pretended_peer(world, thread, socket_of(thread));
     return peer ? std::optional(bytes_of(*peer)) : std::nullopt;
   }
+  if (option == Option{SOL_SOCKET, SO_ERROR} && take_timeout(world, thread, false)) return bytes_of(ETIMEDOUT);
   const bool is_of_machine =
       level == SOL_SOCKET && (name == SO_INCOMING_CPU || name == SO_COOKIE || name == kSoNetnsCookie);
   const bool is_info = option == Option{IPPROTO_TCP, TCP_INFO};
@@ -136,21 +137,13 @@ ino_t accepted_socket(const World& world, Port port, int peer_port) {
   return network.listeners.contains(port) ? network.listeners.at(port) : 0;
 }
 
-// The rules and the defaults are those of tcp(7).
-Time when_tcp_gives_up(const World& world, ino_t socket, Time silent_since, Time sent_at) {
+std::optional<int> kept_option(const World& world, ino_t socket, int level, int name) {
   const auto settings = world.network.settings.find(socket);
-  if (settings == world.network.settings.end()) return kNever;
-  const auto number = [&options = settings->second.options](int level, int name, int value) {
-    if (options.contains({level, name})) options.at({level, name}).copy(reinterpret_cast<char*>(&value), sizeof value);
-    return value;
-  };
-  const Time timeout = number(IPPROTO_TCP, TCP_USER_TIMEOUT, 0) * kMillisecond;
-  if (sent_at < kNever) return timeout > 0 ? sent_at + timeout : kNever;
-  if (!number(SOL_SOCKET, SO_KEEPALIVE, 0)) return kNever;
-  const Time idle = number(IPPROTO_TCP, TCP_KEEPIDLE, 7200) * kSecond;
-  const Time interval = number(IPPROTO_TCP, TCP_KEEPINTVL, 75) * kSecond;
-  return silent_since +
-         (timeout > 0 ? std::max(idle + interval, timeout) : idle + number(IPPROTO_TCP, TCP_KEEPCNT, 9) * interval);
+  if (settings == world.network.settings.end() || !settings->second.options.contains({level, name}))
+    return std::nullopt;
+  int value = 0;
+  settings->second.options.at({level, name}).copy(reinterpret_cast<char*>(&value), sizeof value);
+  return value;
 }
 
 Action on_setsockopt(World& world, Thread& thread) {

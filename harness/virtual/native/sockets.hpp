@@ -183,6 +183,10 @@ bool is_behind_hub(const World& world, const Address& address);
 // Is like `start_connecting`, but leads a connection to another node over their link.
 long route_connection(World& world, const Thread& thread, const Descriptor& socket, Address address);
 
+// network_timeouts.cpp
+// Returns whether the thread's call must report ETIMEDOUT, and then clears the error of its socket.
+bool take_timeout(World& world, const Thread& thread, bool is_receive);
+
 // network_datagrams.cpp
 // Returns the result of a call that sends, or nothing if the kernel can execute the call as it is.
 std::optional<long> send_datagrams(World& world, Thread& thread, const std::vector<Message>& messages);
@@ -204,8 +208,8 @@ std::map<ino_t, SocketHolder> find_open_sockets(const World& world);
 SocketSettings& settings_of(World& world, const Descriptor& socket);
 // Returns the socket whose options apply to the accepted end of a connection.
 ino_t accepted_socket(const World& world, Port port, int peer_port);
-// Returns when a socket gives up a peer that has become silent. It has sent data since `sent_at`, which may be kNever.
-Time when_tcp_gives_up(const World& world, ino_t socket, Time silent_since, Time sent_at);
+// Returns the value that a program has given to an option which the supervisor keeps.
+std::optional<int> kept_option(const World& world, ino_t socket, int level, int name);
 Handler on_setsockopt, on_getsockopt;
 
 // socket_timestamps.cpp

@@ -249,6 +249,7 @@ iovec next_buffer(const Thread& thread) {
 Action on_receive(World& world, Thread& thread) {
   const Call& call = thread.call;
   if (call.file != FileKind::kStream && call.file != FileKind::kFuseDevice) return on_file_read(world, thread);
+  if (take_timeout(world, thread, true)) return respond(-ETIMEDOUT);
   if (may_block(thread)) return transfer(world, thread, false);
   return may_receive_timestamps(world, call) ? attempt_receive(world, thread) : proceed();
 }
@@ -256,6 +257,7 @@ Action on_receive(World& world, Thread& thread) {
 Action on_send(World& world, Thread& thread) {
   const Call& call = thread.call;
   if (call.file != FileKind::kStream) return on_file_write(world, thread);
+  if (take_timeout(world, thread, false)) return respond(-ETIMEDOUT);
   note_moment(world);
   if ((flags_of(call) & MSG_FASTOPEN) && call.transferred == 0) {
     if (auto action = connect_first(world, thread)) return std::move(*action);
