@@ -17,6 +17,7 @@ from gong.harness.cluster.interface import DEFECTS, Node, System
 from gong.harness.cluster.leadership import Leadership
 from gong.harness.cluster.network.interface import Ability, Network, hits_of
 from gong.harness.cluster.network.partitions import apart, cut_links
+from gong.harness.cluster.network.routed import RoutedProxies
 from gong.harness.cluster.nodes import SystemCluster
 from gong.harness.cluster.roles import layout_of
 from gong.harness.cluster.servers import prepare
@@ -94,6 +95,7 @@ class ClusterControl(FaultRecord):
         self._unconfirmed: list[int] = []
         """The nodes whose start was interrupted before they were healthy."""
         self._may_exit: list[int] = []
+        self._silenced: list[tuple[int, int]] = []
         self._counted: tuple[Ability, int] | None = None
         self._sessions: list[Session] = []
 
@@ -256,6 +258,15 @@ class ClusterControl(FaultRecord):
         for node in running:
             self._annotate_start("kill", [node], details)
 
+    async def cut_power(self, *nodes: int) -> None:
+        """Kill the nodes so that, in virtual time, their peers get neither a FIN nor a reset.
+
+        This leaves their disks as they are.
+        """
+        hosts = dict.fromkeys(map(self.host_of, self.running(*nodes)))
+        self.silence((host, peer) for host in hosts for peer in self._all_hosts if peer != host)
+        await self.kill(*nodes)
+
     async def _kill_held(self, nodes: Sequence[int]) -> list[int]:
         """Kill the nodes that a disk may hold. They cannot exit until it drops their system calls."""
         disks = self._run.disks
@@ -286,6 +297,7 @@ class ClusterControl(FaultRecord):
         Raises StartError. `grace_s` extends the adapter's time limit.
         """
         if down := [node for node in nodes if not self.running(node)]:
+            self._end_silence()
             began = trio.current_time()
             self._state.restarted.update(down)
             try:
@@ -364,6 +376,23 @@ class ClusterControl(FaultRecord):
         cuts = apart(nodes, [node for node in self._all_hosts if node not in nodes])
         await self.set_links(partial(cut_links, cuts), counts=Ability.CUT)
 
+    def silence(self, links: Iterable[tuple[int, int]]) -> int:
+        """Make the connections on these links half-open, and return their number.
+
+        They carry nothing any more. Once the fault has ended or has started a node, what is sent on
+        them gets a reset. In real time, this does nothing.
+        """
+        if not isinstance(network := self._cluster.network, RoutedProxies):
+            return 0
+        links = list(links)
+        self._silenced += links
+        return sum(network.silence(*link) for link in links)
+
+    def _end_silence(self) -> None:
+        while self._silenced:
+            assert isinstance(self.network, RoutedProxies)
+            self.network.end_silence(*self._silenced.pop())
+
     async def set_links(
         self, change: Callable[[Network], None] | None, *, counts: Ability | None = None
     ) -> None:
@@ -398,6 +427,7 @@ class ClusterControl(FaultRecord):
     async def undo(self) -> None:
         """Restore the links, and resume and restart the nodes. The fault may then go on."""
         await self.set_links(None)
+        self._end_silence()
         await self.resume()
         while self._may_exit:
             self._cluster.allow_exit(self._may_exit.pop(), is_allowed=False)

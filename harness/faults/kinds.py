@@ -42,6 +42,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     links.Slow,
     links.Lag,
     links.Break,
+    links.HalfOpen,
     links.Lose,
     links.Duplicate,
     links.Reorder,
@@ -61,6 +62,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     at_event.Hold,
     at_call.AtCall,
     at_call.LoseResponse,
+    at_call.CutResponse,
     at_call.KillCaller,
     at_call.PauseCaller,
     at_call.HoldRequest,
@@ -79,7 +81,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
 )
 KINDS: Final = {fault.name: fault for fault in _FAULTS}
 """The kinds of fault, by the names that `gong run --faults` accepts."""
-AT_EVERY_ROLE: Final = (process.KillOne, process.PauseOne)
+AT_EVERY_ROLE: Final = (process.KillOne, process.PauseOne, maintenance.Terminate)
 """The kinds that `all` aims at each role of a stack, in the order of their turns."""
 AT_EVERY_LINK: Final = (links.AnyPartition, links.Break, links.Slow)
 """The kinds that `all` aims at each link of a stack, in the order of their turns."""

@@ -30,9 +30,10 @@ Action: TypeAlias = Literal[
     "http-503",
     "http-429",
     "http-504",
+    "cut-response",
 ]
 ACTIONS: Final[tuple[Action, ...]] = get_args(Action)
-LOSING: Final[tuple[Action, ...]] = ("lose-response", "kill-caller", "http-504")
+LOSING: Final[tuple[Action, ...]] = ("lose-response", "kill-caller", "http-504", "cut-response")
 """The actions that keep a response from its caller. They lose nothing at a poll that found no work."""
 Source: TypeAlias = Literal[
     "log", "leader", "sent", "received", "election", "role", "file", "request", "response"

@@ -82,6 +82,13 @@ def _excluded(names: Iterable[str]) -> list[str]:
     return [name[1:] for name in names if name.startswith("-")]
 
 
+def is_left_out(kind: Kind, names: Iterable[str]) -> bool:
+    """Return whether `names` leave out the kind, or one of which it is a variant, at its target."""
+    base, colon, target = kind.name.partition(":")
+    own = {kind.name, base, kind.variant_of, f"{kind.variant_of}{colon}{target}"}
+    return not own.isdisjoint(_excluded(names))
+
+
 def requested(names: Sequence[str], registry: Mapping[str, Kind]) -> list[str]:
     """Expand `all`, `swarm` and `-kind` to kinds, with the named ones first. Raises InputError."""
     named = [name for name in names if name not in {ALL, SWARM} and not name.startswith("-")]
@@ -105,7 +112,7 @@ def requested(names: Sequence[str], registry: Mapping[str, Kind]) -> list[str]:
         name
         for name, kind in registry.items()
         if kind.in_all or (SWARM in names and Placement.EVERY_SWARM in kind.placement)
-        if name not in excluded and kind.variant_of not in excluded
+        if not is_left_out(kind, names)
         if not (Placement.AT_ROLE_CHANGES in kind.placement and has_no_splits)
     ]
     return list(dict.fromkeys([*named, *rest]))

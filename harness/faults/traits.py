@@ -92,6 +92,8 @@ class Placement(Enum):
     and before each of a series of kills."""
     LAST = auto()
     """It lasts beyond the time limit, so a search gives it runs of its own."""
+    OWN_RUNS = auto()
+    """A search of a stack gives it runs without other faults, even if `all` does not include it."""
 
 
 class Traits:

@@ -120,7 +120,10 @@ def _network_for(
     has_link_faults = any(isinstance(need, Ability) for need in needs)
     # Proxies also record the calls, and show which of the declared links are used.
     has_calls = bool(system.topology.layout(options.replicas).calls)
-    network = wanted or (system.network(needs) if has_link_faults or has_calls else "direct")
+    # Only the supervisor can keep the end of a connection from the peers of a node without power.
+    may_cut_power = Need.DISK in needs and options.virtual_time and options.replicas > 1
+    needs_links = has_link_faults or has_calls or may_cut_power
+    network = wanted or (system.network(needs) if needs_links else "direct")
     if options.virtual_time and network == "namespaces":
         return "proxies"  # the supervisor routes the nodes' connections through them
     return network

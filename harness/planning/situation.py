@@ -4,8 +4,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from gong.harness.cluster.network.interface import Ability
-from gong.harness.faults.fault import Kind, Need
-from gong.harness.faults.selection import requested
+from gong.harness.faults.fault import Kind, Need, Placement
+from gong.harness.faults.selection import is_left_out, requested
 from gong.harness.faults.traits import separates_nodes
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.faults import available_kinds, registry_for
@@ -104,8 +104,10 @@ def situation_of(draft: Draft, mix: str) -> Situation:
 
 def _is_for_searches(kind: Kind, exclusions: Sequence[str]) -> bool:
     """Return whether a search may inject a kind that no mix has, because it needs a special run."""
-    if f"-{kind.name}" in exclusions or f"-{kind.variant_of}" in exclusions:
+    if is_left_out(kind, exclusions):
         return False
+    if Placement.OWN_RUNS in kind.placement and kind.links:
+        return True
     return Need.VIRTUAL_TIME in kind.needs or Need.MAINTENANCE in kind.needs
 
 

@@ -122,6 +122,10 @@ class Observed:
     unserved: list[Unserved] = field(default_factory=list)
     unused: list[str] = field(default_factory=list)
     """The roles of a stack to which no service has connected, although one has their address."""
+    half_open: list[str] = field(default_factory=list)
+    """The links on which a caller has not noticed by the end of the run that a connection is dead."""
+    never_answered: dict[str, float] = field(default_factory=dict)
+    """The error of each request that has timed out, with the time for which gong waited on in vain."""
     suspects: list[Suspect] = field(default_factory=list)
     missed_ids: dict[str, MissedIds] = field(default_factory=dict)
     """The stand-ins that have missed some, by their roles."""

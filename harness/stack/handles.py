@@ -27,6 +27,7 @@ from xxhash import xxh3_128_hexdigest
 
 from gong.harness.adapters import Node, NotExecuted
 from gong.harness.cluster.interface import MAIN
+from gong.harness.stack.overdue import OverdueRequests
 
 TIMEOUT_S: Final = 5.0
 _UNCERTAIN: Final = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.CONFLICT)
@@ -50,6 +51,7 @@ class OperationState:
     """Whether the client took an address when it was created. gong cannot see what it sends there."""
     cookies: CookieJar = field(default_factory=lambda: CookieJar(_AsInProduction()))
     """These outlast the operation. All roles share them, as the ports of one host do."""
+    overdue: OverdueRequests = field(default_factory=OverdueRequests)
 
 
 class _AsInProduction(DefaultCookiePolicy):
@@ -228,7 +230,7 @@ class HttpHandle(Handle):
                 state.cookies.extract_cookies(raw, asked)
                 response = _read(raw)
             except (OSError, HTTPException) as error:
-                raise HttpError(f"{what}: no response from {self.node.name}: {error}") from error
+                raise self._no_response(what, connection, error) from error
         status = response.status
         if status in ok or (status // 100 == 2 and status not in (*refused, *unknown)):
             return response
@@ -239,6 +241,13 @@ class HttpHandle(Handle):
             state.may_have_effect, state.has_written = before
             raise refusal(said, response)
         raise HttpError(said, response)
+
+    def _no_response(self, what: str, connection: HTTPConnection, error: Exception) -> HttpError:
+        said = f"{what}: no response from {self.node.name}: {error}"
+        # A test that chooses its own timeout may mean to wait for an event that never occurs.
+        if isinstance(error, TimeoutError) and connection.timeout == TIMEOUT_S and connection.sock:
+            self._state.overdue.add(said, connection.sock)
+        return HttpError(said)
 
     def get(self, path: str, **options: Any) -> HttpResponse:  # noqa: ANN401 - as for `request`
         """Send a GET request. See `request`."""

@@ -35,6 +35,7 @@ from gong.harness.stack.dependencies import MariaDB, Postgres
 from gong.harness.stack.dependency import Dependency, alone
 from gong.harness.stack.deployment import Deployment, Job, Part
 from gong.harness.stack.handles import Handle, HttpError, HttpHandle, OperationState
+from gong.harness.stack.overdue import OverdueRequests
 from gong.harness.stack.private_files import refused_writes
 from gong.harness.stack.procfile import read_env_file, read_procfile
 from gong.harness.stack.service import Server, Service, names_in, require_variables
@@ -123,6 +124,7 @@ class Stack(WithRoles, Configurable):
         self.containers: dict[str, Instance] = {}
         """The containers of the current run, by the names of their nodes and jobs."""
         self._prepared: object = None
+        self._overdue = OverdueRequests()
         self._surroundings: Surroundings | None = None
         self.allow_outside = _addresses(allow_outside)
         require_variables(env or {})
@@ -567,7 +569,7 @@ class Stack(WithRoles, Configurable):
         return handle
 
     def _bare_client(self, node: Node) -> StackClient:
-        state, handles = OperationState(), dict[str, Handle]()
+        state, handles = OperationState(overdue=self._overdue), dict[str, Handle]()
         for role, part in (self._parts | self.deployment.like).items():
             if role in self.layout.listening:
                 kind = self._http_handle if isinstance(part, Service) else part.handle_for

@@ -19,6 +19,7 @@ from gong.harness.faults.coverage.calls import LONG_PAUSE, at_empty_poll, point_
 from gong.harness.faults.fault import Actions
 from gong.harness.faults.moments.traffic import calls_of
 from gong.harness.faults.plan import LOSING
+from gong.harness.formatting.plurals import count_of
 from gong.harness.virtual.supervisor import is_supervised
 
 _OVERTAKE_S: Final = 4.0
@@ -56,6 +57,19 @@ async def _lose_response(cluster: ClusterControl, _random: Random) -> None:
     call.begin(f"after {call.sent}, the response was lost: the connection {hang}was reset")
     await cluster.sleep(seconds)
     call.stop.connection.reset()
+
+
+async def _cut_response(cluster: ClusterControl, random: Random) -> None:
+    call = _HeldCall(cluster, "cut-response")
+    if call.stop.side != "response":
+        raise UserCodeError("a step with the action cut-response must wait for a response")
+    response = call.stop.held
+    size = random.randrange(1, len(response)) if len(response) > 1 else 0
+    call.begin(
+        f"after {call.sent}, the connection was closed when only {count_of(size, 'byte')} of the "
+        "response had arrived"
+    )
+    call.stop.connection.answer(response[:size])
 
 
 async def _kill_caller(cluster: ClusterControl, _random: Random) -> None:
@@ -124,5 +138,6 @@ AT_CALLS: Final[Actions] = {
     "pause-caller": _pause_caller,
     "hold-request": _hold_request,
     "late-request": _late_request,
+    "cut-response": _cut_response,
     **{f"http-{status}": partial(_answer, HTTPStatus(status)) for status in (503, 429, 504)},
 }

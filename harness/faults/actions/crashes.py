@@ -37,7 +37,7 @@ async def crash(
         coverage.tried[point] += 1
     coverage.unrecovered = f"{how} {point}{', soon after a recovery' if is_relapse else ''}".strip()
     cluster.begin(*nodes, details={"crash_point": coverage.unrecovered})
-    await cluster.kill(*nodes)
+    await (cluster.kill(*nodes) if how == "kill" else cluster.cut_power(*nodes))
     for disk in cluster.disks(*nodes):
         # After a kill the kernel writes everything back, so each loss belongs to one crash.
         await (disk.sync() if how == "kill" else disk.cut_power(survivors))

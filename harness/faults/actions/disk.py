@@ -5,6 +5,7 @@ a failure. When the fault ends, the disk is repaired and the node is restarted. 
 ends long before that, so the restart reveals what a server that carried on has done to its files.
 """
 
+from collections.abc import Sequence
 from random import Random
 from typing import ClassVar, Final
 
@@ -44,6 +45,9 @@ class PowerCut(KillOne):
         """Kill the targets."""
         self._random = random
         await super().inject(cluster, random)
+
+    async def _kill(self, cluster: ClusterControl, nodes: Sequence[int]) -> None:
+        await cluster.cut_power(*nodes)
 
     async def heal(self, cluster: ClusterControl) -> None:
         """Discard unsynced data."""

@@ -1,7 +1,7 @@
 """Network faults: partitions, delays, resets, and packet loss, duplication and reordering."""
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import permutations
 from random import Random
@@ -17,6 +17,7 @@ from gong.harness.cluster.roles import layout_of
 from gong.harness.faults.actions.partition_steps import describe_cuts
 from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Family, Fault, Need, Placement, Role
+from gong.harness.formatting.plurals import count_of
 
 SLOW_S: Final = 0.15
 """Half the election timeout of gong's replicas, and about a third of etcd's. Messages still arrive,
@@ -26,9 +27,9 @@ LAG_MAX_S: Final = 3.0
 _LAG_STEP_S: Final = 0.04
 """A lag grows in steps that are much shorter than any election timeout."""
 _CONNECTION_WAIT_S: Final = 2.0
-"""How long `break` waits in a stack, whose services may open a connection for each request."""
+"""How long a fault waits in a stack, whose services may open a connection for each request."""
 _REQUEST_S: Final = 0.005
-"""A new connection is reset at any moment within this time, during its first request."""
+"""A new connection is hit at any moment within this time, during its first request."""
 SHARE: Final = 0.2
 """The share of packets that are lost, duplicated or reordered. TCP still works at this rate, at a
 tenth of its speed."""
@@ -57,7 +58,7 @@ class Links(Fault):
 
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()
-        if "ability" in vars(cls):
+        if "ability" in vars(cls) and "needs" not in vars(cls):
             cls.needs = (cls.ability,)
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
@@ -307,18 +308,55 @@ class Break(Links):
             *permutations(nodes, 2),
             *((CLIENTS, node) for node in nodes),
         )
-        hits, deadline = hits_of(network, self.ability), trio.current_time() + _CONNECTION_WAIT_S
-        while True:
+        hits = hits_of(network, self.ability)
+
+        def reset() -> int:
             for link in links:
                 network.break_connections(*link)
-            is_late = trio.current_time() >= min(deadline, cluster.deadline)
-            if not self.links or is_late or hits_of(network, self.ability) > hits:
-                break
-            with trio.move_on_at(min(deadline, cluster.deadline)):
-                if isinstance(network, Proxies):
-                    await network.wait_connection()
-                await trio.sleep(random.uniform(0, _REQUEST_S))
+            return hits_of(network, self.ability) - hits
+
+        await _hit_connections(cluster, random, reset, may_wait=bool(self.links))
         cluster.begin(*_callers(self.links))
+
+
+class HalfOpen(Links):
+    """Lets open connections die in silence, as when a NAT forgets them. New connections succeed.
+
+    While the fault lasts, all their packets are dropped. Afterwards, an end that sends data or a
+    keepalive probe gets a reset, and an end that only reads learns nothing.
+    """
+
+    ability = Ability.BREAK
+    needs = (Need.VIRTUAL_TIME, Ability.CUT, Ability.BREAK)
+    placement = (Placement.OWN_RUNS,)
+    affects, tests_failover = "connections", False
+
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Spare gong's own clients, whose timeouts say nothing about the system."""
+        used = links_in_use(self, cluster) or permutations(cluster.nodes, 2)
+        links = [link for link in used if CLIENTS not in link]
+        if not links:
+            cluster.stats.not_injected[self.name] = "it spares the connections of gong's clients"
+            return
+        count = await _hit_connections(
+            cluster, random, partial(cluster.silence, links), may_wait=bool(self.links)
+        )
+        event = f"{count_of(count, 'connection')} died without a FIN or a reset"
+        cluster.begin(*_callers(links) if self.links else (), details={"event": event})
+        cluster.count_effect(count)
+
+
+async def _hit_connections(
+    cluster: ClusterControl, random: Random, hit: Callable[[], int], *, may_wait: bool
+) -> int:
+    """Return the number of connections that `hit` has found. If there is none, wait for one."""
+    deadline = min(trio.current_time() + _CONNECTION_WAIT_S, cluster.deadline)
+    while not (count := hit()) and may_wait and trio.current_time() < deadline:
+        with trio.move_on_at(deadline):
+            if isinstance(cluster.network, Proxies):
+                await cluster.network.wait_connection()
+            await trio.sleep(random.uniform(0, _REQUEST_S))
+    return count
 
 
 class _Packets(Links):

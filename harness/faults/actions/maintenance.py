@@ -61,7 +61,8 @@ class Terminate(NodeFault):
 
     needs = (Need.TERMINATE,)
     stops_gradually = True
-    in_all, is_confined, family = False, True, "crash"
+    variant_of = "kill"  # a system that may not be killed may keep its data only in memory
+    is_confined, family = True, "crash"
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Terminate the targets."""

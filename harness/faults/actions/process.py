@@ -5,6 +5,7 @@ targeted shard by shard, and every shard that lost its leader must elect a new o
 fault.
 """
 
+from collections.abc import Sequence
 from random import Random
 from typing import Final
 
@@ -44,7 +45,10 @@ class KillOne(NodeFault):
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Kill the targets."""
-        await cluster.kill(*cluster.targets, only_main=Need.CHILDREN in self.needs)
+        await self._kill(cluster, cluster.targets)
+
+    async def _kill(self, cluster: ClusterControl, nodes: Sequence[int]) -> None:
+        await cluster.kill(*nodes, only_main=Need.CHILDREN in self.needs)
 
 
 class KillMain(KillOne):
@@ -68,7 +72,7 @@ class KillForMinutes(KillOne):
         outage_s = max(random.choice(_OUTAGES_S), left_s)
         await cluster.kill(*cluster.targets)
         # A delay that doubles can reach the length of the outage, and jitter may double it again.
-        cluster.stats.backoff_s = 2 * outage_s
+        cluster.stats.backoff_s = max(cluster.stats.backoff_s, 2 * outage_s)
         await trio.sleep(outage_s)
 
     async def heal(self, cluster: ClusterControl) -> None:
@@ -113,7 +117,7 @@ class KillAll(KillOne):
         """Kill all nodes."""
         nodes = cluster.colocated(*cluster.nodes)
         self._leadership = cluster.leadership(*nodes)
-        await cluster.kill(*nodes)
+        await self._kill(cluster, nodes)
 
     async def heal(self, cluster: ClusterControl) -> None:
         """Restart the nodes, and let them elect a leader before the next fault."""

@@ -84,7 +84,11 @@ class AtCall(Strategy):
     name = "calls"
     choices: tuple[Action, ...] = (*_BRIEF, "pause-caller", "hold-request", *_OF_HTTP)
     needs: Needs = (*_LINKS, Need.KILL, Need.PAUSE)
-    placement = (Placement.EVERY_ROUND, Placement.DURING_RECOVERY, Placement.ALONE)
+    placement: tuple[Placement, ...] = (
+        Placement.EVERY_ROUND,
+        Placement.DURING_RECOVERY,
+        Placement.ALONE,
+    )
     chooses_moment = acts_on_links = in_stacks = True
     in_all = tests_failover = False
     affects = "calls"
@@ -185,6 +189,7 @@ class AtCall(Strategy):
         order = [
             *self._random.sample(_BRIEF, len(_BRIEF)),
             "http-504",
+            "cut-response",
             *_OF_REQUESTS,
             "pause-caller",
         ]
@@ -270,6 +275,22 @@ class LoseResponse(_OneAction):
     """Lets a request take effect, and resets its connection instead of delivering the response."""
 
     choices, needs = ("lose-response",), _LINKS
+
+
+class CutResponse(_OneAction):
+    """Delivers only the beginning of a response, and then closes its connection."""
+
+    choices, needs = ("cut-response",), _LINKS
+    placement = (*AtCall.placement, Placement.OWN_RUNS)
+
+    def _actions_on(self, call: Call, source: int, target: int) -> Sequence[Action]:
+        """Spare gong's clients if the fault has other links.
+
+        A test's client may take a part of a response for the whole, and so record a wrong result.
+        """
+        if source == CLIENTS and any(CLIENTS not in link for link in self.links):
+            return ()
+        return super()._actions_on(call, source, target)
 
 
 class KillCaller(_OneAction):

@@ -132,7 +132,7 @@ def _stalls(kind: Kind) -> bool:
 
 
 def _length(kind: Kind, random: Random, interval_s: float | None) -> float:
-    if kind.is_momentary or Ability.BREAK in kind.needs:
+    if kind.is_momentary or (Ability.BREAK in kind.needs and not _stalls(kind)):
         return MOMENT_S
     length_s = _between(_DOWN_S if Need.KILL in kind.needs else _SHORT_S, random)
     if interval_s is None:

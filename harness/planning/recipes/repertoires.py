@@ -7,6 +7,7 @@ from gong.harness.planning.draft import draw_mix, draw_settings, draw_size, draw
 from gong.harness.planning.recipe import Repertoire
 from gong.harness.planning.recipes import (
     calendar,
+    connections,
     crashes,
     opening,
     races,
@@ -47,7 +48,15 @@ FOR_DATABASES: Final = Repertoire(
 
 FOR_STACKS: Final = Repertoire(
     steps=(stacks.draw_stack_load,),
-    recipes=(stacks.AllFaults(), stacks.DependencyOutage(), calendar.PeriodicJobs()),
+    recipes=(
+        stacks.AllFaults(),
+        stacks.DependencyOutage(),
+        calendar.PeriodicJobs(),
+        connections.CutResponses(),
+        connections.HalfOpenConnections(),
+        connections.Deploys(),
+        connections.NoFaults(),
+    ),
     opening=(stacks.AllFaults(),),
     mix=ALL,
 )

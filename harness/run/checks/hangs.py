@@ -1,11 +1,12 @@
 """Check for requests that got no response, although no fault explains that.
 
-The outcome of such a request is unknown, so no model and no invariant objects to it.
+The outcome of such a request is unknown, so no model and no invariant objects to it. It fails a
+run only if gong has kept its connection open and waited on; see `gong.harness.stack.overdue`.
 """
 
 import re
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from math import inf
 from typing import Final
 
@@ -38,6 +39,12 @@ def check_hangs(run: EndedRun) -> Iterator[Finding]:
     until = run.timeline.repeated_outages_at
     operations = [each for each in run.history.operations if each.call_time < until]
     for f, hung in hung_requests(operations, faults).items():
+        may_wait = has_model and not (workload and workload.accesses.is_read(f))
+        if not may_wait and (
+            text := _never_answered(hung, operations, run.observed.never_answered)
+        ):
+            yield Finding(Level.FAILURE, text, kind=FindingKind.HUNG, subject=f)
+            continue
         if len(hung) < _IN_REAL_TIME_MIN and not is_virtual:
             continue
         first = hung[0]
@@ -50,6 +57,24 @@ def check_hangs(run: EndedRun) -> Iterator[Finding]:
         is_proven = is_virtual and must_respond and first.call_time < first_fault
         level = Level.INCONCLUSIVE if is_proven else Level.WARNING
         yield Finding(level, text, UNLESS_FAILED, kind=FindingKind.HUNG, subject=f)
+
+
+def _never_answered(
+    hung: Sequence[Operation], operations: Sequence[Operation], waits_s: Mapping[str, float]
+) -> str:
+    """Describe a request that the service has kept for minutes, while it served later ones."""
+    served = [each for each in operations if each.f == hung[0].f and each.outcome is Outcome.OK]
+    for error, waited_s in waits_s.items():
+        first = next((each for each in hung if error in str(each.error)), None)
+        if first and served and served[-1].call_time > first.call_time:
+            return (
+                f"hung request: {error.rpartition(': ')[0]} in more than {waited_s:.0f} s, "
+                f"although no fault was injected and later requests of {first.f} succeeded. In "
+                f"all, {count_of(len(hung), 'request')} of {first.f} timed out, the first at line "
+                f"{hung[0].line}.\n    If the request is meant to wait for an event, pass "
+                "timeout_s= to it."
+            )
+    return ""
 
 
 def hung_requests(

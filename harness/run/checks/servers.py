@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from gong.harness.run.checks.findings import EndedRun, Finding, Level, findings
+from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level, findings
 from gong.harness.run.result import FindingKind
 
 
@@ -50,5 +50,12 @@ def pass_on_remarks(run: EndedRun) -> Iterator[Finding]:
     """Pass on what the load, the disks and the streaming checker have remarked."""
     observed = run.observed
     yield from findings(Level.WARNING, [*observed.warnings, *observed.streaming.notes])
+    if observed.half_open:
+        text = (
+            "connections that had died in silence were still open at the end of the run: "
+            f"{', '.join(observed.half_open)}. They have no keepalives, so a caller that waits "
+            "there without a timeout waits forever"
+        )
+        yield Finding(Level.WARNING, text, IF_FAILED)
     yield from findings(Level.NOTE, observed.coverage_notes, kind=FindingKind.COVERAGE)
     yield from findings(Level.NOTE, observed.notes)

@@ -17,6 +17,7 @@ from gong.harness.cluster.polling import polling
 from gong.harness.cluster.terms import terms_of
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.observations import DRAINING, Quiet
+from gong.harness.run.phases import half_open
 from gong.harness.run.phases.leaders import recording_leaders
 from gong.harness.run.phases.loading import Loading
 from gong.harness.run.phases.maintenance import maintaining
@@ -247,6 +248,8 @@ class AdapterRun(Loading):
     async def wait_serving(self) -> str | None:
         """Wait until every node is healthy."""
         await self.cluster.settle()
+        has_backlog = self._topology.waits_for_quiet(self.workload)
+        half_open.hasten_keepalives(self.cluster, self._context.observed, has_backlog=has_backlog)
         limit_s = self._heal_limits_s()[0] + self._backoff_s
         healthy: list[int] = []
         with trio.move_on_after(limit_s), polling(self.cluster.logs, _HEALTH_PAUSE_S) as pauses:
@@ -416,6 +419,7 @@ class AdapterRun(Loading):
         observed.unexpected_ends += self.cluster.unexpected_ends
         observed.unexpected_ends += self._system.complaints()
         observed.notes += self.cluster.restart_notes()
+        observed.half_open = half_open.unnoticed(self.cluster)
         observed.warnings += self.cluster.forced_stops.values()
         found = [*self.cluster.defects, *(d for client in self._clients for d in client.defects)]
         observed.defects += list(dict.fromkeys(found))[:3]  # clients repeat a bug with other values

@@ -45,11 +45,25 @@ class StackRun(ApplicationRun):
         """The number of records that each stand-in had when the load began."""
 
     async def load(self) -> None:
-        """Leave out what the stand-ins have received so far, such as a mail to a new user."""
+        """Leave out what the stand-ins have received so far, such as a mail to a new user.
+
+        Without faults, virtual time also lets gong wait on for the requests that have timed out.
+        """
         for role, _, node in self._stand_ins():
             with suppress(*_DAMAGED):
                 self._received_before[role] = len(records_in(node.data))
-        await super().load()
+        options = self._context.options
+        if options.nemesis or not options.virtual_time:
+            await super().load()
+            return
+        assert isinstance(self._system, Stack)
+        overdue = self._system._overdue  # noqa: SLF001
+        limit_s = max(_PATIENCE_MAX_S, self._system.settle_s)
+        with overdue.keeping():
+            await super().load()
+            self._context.observed.never_answered = dict.fromkeys(
+                await overdue.wait(limit_s), limit_s
+            )
 
     def _stand_ins(self) -> Iterator[tuple[str, StandIn, Node]]:
         assert isinstance(self._system, Stack)
