@@ -19,7 +19,7 @@ class OverdueRequests:
     @contextmanager
     def keeping(self) -> Iterator[None]:
         """Keep the connections open during the block. Otherwise their clients close them."""
-        self._kept = kept = []
+        self._kept = kept = list[tuple[str, socket.socket]]()
         try:
             yield
         finally:
