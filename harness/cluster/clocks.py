@@ -8,6 +8,7 @@ In virtual time, the supervisor reads the file instead of the library, and so re
 import mmap
 import os
 import platform
+import struct
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -29,7 +30,13 @@ UNHANDLED_CALLS: Final = (
 
 _FILE_NAME: Final = "gong-clock"
 _FIELDS = _OFFSET_NS, _WAS_READ, _STALL_ONE_IN, _STALL_MAX_NS, _STALLS = range(5)
-"""The file consists of these 64-bit integers. Only the supervisor reads those about stalls."""
+"""The file begins with these 64-bit integers. Only the supervisor reads those about stalls."""
+_LOCK_FIELDS = _INJECTION, _LONGEST_NS, _AT_FUNCTIONS, _QUIET_UNTIL, _LOCK_STALLS = range(5, 10)
+"""They are followed by these, and by a ring of the latest stalls at locks; see `LockStalls` in the
+supervisor's `thread.hpp`."""
+_RING_OFFSET: Final = 8 * (len(_FIELDS) + len(_LOCK_FIELDS))
+_RING_ENTRY: Final = struct.Struct("qq240s")
+_RING_LENGTH: Final = 128
 _GO_MARK: Final = b"\xff Go buildinf:"
 _STEP_S: Final = 0.01
 """A clock that strobes or drifts is set this often."""
@@ -64,6 +71,14 @@ class Skew(NamedTuple):
         """Return the difference from the true time, this long after the skew began."""
         is_off = self.strobe_s is not None and elapsed_s // self.strobe_s % 2 == 1
         return (0.0 if is_off else self.offset_s) + (self.rate - 1) * elapsed_s
+
+
+class LockStall(NamedTuple):
+    """When a thread stalled, in nanoseconds of the monotonic clock, and where in its code."""
+
+    start: int
+    end: int
+    place: str
 
 
 class Clock:
@@ -112,6 +127,23 @@ class Clock:
         self._shared[_STALL_ONE_IN] = 0
         return self._shared[_STALLS]
 
+    def stall_at_locks(self, seed: int, longest_s: float, *, at_functions: bool = False) -> None:
+        """In virtual time, stall threads at a few locks, or functions, which a positive seed picks."""
+        self._shared[_LONGEST_NS] = round(longest_s * 1e9)
+        self._shared[_AT_FUNCTIONS] = at_functions
+        self._shared[_LOCK_STALLS] = 0
+        self._shared[_INJECTION] = seed
+
+    def end_lock_stalls(self) -> list[LockStall]:
+        """Let no further stall at a lock begin, and return the latest ones."""
+        self._shared[_INJECTION] = 0
+        stalls = []
+        for number in range(self._shared[_LOCK_STALLS])[-_RING_LENGTH:]:
+            offset = _RING_OFFSET + number % _RING_LENGTH * _RING_ENTRY.size
+            start, end, place = _RING_ENTRY.unpack_from(self._shared, offset)
+            stalls.append(LockStall(start, end, place.rstrip(b"\0").decode(errors="replace")))
+        return stalls
+
     def was_read(self) -> bool:
         """Return whether a process of the node has read the clock since the last call."""
         was_read = bool(self._shared[_WAS_READ])
@@ -127,7 +159,7 @@ def open_clocks(directory: Path, nodes: Iterable[int]) -> Iterator[dict[int, Clo
         for node in nodes:
             path = directory.absolute() / f"n{node}" / _FILE_NAME
             path.parent.mkdir(parents=True)
-            path.write_bytes(bytes(8 * len(_FIELDS)))
+            path.write_bytes(bytes(_RING_OFFSET + _RING_LENGTH * _RING_ENTRY.size))
             if os.geteuid() == 0:
                 path.chmod(0o666)  # root may start the server as another user
             with path.open("r+b") as file:

@@ -77,6 +77,7 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     process.KillForMinutes,
     threads.StarveThread,
     threads.StallThreads,
+    threads.StallLocks,
     maintenance.KillAfterMaintenance,
 )
 KINDS: Final = {fault.name: fault for fault in _FAULTS}

@@ -37,6 +37,8 @@ class Need(Enum):
     """The connections pass through gong's proxies, which can tell their requests apart."""
     VIRTUAL_TIME = auto()
     """The run is in virtual time, so gong schedules the threads of the nodes."""
+    BREAKPOINTS = auto()
+    """gong can also stop a thread at an instruction that makes no system call."""
     MAINTENANCE = auto()
     """The adapter declares `varied_maintenance`."""
 

@@ -1,5 +1,6 @@
 """Find out which faults a system and its machines support, and choose a run's plan and network."""
 
+import platform
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, TypeAlias
@@ -206,6 +207,8 @@ def _lacks(
         lacks = dict(system.lacks(options, "proxies", needs))
     if not options.virtual_time:
         lacks.setdefault(Need.VIRTUAL_TIME, "it needs virtual time; pass --virtual-time")
+    if platform.machine() != "x86_64":
+        lacks.setdefault(Need.BREAKPOINTS, "gong can stall threads at locks only on x86-64")
     if options.replicas < 3:
         lacks.setdefault(Need.MEMBERSHIP, "at least 3 nodes are needed; raise --nodes")
     if Need.MAINTENANCE in needs and not ((declared := system.declared()) and declared.maintenance):

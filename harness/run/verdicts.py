@@ -25,6 +25,7 @@ from gong.harness.run.checks.coverage import do_nodes_talk
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.checks.history import check_run
 from gong.harness.run.checks.invariants import SurplusExample
+from gong.harness.run.checks.stalls import with_stalls
 from gong.harness.run.factories.images import check_images
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
@@ -56,6 +57,7 @@ def judge(
     history = load(directory.history) if history is None else history
     with reporting_assertions(output_file(directory.path / "logs" / "invariants.log", 0)):
         verdict, guarantee = check_run(run.test, options, history, observed, by_model)
+    verdict = with_stalls(verdict, history)
     workload = run.test.own_workload
     timeline = Timeline(history, model=workload and workload.model)
     ended = EndedRun(

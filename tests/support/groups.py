@@ -29,6 +29,7 @@ VIRTUAL = frozenset(
             "compose",
             "containers_in_real_time",
             "fixes",
+            "lock_stalls",
             "maelstrom_progress",
             "stacks",
             "varied_runs",

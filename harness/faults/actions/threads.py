@@ -1,20 +1,27 @@
 """Faults that keep threads of a node from running, as a busy machine or a page fault does.
 
-The supervisor stalls a thread before one of its system calls, or briefly where it reads the clock. A
-node with a stalled thread may still send heartbeats, so no failover is owed, and these faults are not
-`is_confined`.
+The supervisor stalls a thread before one of its system calls, where it reads the clock, or at a lock.
+A node with a stalled thread may still send heartbeats, so no failover is owed, and these faults are
+not `is_confined`.
 """
 
 from random import Random
+from typing import Final
 
 from gong.harness.faults.control import ClusterControl
-from gong.harness.faults.fault import Fault, Need, Placement, Role
+from gong.harness.faults.fault import Fault, Need, Needs, Placement, Role
+from gong.harness.timeline.stalls import Stall
+
+_LONGEST_AT_LOCKS_S: Final = (0.02, 0.04, 0.1)
+"""A stall lasts at least half as long. CPython takes its global lock from a thread after 5 ms, and Go
+preempts a goroutine after 10 ms."""
+_SHARE_AT_FUNCTIONS: Final = 0.25
 
 
 class _OfThreads(Fault):
     """The base class of faults that stall threads."""
 
-    needs = (Need.VIRTUAL_TIME, Need.CLOCK)
+    needs: Needs = (Need.VIRTUAL_TIME, Need.CLOCK)
     variant_of, affects = "pause", "threads"
     marks_start = True
     in_all = tests_failover = False
@@ -47,3 +54,30 @@ class StallThreads(_OfThreads):
         for node in cluster.nodes:
             cluster.clock(node).starve(one_in, longest_s)
         cluster.begin(*cluster.nodes, details={"longest_s": longest_s})
+
+
+class StallLocks(_OfThreads):
+    """Stalls threads at a few places where they take or release a lock, or enter a function."""
+
+    needs = (*_OfThreads.needs, Need.BREAKPOINTS)
+    role, placement = Role.BACKGROUND, (Placement.CONTINUOUS,)
+
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Choose the places, which are the same on all nodes, and the length of the stalls."""
+        seed, longest_s = random.randrange(1, 2**63), random.choice(_LONGEST_AT_LOCKS_S)
+        has_no_locks = cluster.stats.effects.get(self.name) == 0
+        at_functions = random.random() < _SHARE_AT_FUNCTIONS or has_no_locks
+        for node in cluster.nodes:
+            cluster.clock(node).stall_at_locks(seed, longest_s, at_functions=at_functions)
+        details = {"at": "functions" if at_functions else "locks", "longest_s": longest_s}
+        cluster.begin(*cluster.nodes, details=details)
+
+    async def heal(self, cluster: ClusterControl) -> None:
+        """Record where the threads have stalled."""
+        stalls = [
+            Stall(cluster.name_of(node), *stall)
+            for node in cluster.affected
+            for stall in cluster.clock(node).end_lock_stalls()
+        ]
+        cluster.results["stalls"] = stalls
+        cluster.count_effect(len(stalls))

@@ -57,6 +57,42 @@ class Contention(Recipe):
         return heavy.draw(stalls, situation)
 
 
+class LockRaces(Recipe):
+    """For races whose window lies between two locks, and so contains no system call."""
+
+    name = "lock races"
+    after_runs = 1
+    profile = replace(Contention.heavy, rate=(200, 400), length_s=(4, 4))
+
+    def suits(self, situation: Situation) -> bool:
+        """Require a fault that stalls threads at locks."""
+        return situation.is_open and bool(situation.first_allowed(_stalls_at_locks))
+
+    def share(self, situation: Situation) -> Fixed:
+        """Take more runs with transactions, as `Contention` does."""
+        return Fixed(0.25 if situation.has_transactions else 0.08)
+
+    def draw(self, situation: Situation) -> Drawn:
+        """Inject only that fault."""
+        return self.profile.draw(situation.first_allowed(_stalls_at_locks), situation)
+
+
+class LockRacesInStack(LockRaces):
+    """For races between the threads of a service. The usual load of a stack hardly overlaps."""
+
+    after_runs = 2
+
+    def share(self, situation: Situation) -> Fixed:
+        """Take few runs."""
+        return Fixed(0.15)
+
+    def draw(self, situation: Situation) -> Drawn:
+        """Send about as many requests as other runs do, but within a few seconds."""
+        drawn = Drawn(drawn_faults=tuple(situation.first_allowed(_stalls_at_locks)))
+        is_rate_drawn = "rate" in situation.draft.chosen and "rate" not in situation.draft.given
+        return replace(drawn, rate=50.0, time_limit_s=4.0) if is_rate_drawn else drawn
+
+
 class Starvation(Recipe):
     """For code that presumes that a thread runs in time, such as one that renews a lease."""
 
@@ -79,7 +115,11 @@ class Starvation(Recipe):
 
 def stalls_threads(kind: Kind) -> bool:
     """Return whether the fault delays threads at random, and can do so for a whole run."""
-    return Placement.CONTINUOUS in kind.placement
+    return Placement.CONTINUOUS in kind.placement and not _stalls_at_locks(kind)
+
+
+def _stalls_at_locks(kind: Kind) -> bool:
+    return Need.BREAKPOINTS in kind.needs
 
 
 def _starves_a_thread(kind: Kind) -> bool:

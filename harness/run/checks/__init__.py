@@ -18,6 +18,7 @@ from gong.harness.run.checks.servers import (
     check_servers,
     pass_on_remarks,
 )
+from gong.harness.run.checks.stalls import remark_on_stalls
 from gong.harness.run.checks.virtual_time import remark_on_virtual_time
 
 CHECKS: Final[tuple[Check, ...]] = (
@@ -30,6 +31,7 @@ CHECKS: Final[tuple[Check, ...]] = (
     check_progress,
     check_hangs,
     pass_on_remarks,
+    remark_on_stalls,
     remark_on_virtual_time,
     check_coverage,
 )

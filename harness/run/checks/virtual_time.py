@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from gong.harness.faults.traits import Need
 from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level
 from gong.harness.run.result import FindingKind
 from gong.harness.virtual.supervisor import job_variables
@@ -22,9 +23,11 @@ def remark_on_virtual_time(run: EndedRun) -> Iterator[Finding]:
         )
     if names := ", ".join(job_variables()):
         yield Finding(Level.NOTE, f"The run did not get these variables of the CI job: {names}.")
+    has_stalls = any(Need.BREAKPOINTS in t.needs for t in run.observed.fault_stats.traits.values())
+    turns = "system calls and at some locks and functions" if has_stalls else "system calls"
     yield Finding(
         Level.NOTE,
         "All times are virtual, so they say nothing about performance. Threads took turns only at "
-        "system calls, which hides data races.",
+        f"{turns}, which hides data races.",
         kind=FindingKind.COVERAGE,
     )

@@ -186,6 +186,8 @@ bool emulate_instruction(Thread& thread, ClockPage& clock) {
 }
 
 // A thread whose call will be restarted is already back at its `svc`.
+std::optional<Instruction> decode_instruction(std::string_view) { return std::nullopt; }
+
 bool can_single_step(const Thread& thread) {
   const uint32_t code = thread.read<uint32_t>(thread.registers().instruction()).value_or(0);
   const bool is_exception = code >> 24 == 0xd4;  // svc, brk

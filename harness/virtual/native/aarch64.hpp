@@ -11,6 +11,8 @@ namespace gong {
 
 constexpr uint32_t kArchitecture = AUDIT_ARCH_AARCH64;
 constexpr std::string_view kCallInstruction{"\x01\x00\x00\xd4", 4};  // svc #0
+constexpr uint8_t kBreakpoint = 0;  // is never planted, because `decode_instruction` finds no instruction
+constexpr size_t kInstructionSizeMax = 4;
 constexpr std::string_view kVdsoPrefix = "__kernel_";
 constexpr bool kVdsoHasGetcpu = false;
 // These are HWCAP2_RNG, HWCAP2_MTE and HWCAP2_MTE3. The tags of memory are random numbers too.
@@ -32,6 +34,9 @@ struct Registers {
   long result() const { return static_cast<long>(all.regs[0]); }
   uint64_t instruction() const { return all.pc; }
   uint64_t stack() const { return all.sp; }
+  uint64_t frame_pointer() const { return all.regs[29]; }
+  uint64_t thread_pointer() const { return 0; }  // only a thread at a breakpoint is asked for it
+  bool skip_prefix(uint8_t) { return false; }
   uint64_t argument(int index) const { return all.regs[index]; }
   bool is_64_bit() const { return is_complete; }
   void set_number(long number) { call = static_cast<int>(number); }

@@ -1,4 +1,4 @@
-// Instructions that the supervisor makes fault, so that it can emulate them.
+// Instructions that the supervisor makes fault, so that it can emulate them or stall a thread there.
 //
 // If a thread faults while it blocks or ignores SIGSEGV, the kernel resets the action of that signal and unblocks it,
 // before the supervisor learns of the fault. The supervisor therefore remembers the action, and restores it.
@@ -6,6 +6,7 @@
 #include <sys/syscall.h>
 
 #include "calls.hpp"
+#include "lock_stalls.hpp"
 
 namespace gong {
 namespace {
@@ -32,7 +33,7 @@ Action on_fault_action(World&, Thread& thread) {
 bool hide_fault(World& world, Thread& thread) {
   siginfo_t signal;
   const bool is_from_kernel = ptrace(PTRACE_GETSIGINFO, thread.id, 0, &signal) == 0 && signal.si_code == SI_KERNEL;
-  if (is_from_kernel && emulate_instruction(thread, *world.clock)) {
+  if (is_from_kernel && (hit_breakpoint(world, thread) || emulate_instruction(thread, *world.clock))) {
     restore_fault_action(world, thread);
     return true;
   }

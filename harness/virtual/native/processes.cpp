@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "calls.hpp"
+#include "lock_stalls.hpp"
 #include "usage.hpp"
 
 namespace gong {
@@ -183,6 +184,7 @@ void prepare_program(World& world, Thread& thread) {
     if (entry.starts_with("GONG_ROUTES=")) thread.process->routes = value;
     if (entry.starts_with("GONG_SETTING_UP=")) thread.process->is_setting_up = true;
   }
+  forget_breakpoints(*thread.process);
   // A program's random numbers depend only on how often its node has started it, and not on wrappers or other nodes.
   give_streams(thread, world.stream("program " + thread.process->node + " " + thread.proc("comm")));
   rewrite_auxiliary_vector(world, thread);

@@ -3,7 +3,9 @@
 //     Registers            the registers of a stopped thread, and the number of the call that it is in
 //     SavedRegisters       what a snapshot needs of a thread that has stopped itself with the C library's `kill`
 //     kArchitecture        how seccomp identifies the architecture
+//     kBreakpoint          a byte that raises SIGSEGV in place of the first byte of any instruction
 //     kCallInstruction     the machine code of a system call
+//     kInstructionSizeMax  the length of the longest instruction
 //     kVdsoPrefix          how the names of the vDSO's functions begin
 //     kVdsoHasGetcpu       whether `getcpu` is among them
 //     kHiddenCapabilities  the bits of AT_HWCAP2 that programs must not see
@@ -14,6 +16,7 @@
 #include <sys/types.h>
 
 #include <csignal>
+#include <optional>
 
 #if defined(__x86_64__)
 #include "x86_64.hpp"
@@ -76,6 +79,15 @@ void trap_own_instructions();
 
 // If the thread has faulted at a trapped instruction, executes the instruction for it and returns true.
 bool emulate_instruction(Thread& thread, ClockPage& clock);
+
+struct Instruction {
+  size_t length;
+  bool is_atomic;
+};
+
+// Returns the first instruction of some code, or nothing if it is invalid. aarch64 lacks this, and so has no
+// breakpoints.
+std::optional<Instruction> decode_instruction(std::string_view code);
 
 // Returns whether the next instruction can be executed alone, without entering the kernel or revealing the tracer.
 bool can_single_step(const Thread& thread);

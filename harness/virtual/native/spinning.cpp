@@ -10,7 +10,7 @@
 
 #include <algorithm>
 
-#include "world.hpp"
+#include "lock_stalls.hpp"
 
 namespace gong {
 namespace {
@@ -116,7 +116,8 @@ bool preempt(World& world, Thread& thread) {
   spin.began = std::min(spin.began, world.now());
   spin.busy_since.reset();
   thread.process->cpu_time += pause;
-  thread.ready_at = world.now() + pause;
+  // It probably waits for a spin lock if another thread is stalled at a lock, and each examination is expensive.
+  thread.ready_at = std::max(world.now() + pause, end_of_lock_stall(*thread.process));
   return true;
 }
 

@@ -20,6 +20,21 @@ struct Deadline {
   bool is_wall = false;
 };
 
+struct LockStall {
+  Time start, end;
+  char place[240];
+};
+
+// How the threads of a node stall at locks; see lock_stalls.cpp.
+struct LockStalls {
+  uint64_t injection;     // the seed that chooses the places, or 0 while the fault is not in place
+  Time longest;           // of the stalls
+  int64_t at_functions;   // whether the sites are entries of functions instead of atomic instructions
+  Time quiet_until;       // no stall begins before this time
+  uint64_t count;         // how many have begun
+  LockStall latest[128];  // a ring
+};
+
 // The file through which gong sets the wall clock of a node and starves its threads; see gong.harness.cluster.clocks.
 struct NodeClock {
   Time offset;
@@ -27,7 +42,10 @@ struct NodeClock {
   int64_t stall_one_in;  // a thread stalls at one in so many calls; 0 also ends the stalls that have begun
   Time stall_max;        // if this is 0, only one thread stalls, and without a limit
   int64_t stalls;        // how many have begun
+  LockStalls lock_stalls;
 };
+
+struct Breakpoints;
 
 // The process that has called `pivot_root`, and its first child.
 struct ContainerProcesses {
@@ -47,6 +65,8 @@ struct Process {
   uint64_t vdso_code = 0;      // where it has mapped `vdso_code()`
   SignalAction fault_action;   // of SIGSEGV
   std::shared_ptr<ContainerProcesses> container;
+  std::shared_ptr<Breakpoints> breakpoints;  // none unless a fault has stalled its node at locks
+  uint64_t loaded_during = 0;                // the injection of that fault during which its program was loaded
   bool has_spun = false;
   bool is_disk = false;               // it serves one of gong's disks; see `serve_disks`
   bool is_setting_up = false;         // its calls on files depend on the machine, and must not change the schedule
@@ -157,8 +177,10 @@ struct Thread {
 
   // The thread runs again at `ready_at`. A blocked thread also runs after its deadline, or if a descriptor is ready.
   Time ready_at = 0;
-  Time stall = 0;           // is added to `ready_at` for as long as a fault starves the node
-  bool must_stall = false;  // it has stopped at its call only in order to stall
+  Time stall = 0;                     // is added to `ready_at` for as long as a fault starves the node
+  bool must_stall = false;            // it has stopped at its call only in order to stall
+  LockStall* lock_stall = nullptr;    // its last one, unless it has made a call since
+  mutable uint64_t python_state = 0;  // where its PyThreadState was last found
   bool is_blocked = false;
   Time latency = 0;  // how long after its deadline it runs
   std::vector<Watched> watched;

@@ -8,6 +8,7 @@
 #include <cstdio>
 
 #include "calls.hpp"
+#include "lock_stalls.hpp"
 
 namespace gong {
 namespace {
@@ -227,7 +228,7 @@ class Turn {
     if (is_wake && thread_.process->id == world_.root) return true;
     const Time time = cost_of(thread_, cost);
     thread_.process->cpu_time += time;
-    thread_.ready_at = world_.now() + time;
+    thread_.ready_at = world_.now() + time + continue_lock_stall(world_, thread_);
     return false;
   }
 
@@ -258,7 +259,7 @@ class Turn {
   }
 
   bool on_signal(int signal) {
-    if (signal == SIGSEGV && hide_fault(world_, thread_)) return true;
+    if (signal == SIGSEGV && hide_fault(world_, thread_)) return !is_stalled_at_lock(world_, thread_);
     if (call_.is_restarting && thread_.has_handler(signal)) {
       const std::optional<long> result = call_.on_interruption ? call_.on_interruption() : std::nullopt;
       if (result) set_result(*result);
@@ -273,7 +274,9 @@ class Turn {
     check(ptrace(PTRACE_GETEVENTMSG, thread_.id, 0, &id), "identify a new thread");
     int status;
     await_change(world_, thread_, id, status);
-    add_thread(world_, id, &thread_).ready_at = world_.now() + cost_of(thread_, Cost::kSend);
+    Thread& child = add_thread(world_, id, &thread_);
+    inherit_breakpoints(*thread_.process, *child.process, /*shares_memory=*/is_vfork);
+    child.ready_at = world_.now() + cost_of(thread_, Cost::kSend);
     thread_.ready_at = world_.now() + cost_of(thread_, Cost::kSend);
     if (is_vfork) thread_.vfork_child = id;
     return false;
@@ -336,6 +339,7 @@ void run_thread(World& world, Thread& thread) {
   thread.is_blocked = false;
   thread.watched.clear();
   *world.clock = {world.now(), world.now() + kTurnTime - 1, world.wall_offset(process), free_reads(thread), 0};
+  prepare_breakpoints(world, thread);
   Turn(world, thread).run();
   if (!process.is_disk) world.time += kTurnTime;
   if (process.clock != nullptr && world.clock->wall_was_read) process.clock->was_read = 1;

@@ -1,0 +1,36 @@
+"""Say where threads had stalled when a run failed."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from math import inf
+
+from gong.checker import Invalid, NotLinearizable, Verdict
+from gong.harness.run.checks.findings import IF_FAILED, EndedRun, Finding, Level
+from gong.harness.timeline.fault_context import without_faults
+from gong.harness.timeline.stalls import stalls_in_words, stalls_of
+from gong.history import History
+
+
+def with_stalls(verdict: Verdict, history: History) -> Verdict:
+    """Return the verdict, with the places of stalls between its evidence and its faults."""
+    if not isinstance(verdict, NotLinearizable | Invalid) or not (stalls := stalls_of(history)):
+        return verdict
+    found = verdict.counterexample
+    operations = [history.operations[index] for index in found.operations]
+    until = max((each.return_time or each.call_time for each in operations), default=inf)
+    evidence = without_faults(found.explanation)
+    lines = "\n".join((evidence, *stalls_in_words(stalls, operations, until=until)))
+    explanation = lines + found.explanation.removeprefix(evidence)
+    return replace(verdict, counterexample=replace(found, explanation=explanation))
+
+
+def remark_on_stalls(run: EndedRun) -> Iterator[Finding]:
+    """Name the last stalls before a failure that has no counterexample, such as a crash."""
+    if run.is_violated:
+        return
+    stalls = stalls_of(run.history)
+    exited = [text.partition(" ")[0] for text in run.observed.unexpected_ends]
+    stalls = [each for each in stalls if each.node in exited] or stalls
+    until = min((each.time for each in run.assertions if each.result == "broken"), default=inf)
+    if lines := stalls_in_words(stalls, (), until=until):
+        yield Finding(Level.NOTE, "\n".join(lines), IF_FAILED)

@@ -1,0 +1,65 @@
+"""The places at which the threads of a run have stalled, and which of them may explain a failure."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+import msgspec
+
+from gong.harness.formatting.plurals import duration
+from gong.harness.formatting.text import name_text, visible
+from gong.history import History, Operation
+from gong.history.analysis import NS_PER_S
+
+_LISTED_MAX: Final = 4
+
+
+class Stall(msgspec.Struct, frozen=True):
+    """One stall of a thread, with the history's own times."""
+
+    node: str
+    start: int
+    end: int
+    place: str
+
+    def is_within(self, operation: Operation) -> bool:
+        """Return whether this can have been a stall of the thread that served the operation."""
+        if operation.return_time is None:
+            return False
+        return operation.call_time <= self.start and self.end <= operation.return_time
+
+
+def stalls_of(history: History) -> list[Stall]:
+    """Return the stalls that the ends of faults have recorded, in the order of their starts."""
+    stalls: list[Stall] = []
+    for event in history.annotations:
+        value = event.value
+        if event.f == "heal-stall-locks" and isinstance(value, Mapping) and "ends" in value:
+            stalls += msgspec.convert(value.get("stalls", []), list[Stall])
+    return sorted(stalls, key=lambda stall: stall.start)
+
+
+def stalls_in_words(
+    stalls: Sequence[Stall], operations: Sequence[Operation], *, until: float
+) -> list[str]:
+    """Describe the stalls within the operations of a failure, or else the last ones before it."""
+    earlier = [stall for stall in stalls if stall.start <= until]
+    if within := [stall for stall in earlier if any(map(stall.is_within, operations))]:
+        return ["Threads stalled during these operations:", *_listed(within)]
+    if earlier:
+        return ["Threads had last stalled at these places:", *_listed(earlier)]
+    return []
+
+
+def _listed(stalls: Sequence[Stall]) -> list[str]:
+    """Return a line for each of the last places, with the latest stall there."""
+    latest: dict[tuple[str, str], Stall] = {}
+    for stall in reversed(stalls):
+        latest.setdefault((stall.node, stall.place), stall)
+    lines = [
+        f"  - on {name_text(stall.node)} for {duration((stall.end - stall.start) / NS_PER_S)} "
+        f"in {visible(stall.place)}"
+        for stall in latest.values()
+    ]
+    if len(lines) > _LISTED_MAX:
+        lines[_LISTED_MAX:] = ["  - at other places before; `gong shrink` finds those that matter"]
+    return lines

@@ -1,0 +1,287 @@
+// Stalls threads where they take or release a lock, although that makes no system call.
+//
+// Every kind of lock comes down to an atomic instruction, even if it is inlined or its program is static or stripped.
+// While the fault lasts, each such instruction in the files of a node's processes is therefore a *site* with a
+// breakpoint. A thread that hits one shows its `Place`. The seed of the injection ranks all places, and threads stall
+// at the first few that have occurred, just before or just after the instruction. The entries of functions can serve as
+// sites instead, for races in code without locks.
+//
+// A hit costs about as much as a system call, so a site has a credit of hits, which grows with each new place. When
+// that is used up, the site loses its breakpoint. It gets it back after a rest only if it leads to a chosen place.
+//
+// One thread of a node stalls at a time, and the others run at full speed. A stall changes nothing but the time at
+// which a thread goes on, so any real scheduler can have the same effect.
+#include "lock_stalls.hpp"
+
+#include <linux/futex.h>
+
+#include <algorithm>
+#include <unordered_set>
+
+#include "calls.hpp"
+#include "places.hpp"
+
+namespace gong {
+
+struct Site {
+  uint8_t original = 0;  // the byte that the breakpoint replaces
+  bool is_planted = false;
+  // The rest concerns one injection. A site of an earlier one keeps its breakpoint until a thread hits it.
+  uint64_t injection = 0;
+  int credit = 0, hits = 0;
+  uint64_t best_rank = UINT64_MAX;  // among its places
+};
+
+// A stall that begins when a thread has executed an atomic instruction.
+struct DueStall {
+  uint64_t address;  // of the next instruction
+  std::string place;
+};
+
+// What a process has learned during one injection.
+struct Progress {
+  uint64_t injection = 0;
+  int hits = 0;
+  std::unordered_set<uint64_t> seen;      // the pairs of a site and a place
+  std::set<uint64_t> chosen;              // the lowest ranks
+  std::multimap<Time, uint64_t> resting;  // the sites that get their breakpoints back, and when
+  std::optional<DueStall> due;
+};
+
+struct Breakpoints {
+  Program program;
+  std::unordered_map<uint64_t, Site> sites;
+  Progress progress;
+};
+
+namespace {
+
+constexpr size_t kChosenPlaces = 3;
+// These limits trade CPU time for reach, and have not been tuned. A site in the C library serves all locks of its kind.
+constexpr int kCredit = 8, kCreditInCLibrary = 200, kCreditPerPlace = 8;
+constexpr int kHitsMax = 8000;  // of one process in one injection
+constexpr Time kRest = 10 * kMillisecond;
+constexpr size_t kEntriesMax = 1000;  // of the functions of one file
+
+// Replaces a byte of code, if it has the expected value. The library may have been unloaded.
+bool replace_byte(const Thread& thread, uint64_t address, uint8_t expected, uint8_t replacement) {
+  const uint64_t start = address - address % sizeof(long);
+  errno = 0;
+  long word = ptrace(PTRACE_PEEKTEXT, thread.id, start, 0);
+  uint8_t& byte = reinterpret_cast<uint8_t*>(&word)[address - start];
+  if (errno != 0 || std::exchange(byte, replacement) != expected) return false;
+  return ptrace(PTRACE_POKETEXT, thread.id, start, word) == 0;
+}
+
+// The breakpoints of the process of a stopped thread.
+class Stalls {
+ public:
+  Stalls(World& world, Thread& thread)
+      : world_(world),
+        thread_(thread),
+        node_(thread.process->clock->lock_stalls),
+        program_(thread.process->breakpoints->program),
+        sites_(thread.process->breakpoints->sites),
+        progress_(thread.process->breakpoints->progress) {}
+
+  void prepare_turn() {
+    if (progress_.injection != node_.injection) begin_injection();
+    end_rests();
+  }
+
+  void on_hit(const Registers& registers, Site& site) {
+    const uint64_t address = registers.instruction();
+    if (progress_.due && progress_.due->address == address) {
+      lift(address, site);
+      return stall(std::exchange(progress_.due, {})->place);
+    }
+    const bool is_current = site.injection == node_.injection && site.injection != 0 && progress_.hits < kHitsMax;
+    const std::optional<Place> place = is_current ? place_of(program_, thread_, registers) : std::nullopt;
+    // The scheduler of Go and the allocators share their sites with the program, whose places must not go unseen.
+    if (!is_current || (!place && ++site.hits >= site.credit)) return lift(address, site);
+    end_rests();
+    const bool is_chosen = place && note(address, site, *place);
+    if (is_chosen && world_.now() >= node_.quiet_until && !progress_.due && thread_.timing.one_in(2)) {
+      const std::string name = describe_place(program_, thread_, *place);
+      if (thread_.timing.one_in(2) || !stall_after(address, name)) return stall(name);
+    }
+    pass(registers, site);
+  }
+
+ private:
+  void begin_injection() {
+    progress_ = Progress{};
+    progress_.injection = node_.injection;
+    if (thread_.stat_field(4) == std::to_string(world_.root)) return;  // the runner's child is gong's keeper
+    program_ = read_program(world_, thread_);
+    for (const Module& module : program_.modules) {
+      for (const uint64_t in_file : node_.at_functions ? some_entries(module) : module.binary->atomic_instructions()) {
+        const uint64_t address = in_file + module.shift;
+        if (address < module.start || address >= module.end) continue;
+        Site& site = sites_[address];
+        if (!site.is_planted) plant(address, site);
+        site = {site.original, site.is_planted, node_.injection, module.is_c_library ? kCreditInCLibrary : kCredit};
+      }
+    }
+  }
+
+  std::vector<uint64_t> some_entries(const Module& module) const {
+    if (module.is_c_library) return {};
+    const std::vector<Function>& functions = module.binary->functions();
+    const size_t one_in = functions.size() / kEntriesMax + 1;
+    std::vector<uint64_t> entries;
+    for (const Function& function : functions) {
+      if (scramble(function.start ^ node_.injection) % one_in == 0) entries.push_back(function.start);
+    }
+    return entries;
+  }
+
+  // Returns the instruction at an address, if the memory still holds what the file does.
+  std::string_view instruction_at(uint64_t address) const {
+    const Module* module = program_.module_at(address);
+    if (module == nullptr) return {};
+    const std::string_view code = module->binary->bytes_at(address - module->shift, kInstructionSizeMax);
+    const std::optional<Instruction> instruction = decode_instruction(code);
+    if (!instruction) return {};
+    const std::string_view rest = code.substr(1, instruction->length - 1);  // the first byte may be a breakpoint
+    return thread_.read_bytes(address + 1, rest.size()) == rest ? code.substr(0, instruction->length) : "";
+  }
+
+  void plant(uint64_t address, Site& site) {
+    const std::string_view instruction = instruction_at(address);
+    if (instruction.empty() || static_cast<uint8_t>(instruction[0]) == kBreakpoint) return;
+    site.original = instruction[0];
+    site.is_planted = replace_byte(thread_, address, site.original, kBreakpoint);
+  }
+
+  void lift(uint64_t address, Site& site) {
+    replace_byte(thread_, address, kBreakpoint, site.original);
+    site.is_planted = false;
+  }
+
+  void end_rests() {
+    auto& resting = progress_.resting;
+    for (; !resting.empty() && resting.begin()->first <= world_.now(); resting.erase(resting.begin())) {
+      const uint64_t address = resting.begin()->second;
+      if (Site& site = sites_.at(address); !site.is_planted) plant(address, site);
+    }
+  }
+
+  // Counts a hit, and returns whether its place is a chosen one.
+  bool note(uint64_t address, Site& site, const Place& place) {
+    const uint64_t rank = scramble(place.digest() ^ node_.injection);
+    ++progress_.hits;
+    ++site.hits;
+    if (progress_.seen.insert(rank ^ address).second) site.credit += kCreditPerPlace;
+    site.best_rank = std::min(site.best_rank, rank);
+    progress_.chosen.insert(rank);
+    if (progress_.chosen.size() > kChosenPlaces) progress_.chosen.erase(std::prev(progress_.chosen.end()));
+    return progress_.chosen.contains(rank);
+  }
+
+  // Lets the thread execute the instruction of a site.
+  void pass(Registers registers, Site& site) {
+    const uint64_t address = registers.instruction();
+    if (site.hits >= site.credit) {
+      lift(address, site);
+      site.hits = 0;
+      const Time until = std::max(node_.quiet_until, world_.now() + kRest);
+      if (progress_.chosen.contains(site.best_rank)) progress_.resting.emplace(until, address);
+    } else if (registers.skip_prefix(site.original)) {
+      thread_.set_registers(registers);
+    } else {
+      // A single step would double the cost. The breakpoint returns at the next hit of another site, or the next turn.
+      lift(address, site);
+      progress_.resting.emplace(world_.now(), address);
+    }
+  }
+
+  // Plants a breakpoint on the instruction after an atomic one, and returns whether that was possible.
+  bool stall_after(uint64_t address, const std::string& place) {
+    if (node_.at_functions) return false;
+    const uint64_t next = address + instruction_at(address).size();
+    Site& site = sites_[next];
+    if (site.is_planted || site.injection == node_.injection) return false;
+    plant(next, site);
+    if (site.is_planted) progress_.due = DueStall{next, place};
+    return site.is_planted;
+  }
+
+  void stall(const std::string& place) {
+    const Time length = thread_.timing.between(node_.longest / 2, node_.longest);
+    LockStall& record = node_.latest[node_.count++ % std::size(node_.latest)];
+    record = {world_.now(), world_.now() + length, {}};
+    place.copy(record.place, sizeof record.place - 1);
+    // The pause lets the node catch up, even if the thread has held a lock that all others need.
+    node_.quiet_until = record.end + thread_.timing.between(kMillisecond, length + kMillisecond);
+    thread_.ready_at = record.end;
+    thread_.lock_stall = &record;
+  }
+
+  World& world_;
+  Thread& thread_;
+  LockStalls& node_;
+  Program& program_;
+  std::unordered_map<uint64_t, Site>& sites_;
+  Progress& progress_;
+};
+
+}  // namespace
+
+void prepare_breakpoints(World& world, Thread& thread) {
+  Process& process = *thread.process;
+  if (process.clock == nullptr || process.is_disk) return;
+  const uint64_t injection = process.clock->lock_stalls.injection;
+  if (injection == 0 || injection == process.loaded_during) return;
+  if (!process.breakpoints) process.breakpoints = std::make_shared<Breakpoints>();
+  Stalls(world, thread).prepare_turn();
+}
+
+void inherit_breakpoints(const Process& parent, Process& child, bool shares_memory) {
+  if (&child == &parent) return;
+  child.loaded_during = parent.loaded_during;
+  if (!parent.breakpoints) return;
+  child.breakpoints = shares_memory ? parent.breakpoints : std::make_shared<Breakpoints>(*parent.breakpoints);
+}
+
+// A new program has not loaded its libraries yet, and may check its own code as it starts, as FIPS modules do.
+void forget_breakpoints(Process& process) {
+  process.breakpoints.reset();
+  process.loaded_during = process.clock != nullptr ? process.clock->lock_stalls.injection : 0;
+}
+
+bool hit_breakpoint(World& world, Thread& thread) {
+  Breakpoints* breakpoints = thread.process->breakpoints.get();
+  if (breakpoints == nullptr) return false;
+  const Registers registers = thread.registers();
+  const auto found = breakpoints->sites.find(registers.instruction());
+  if (found == breakpoints->sites.end() || !found->second.is_planted) return false;
+  Stalls(world, thread).on_hit(registers, found->second);
+  return true;
+}
+
+// In CPython, the first stall only makes another thread ask for the interpreter's lock. The thread then hands that over
+// and waits for a futex until the other has taken it. It must stay behind there, or it would get the lock back at the
+// other's first system call.
+Time continue_lock_stall(World& world, Thread& thread) {
+  const Call& call = thread.call;
+  const int command = call.type->number == SYS_futex ? call.integer(1) & FUTEX_CMD_MASK : -1;
+  if (thread.lock_stall == nullptr || command == FUTEX_WAKE) return 0;
+  LockStall& record = *std::exchange(thread.lock_stall, nullptr);
+  const Breakpoints* breakpoints = thread.process->breakpoints.get();
+  if (breakpoints == nullptr || !breakpoints->program.has_global_lock) return 0;
+  if (command != FUTEX_WAIT && command != FUTEX_WAIT_BITSET) return 0;
+  LockStalls& node = thread.process->clock->lock_stalls;
+  const Time length = thread.timing.between(node.longest / 2, node.longest);
+  record.end = world.now() + length;
+  node.quiet_until += length;
+  return length;
+}
+
+Time end_of_lock_stall(const Process& process) {
+  if (process.clock == nullptr || process.clock->lock_stalls.count == 0) return 0;
+  const LockStalls& node = process.clock->lock_stalls;
+  return node.latest[(node.count - 1) % std::size(node.latest)].end;
+}
+
+}  // namespace gong

@@ -1,0 +1,121 @@
+"""Races whose windows contain no system call are found through stalls at locks."""
+
+import platform
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import gong
+from gong.harness.virtual.supervisor import why_not
+from tests.support.needed import is_missing
+
+pytestmark = [
+    pytest.mark.process,
+    pytest.mark.skipif(platform.machine() != "x86_64", reason="only x86-64 has breakpoints"),
+]
+
+SOURCES = Path(__file__).with_name("lock_races")
+NATIVE = Path(__file__).parents[2] / "harness" / "virtual" / "native"
+COMPILERS = {
+    "mutex": "gcc -O2 -pthread counter.c",
+    "rwlock": "gcc -O2 -pthread -static -DRWLOCK counter.c",
+    "no lock": "gcc -O2 -pthread -DNO_LOCK counter.c",
+    "c++": "g++ -std=c++17 -pthread counter.cpp",
+    "rust": "rustc -O counter.rs",
+    "go": "go build -ldflags=-s counter.go",
+}
+
+
+@pytest.fixture(autouse=True)
+def _needs_the_supervisor():
+    if problem := why_not():
+        is_missing(problem)
+
+
+def program_of(kind, directory):
+    if kind == "python":
+        return [sys.executable, "-IS", str(SOURCES / "counter.py")]
+    compiler, *options, source = COMPILERS[kind].split()
+    if not shutil.which(compiler):
+        pytest.skip(f"this machine has no {compiler}")
+    program = directory / "counter"
+    subprocess.run([compiler, *options, "-o", program, SOURCES / source], check=True)
+    return [str(program)]
+
+
+class Memory(dict):
+    def put(self, key, value):
+        self[key] = value
+
+
+STORE = Memory()
+
+
+class Counting(gong.System):
+    """The program checks itself, so the clients need not reach it."""
+
+    nodes = 1
+
+    def __init__(self, words):
+        self.words = words
+
+    def command(self, node):
+        return self.words
+
+    def is_healthy(self, node):
+        return True
+
+    def client(self, node):
+        return STORE
+
+
+def stalled(words):
+    return gong.Test(
+        Counting(words),
+        "register",
+        ["stall-locks"],
+        clients=2,
+        keys=1,
+        rate=20,
+        time_limit_s=3,
+        seed=1,
+        virtual_time=True,
+    )
+
+
+@pytest.mark.parametrize("kind", ["python", *COMPILERS])
+def test_a_race_is_found_and_named_and_its_correct_twin_passes(kind, tmp_path):
+    program = program_of(kind, tmp_path)
+    racy = stalled([*program, "racy"])
+    failed = gong.run(racy, out=tmp_path)
+    assert failed.outcome == "failed"
+    texts = [each["text"] for each in failed.result["findings"]]
+    assert "n1 exited unexpectedly with status 1: an update was lost" in texts
+    (note,) = [text for text in texts if "had last stalled" in text]
+    place = r"counter\.py:(13|18)" if kind == "python" else r"counter\+0x\w+"
+    # A thread can also stall on its way to the exit, where it enters functions but takes no lock.
+    latest = note if kind == "no lock" else note.splitlines()[1]
+    assert re.search(rf"(load|store)_counter \({place}\), called from", latest), note
+
+    again = gong.run(racy, replay=failed.path, out=tmp_path)
+    assert (again.outcome, again.result["virtual_time"]["replay"]) == ("failed", "identical")
+    assert gong.run(stalled([*program, "safe"]), out=tmp_path).outcome == "passed"
+
+
+def test_breakpoints_go_only_on_the_atomic_instructions_that_objdump_shows(tmp_path):
+    """A breakpoint within an instruction, or in a table, would corrupt a correct program."""
+    if not shutil.which("objdump"):
+        is_missing("objdump is missing: install the package binutils")
+    (program,) = program_of("rwlock", tmp_path)  # it includes the vector code of the C library
+    options = ["-std=c++20", "-ffunction-sections", "-Wl,--gc-sections", f"-I{NATIVE}"]
+    printer = tmp_path / "print_atomics"
+    subprocess.run(["g++", *options, SOURCES / "print_atomics.cpp", "-o", printer], check=True)
+    found = subprocess.check_output([printer, program], text=True).split()
+    code = subprocess.check_output(["objdump", "-d", "--no-show-raw-insn", program], text=True)
+    expected = re.findall(r"^ *(\w+):\s+(?:lock |xchg .*[(:])", code, re.MULTILINE)
+    assert len(found) > 100
+    assert sorted(found) == sorted(expected)
