@@ -13,6 +13,11 @@ TESTS: Final = {
     "etcd": ["--system=etcd"],
     "nats": ["--system=nats:leader", "--faults=all,-power-cut"],
     "sqlite": ["--system=sqlite"],
+    "zodb": [
+        f"--system={_APPLICATIONS}/zodb_store.py:Zodb",
+        "--workload=txn-list-append",
+        "--consistency=snapshot-isolation",
+    ],
     "pysyncobj": [
         f"--system={_EXAMPLES}/pysyncobj_raft.py:WithRareSnapshots",
         "--workload=append-list",
@@ -147,6 +152,13 @@ BUGS: Final = (
         Release("conda", "libsqlite", "3.51.2"),
         Release("conda", "libsqlite", "3.53.0"),
         (r"^violation|malformed", _without("^faults: .*(disk|crash|power)")),
+    ),
+    Bug(
+        "zodb-290",
+        "A race breaks snapshots.",
+        Release("pypi", "ZODB", "5.5.1"),
+        Release("pypi", "ZODB", "5.6.0"),
+        (r"^violation: .*(G-single|read skew)", _without("^faults: .*(disk|kill|crash|power)")),
     ),
     Bug(
         "pysyncobj-201",
