@@ -53,14 +53,51 @@ def judge(
 
     `by_model` is the verdict of the model, if the caller has already checked the history with it.
     """
-    began, options = time.monotonic(), run.options
+    began = time.monotonic()
+    options = run.options
     history = load(directory.history) if history is None else history
     with reporting_assertions(output_file(directory.path / "logs" / "invariants.log", 0)):
         verdict, guarantee = check_run(run.test, options, history, observed, by_model)
     verdict = with_stalls(verdict, history)
+    ended = _ended_run(run, directory, observed, history, verdict)
+    found = [finding for check in (*CHECKS, *run.system.checks) for finding in check(ended)]
+    found += check_images(run.system.images, is_replay=run.original is not None)
+    errors = error_groups(history.operations)
+    tracebacks = write_tracebacks(directory.path, errors, observed.tracebacks)
+    result = replace(
+        _with_figures(_conclusion(verdict, found, observed), ended),
+        consistency=guarantee,
+        run=str(directory.path),
+        tested=run.system.describe(options),
+        program=observed.program or None,
+        images=dict(options.image_ids),
+        faults_skipped={**observed.faults_skipped, **run.faults_skipped},
+        fail_fast=_fail_fast(ended) if options.fail_fast else None,
+        virtual_time=observed.virtual_time,
+        errors=errors,
+        tracebacks=None if tracebacks is None else str(tracebacks),
+        checking_s=round(time.monotonic() - began, 3),
+        replay=_replay_command(directory, is_named=options.test != UNNAMED),
+    )
+    if run.original is not None:
+        result = replace(result, answer=why_no_fix(run.original, result))
+    if result.outcome == "failed":
+        result = _with_cause(result, ended)
+    return run.system.complete(ended, result)
+
+
+def _ended_run(
+    run: PreparedRun,
+    directory: RunDirectory,
+    observed: Observed,
+    history: History,
+    verdict: Verdict,
+) -> EndedRun:
+    """Collect everything that the checks read."""
+    options = run.options
     workload = run.test.own_workload
     timeline = Timeline(history, model=workload and workload.model)
-    ended = EndedRun(
+    return EndedRun(
         test=run.test,
         options=options,
         directory=directory,
@@ -79,32 +116,13 @@ def judge(
         ),
         assertions=read_assertions(directory.path),
     )
-    found = [finding for check in (*CHECKS, *run.system.checks) for finding in check(ended)]
-    found += check_images(run.system.images, is_replay=run.original is not None)
-    errors = error_groups(history.operations)
-    tracebacks = write_tracebacks(directory.path, errors, observed.tracebacks)
-    result = replace(
-        _with_figures(_conclusion(verdict, found, observed), ended),
-        consistency=guarantee,
-        run=str(directory.path),
-        tested=run.system.describe(options),
-        program=observed.program or None,
-        images=dict(options.image_ids),
-        faults_skipped={**observed.faults_skipped, **run.faults_skipped},
-        fail_fast=_fail_fast(ended) if options.fail_fast else None,
-        virtual_time=observed.virtual_time,
-        errors=errors,
-        tracebacks=None if tracebacks is None else str(tracebacks),
-        checking_s=round(time.monotonic() - began, 3),
-        replay=f"gong.run(test, replay={str(directory.path)!r})"
-        if options.test == UNNAMED
-        else shlex.join(["gong", "run", "--replay", str(directory.path)]),
-    )
-    if run.original is not None:
-        result = replace(result, answer=why_no_fix(run.original, result))
-    if result.outcome == "failed":
-        result = _with_cause(result, ended)
-    return run.system.complete(ended, result)
+
+
+def _replay_command(directory: RunDirectory, *, is_named: bool) -> str:
+    """Return what repeats a run. Only Python can pass a test that has no name."""
+    if is_named:
+        return shlex.join(["gong", "run", "--replay", str(directory.path)])
+    return f"gong.run(test, replay={str(directory.path)!r})"
 
 
 def _with_cause(result: RunResult, run: EndedRun) -> RunResult:
@@ -161,12 +179,13 @@ def _violation(verdict: Verdict) -> Violation:
 
 
 def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
-    observed, stats, outages = run.observed, run.observed.fault_stats, run.outages
-    tally, percentiles, load_s = (
-        counts(run.timeline.timings),
-        latency(run.timeline.timings),
-        observed.load_s,
-    )
+    """Add the counts and the times of the operations and the faults."""
+    observed = run.observed
+    stats = observed.fault_stats
+    outages = run.outages
+    load_s = observed.load_s
+    tally = counts(run.timeline.timings)
+    served_share = max(0.0, 1 - outages.total_s / load_s) if tally.ok and load_s else 0.0
     elections = [kill.new_leader_s for kill in stats.kills if kill.new_leader_s is not None]
     satisfied, unsatisfied = satisfaction(run.assertions)
     return replace(
@@ -179,10 +198,7 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         seconds=round(load_s, 3),
         healing_s=round(observed.healing_s, 3),
         throughput=round(tally.ok / load_s, 1) if load_s else 0.0,
-        latency_ms=percentiles
-        and Latency(*(round(ms, 3) for ms in (percentiles.p50, percentiles.p99, percentiles.max))),
-        cluster_size=run.options.replicas,
-        restarts=sum(len(fault.nodes) for fault in run.timeline.faults if fault.is_crash),
+        latency_ms=_latency_of(run.timeline),
         leader_changes=observed.leader_changes,
         faults=stats.faults,
         fault_times=stats.times,
@@ -200,18 +216,27 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         ),
         kills=stats.kills,
         slowest_election_s=round(max(elections), 3) if elections else None,
-        served_share=round(max(0.0, 1 - outages.total_s / load_s), 3)
-        if tally.ok and load_s
-        else 0.0,
+        served_share=round(served_share, 3),
         unavailable_s=round(outages.total_s, 3),
         longest_unavailable_s=round(outages.longest_s, 3),
         coverage=run.timeline.coverage,
-        faults_in_place=[
-            f"{band.fault} on {band.target}" + (f" ({band.detail})" if band.detail else "")
-            for band in read_faults(run.history.annotations).bands
-            if band.end is None
-        ],
+        faults_in_place=_faults_in_place(run.history),
     )
+
+
+def _latency_of(timeline: Timeline) -> Latency | None:
+    if (percentiles := latency(timeline.timings)) is None:
+        return None
+    return Latency(round(percentiles.p50, 3), round(percentiles.p99, 3), round(percentiles.max, 3))
+
+
+def _faults_in_place(history: History) -> list[str]:
+    """Describe the faults that nothing has ended."""
+    return [
+        f"{band.fault} on {band.target}" + (f" ({band.detail})" if band.detail else "")
+        for band in read_faults(history.annotations).bands
+        if band.end is None
+    ]
 
 
 def _fail_fast(run: EndedRun) -> FailFast:
