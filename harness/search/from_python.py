@@ -13,6 +13,7 @@ from typing import Any
 from gong.harness.concurrency.futures import processors
 from gong.harness.errors import InputError
 from gong.harness.planning.options import OPTIONS
+from gong.harness.run.job import Job
 from gong.harness.run.launch import FinishedRun, job_for, refuse_misplaced_call
 from gong.harness.run.result import CODES
 from gong.harness.run.stored.directory import RunDirectory
@@ -70,11 +71,8 @@ def search(
         trial = try_out(job, read_failures(folder) if folder else {}, changed)
         if trial.why_real_time:
             trial.warnings.append(f"this search ran in real time: {trial.why_real_time}")
-        job = replace(job, import_path=tuple(str(Path(entry).absolute()) for entry in sys.path))
-        if job.options["test"] == UNNAMED:
-            job = replace(job, pickled_test=pickled_test(changed))
-        sharing = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-        cores = max(1, processors() // sharing // (1 if trial.is_virtual else 2))
+        job = _with_code(job, changed)
+        cores = _default_jobs(is_virtual=trial.is_virtual)
         perform, jobs = place_runs(
             None, jobs, shares_servers=trial.shares_servers, local_jobs=cores
         )
@@ -101,6 +99,21 @@ def search(
             warnings.warn(f"{retry.source} was not tested: {retry.why_untested()}", stacklevel=2)
     directory = RunDirectory(Path(result.run or searching.out))
     return FinishedRun(directory, result.as_json(), CODES[result.outcome])
+
+
+def _with_code(job: Job, test: Test) -> Job:
+    """Add what a worker needs in order to load the test."""
+    job = replace(job, import_path=tuple(str(Path(entry).absolute()) for entry in sys.path))
+    if job.options["test"] == UNNAMED:
+        return replace(job, pickled_test=pickled_test(test))
+    return job
+
+
+def _default_jobs(*, is_virtual: bool) -> int:
+    """Share the cores with the other workers of pytest-xdist. A run in real time needs two."""
+    sharing = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
+    cores_per_run = 1 if is_virtual else 2
+    return max(1, processors() // sharing // cores_per_run)
 
 
 def _validate(test: object, seconds: object, cpu: object, jobs: object) -> None:

@@ -233,7 +233,8 @@ def _why_unconfirmed(broken: Sequence[str], quiet: Quiet, invariants: Sequence[I
         f"requests were acknowledged, but {lists} never listed an effect\n"
         f"    gong waited {quiet.waited_s:,.0f} s after the load{advanced}. Look at the workers' "
         f"logs, and check that {lists} reads what they write. If the work takes longer, set the "
-        "system's `settle_s` to that time; gong then also fails a run in which nothing takes effect."
+        "system's `settle_s` to that time; gong then also fails a run in which nothing takes "
+        "effect."
     )
 
 
