@@ -28,6 +28,7 @@ TESTS: Final = {
         f"--workload={_EXAMPLES}/dqlite_demo.py:workload",
         "--faults=all,-kill-main",
     ],
+    "arq": [f"{_APPLICATIONS}/reports_test.py"],
     "ioredis": [f"{_APPLICATIONS}/notes_test.py"],
     "redispy": [f"{_APPLICATIONS}/prices_test.py"],
 }
@@ -180,6 +181,13 @@ BUGS: Final = (
         Release("debian", "go-dqlite", "bookworm", ("libdqlite0", "libraft2", "libuv1")),
         Release("debian", "go-dqlite", "sid", ("libdqlite0", "libuv1t64", "libsqlite3-0", "libc6")),
         (r"membership\w*\.c.*Assertion",),
+    ),
+    Bug(
+        "arq-196",
+        "A unique cron job runs twice at once.",
+        Release("pypi", "arq", "0.19.1", ("aioredis<2", "pydantic<2")),
+        Release("pypi", "arq", "0.28.0"),
+        (r"ran again after [1-5]?\d\.",),
     ),
     Bug(
         "ioredis-800",

@@ -25,7 +25,8 @@ class Release(NamedTuple):
     version: str
     """For Debian, this is a suite."""
     libraries: tuple[str, ...] = ()
-    """Further packages of that suite. With `libc6`, the programs also run on an older Debian."""
+    """Further requirements for pip, or further packages of that suite. With `libc6`, the programs
+    also run on an older Debian."""
     server: "Release | None" = None
     """The release of a server that a client library needs."""
 
@@ -46,7 +47,8 @@ class Release(NamedTuple):
             elif self.source == "npm":
                 _run("npm", "install", "--prefix", place, f"{self.package}@{version}")
             elif self.source == "pypi":
-                _run(sys.executable, "-m", "pip", "install", "--target", place, wanted)
+                pip = sys.executable, "-m", "pip", "install"
+                _run(*pip, "--target", place, wanted, *self.libraries)
             else:
                 version = self._unpack(place, root / f"apt-{version}")
             (place / _VERSION).write_text(version)

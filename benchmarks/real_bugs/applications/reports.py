@@ -1,0 +1,20 @@
+"""An arq worker that writes a report every minute. `unique` promises that only one worker does so."""
+
+import os
+import time
+from typing import Any
+
+from arq import cron
+from arq.connections import RedisSettings
+
+
+async def report(context: dict[str, Any]) -> None:
+    """Record the ID of the job, which arq derives from its minute, and the time."""
+    await context["redis"].rpush("reports", f"{context['job_id']} {time.time()}")
+
+
+class WorkerSettings:
+    """The settings that the command `arq` reads."""
+
+    redis_settings = RedisSettings.from_dsn(os.environ["REDIS_URL"])
+    cron_jobs = (cron(report, second=0, unique=True),)
