@@ -288,7 +288,8 @@ def _failures(search: Searched) -> Iterator[tuple[str, str]]:
     for number, each in enumerate(search.failures, start=1):
         if is_listed:
             kind = visible(": ".join(filter(None, (each.anomaly, each.subject))))
-            yield f"failure {number}", f"{kind}, in {count_of(each.runs, 'run')}"
+            cause = f" ({visible(each.cause)})" if each.cause else ""
+            yield f"failure {number}", f"{kind}{cause}, in {count_of(each.runs, 'run')}"
             yield "", each.run
         if each.file:
             yield "" if is_listed else "stored", each.file

@@ -95,6 +95,24 @@ def same_failure(first: _Failure, second: _Failure) -> bool:
     return (len(anomalies) == 1 or anomalies <= _MISSED_WRITE) and len(subjects) <= 1
 
 
+class Signature(Struct, frozen=True, kw_only=True):
+    """What distinguishes the causes of failures with the same anomaly and the same subject."""
+
+    shape: str = ""
+    """How the failure differs from the usual form of its anomaly."""
+    suspects: tuple[str, ...] = ()
+    """What has hit the request, with the likeliest cause first. If there is none, that is unknown."""
+
+    def may_equal(self, other: Self) -> bool:
+        """Return whether one bug may explain both failures."""
+        is_known = self.suspects and other.suspects
+        shares_suspect = not {*self.suspects}.isdisjoint(other.suspects)
+        return self.shape == other.shape and (shares_suspect or not is_known)
+
+    def __str__(self) -> str:
+        return self.shape or (f"after {self.suspects[0]}" if self.suspects else "")
+
+
 class Latency(Struct, frozen=True):
     """The latencies of the successful operations, in milliseconds."""
 
@@ -154,7 +172,7 @@ class VirtualTime(Struct, frozen=True, kw_only=True):
 
 
 class DistinctFailure(Struct, frozen=True, kw_only=True):
-    """The runs of a search that have failed with one anomaly and one subject."""
+    """The runs of a search that have failed with one anomaly, one subject and one cause."""
 
     anomaly: str
     subject: str
@@ -163,6 +181,7 @@ class DistinctFailure(Struct, frozen=True, kw_only=True):
     """The directory of the first."""
     file: str | None = None
     """The stored failure, if the search had a directory for those."""
+    cause: str = ""
 
 
 class Searched(Struct, frozen=True, kw_only=True):
@@ -190,7 +209,7 @@ class Searched(Struct, frozen=True, kw_only=True):
     """The real CPU time of the whole search, divided between the "system", the "clients", "gong",
     "runs in real time" and "unfinished runs"."""
     failures: list[DistinctFailure] = []
-    """The `anomaly`, the `subject`, the number of `runs`, the kept `run` and the stored `file` of each
+    """The `anomaly`, the `subject`, the `cause`, the number of `runs`, the kept `run` and the stored `file` of each
     kind of failure."""
     reached: int | None = None
     """In the check of a fix, how many runs passed and reached the step that was reached least."""
@@ -293,6 +312,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     counterexample: Violation | None = None
     """The violation, as `gong check --json` prints it. For a surplus effect, `surplus` has the first 50
     IDs that match no request."""
+    signature: Signature = Signature()
+    """The `shape` and the `suspects` by which a search tells the causes of violations apart."""
     summary: list[str] = []
     """What the model or the invariants found in addition to the verdict."""
     violated: str | None = None

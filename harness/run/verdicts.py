@@ -30,6 +30,7 @@ from gong.harness.run.factories.images import check_images
 from gong.harness.run.observations import Observed
 from gong.harness.run.preparation import PreparedRun
 from gong.harness.run.result import FailFast, Latency, RunResult, Violation
+from gong.harness.run.signatures import signature_of
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import why_no_fix
 from gong.harness.run.user_tests.references import UNNAMED
@@ -130,6 +131,9 @@ def _with_cause(result: RunResult, run: EndedRun) -> RunResult:
     path, judged = run.directory.path, result.as_json()
     story = request_story(path, run.history, judged)
     result = replace(result, cause=cause_of(path, run.history, judged, story))
+    if result.counterexample and (workload := run.test.own_workload):
+        signature = signature_of(result.anomaly, run.history, workload.invariants, story)
+        result = replace(result, signature=signature)
     if story is None:
         return result
     result = replace(result, details=result.details | {"story": story.lines()})

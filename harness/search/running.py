@@ -251,6 +251,7 @@ class Search:
         return DistinctFailure(
             anomaly=str(result.anomaly),
             subject=result.subject,
+            cause=str(failure.signature),
             runs=failure.runs,
             run=str(result.run),
             file=None if file is None else str(file),

@@ -16,7 +16,7 @@ from gong.harness.formatting.plurals import count_of, times
 from gong.harness.planning.costs import Usage, costs_of
 from gong.harness.planning.memory import Experience, untried_note, with_injected
 from gong.harness.run.checks.application import untried_calls
-from gong.harness.run.result import FindingKind, Found, RunResult, Searched, same_failure
+from gong.harness.run.result import FindingKind, Found, RunResult, Searched, Signature, same_failure
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import read_progress
 from gong.harness.search.cpu_meter import CpuMeter
@@ -69,6 +69,8 @@ class Failure:
     result: RunResult
     retry: Retry | None
     """The earlier failure whose steps it had, if any."""
+    signature: Signature
+    """That of the first of its runs in which gong saw what hit the request."""
     runs: int = 1
 
 
@@ -210,10 +212,12 @@ class Tally:
         if self.failures and not self.keeps_going:
             return [result]
         for known in self.failures:
-            if same_failure(known.result, result):
+            if same_failure(known.result, result) and known.signature.may_equal(result.signature):
                 known.runs += 1
+                if not known.signature.suspects:  # it would otherwise absorb every other cause
+                    known.signature = result.signature
                 return [result]
-        self.failures.append(Failure(result, retry))
+        self.failures.append(Failure(result, retry, result.signature))
         return []
 
     def _add_warnings(self, seed: int, result: RunResult) -> None:

@@ -28,6 +28,7 @@ from gong.harness.workloads.load import require_one_argument
 from gong.history import Event, History, Ok, Operation, Outcome, Recorder
 from gong.history.analysis import NS_PER_S
 
+LOST: Final = "lost effect"
 _ATTEMPTS_SHOWN: Final = 6
 _IDS_SHOWN: Final = 8
 _SURPLUS_MAX: Final = 50
@@ -36,6 +37,9 @@ _INITIAL: Final = "effects-before-load"
 _SILENT_REQUESTS: Final = 10
 _SILENT_S: Final = 15.0
 """If this many last requests have no effect, over this long, a worker may never have recovered."""
+_STOPPED_REQUESTS: Final = 3
+_STOPPED_S: Final = 5.0
+"""One fault at the end of the load may lose a few requests too, but not over this long."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -102,9 +106,9 @@ class Effects:
             "effect of a refused request": [
                 *filter(counts.new.get, counts.with_outcome(Outcome.FAILED))
             ],
-            "lost effect": counts.lost,
+            LOST: counts.lost,
         }
-        allowed = {"at least once": "duplicate effect", "at most once": "lost effect"}
+        allowed = {"at least once": "duplicate effect", "at most once": LOST}
         violations = [
             self._explain(anomaly, names, counts, history)
             for anomaly, names in found.items()
@@ -128,6 +132,19 @@ class Effects:
             self._require_late_effects(history, counts)
         yield from violations
         yield self._summary(counts)
+
+    def has_stopped(self, history: History) -> bool:
+        """Return whether no request has had an effect from some moment on, unlike after one loss."""
+        try:
+            counts = self._count(history, self._initial(history) or Counter())
+        except UserCodeError:  # the verdict reports it
+            return False
+        times = _last_without_effect(counts)
+        if not times or self.guarantee == "at most once":
+            return False
+        heals = [each.time for each in history.annotations if each.f == "heal" and each.time]
+        is_long = len(times) >= _STOPPED_REQUESTS and times[0] - times[-1] >= _STOPPED_S * NS_PER_S
+        return is_long or times[0] > max(heals, default=inf)
 
     def _count(self, history: History, initial: Counter[str]) -> Counts:
         sent = [each for each in history.operations if each.f == self.request]
@@ -240,9 +257,7 @@ class Effects:
 
     def _require_late_effects(self, history: History, counts: Counts) -> None:
         """A system that may lose some requests must still take up its work after the faults."""
-        newest = reversed(counts.with_outcome(Outcome.OK))
-        silent = takewhile(lambda name: not counts.new[name], newest)
-        times = [counts.attempts[name][0].call_time for name in silent]
+        times = _last_without_effect(counts)
         seconds = (times[0] - times[-1]) / NS_PER_S if times and history.has_times else 0
         if len(times) >= _SILENT_REQUESTS and seconds >= _SILENT_S:
             raise UserCodeError(
@@ -297,7 +312,7 @@ class Effects:
             reason = "The work was repeated, as after a lost response, a crash or an expired lease."
             if _overlap(counts.attempts[name]):
                 reason = "Requests with this ID overlapped, so they may have raced."
-        elif anomaly == "lost effect":
+        elif anomaly == LOST:
             summary = f"{subject} was acknowledged, but had no effect"
             reason = "The application accepted the work, and then dropped it or left it waiting."
             if has_never_worked and not faults_of(history):
@@ -328,7 +343,7 @@ class Effects:
             ],
             reason=reason,
             count=len(names),
-            is_permanent=anomaly != "lost effect",
+            is_permanent=anomaly != LOST,
             has_never_worked=has_never_worked,
         )
 
@@ -357,6 +372,13 @@ def record_initial(
             return str(mistake)
         recorder.annotate("nemesis", _INITIAL, {"read": f, "listed": listed})
     return None
+
+
+def _last_without_effect(counts: Counts) -> list[int]:
+    """Return the times of the acknowledged requests after the last with an effect, newest first."""
+    newest = reversed(counts.with_outcome(Outcome.OK))
+    silent = takewhile(lambda name: not counts.new[name], newest)
+    return [counts.attempts[name][0].call_time for name in silent]
 
 
 def _overlap(attempts: Sequence[Operation]) -> bool:

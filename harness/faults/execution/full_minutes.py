@@ -4,8 +4,8 @@ from random import Random
 from typing import Final
 
 _MINUTE_S: Final = 60.0
-_FIRST_S: Final = (-2.0, 0.5)
-"""When the first fault starts, relative to the full minute. It may still wait for its requests."""
+_FIRST_S: Final = (-3.0, 0.5)
+"""When the first fault starts, relative to the full minute. It may then wait a second for requests."""
 _LAST_S: Final = 10.0
 """Further faults may start for this long, while a job runs or is retried."""
 

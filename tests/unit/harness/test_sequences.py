@@ -95,7 +95,7 @@ def test_some_runs_cross_midnight_but_keep_a_given_start_time(drawn, recipe, tes
 
 def test_a_fault_waits_for_the_next_full_minute_unless_that_is_near():
     assert [wait_for_full_minute_s(6000 + s, Random(0)) for s in (-1, 0, 9)] == [0, 0, 0]
-    assert all(28 <= wait_for_full_minute_s(6030, Random(seed)) <= 30.5 for seed in range(20))
+    assert all(27 <= wait_for_full_minute_s(6030, Random(seed)) <= 30.5 for seed in range(20))
 
 
 @pytest.mark.parametrize(
