@@ -1,7 +1,7 @@
 """An arq worker that writes a report every minute. `unique` promises that only one worker does so."""
 
 import os
-import time
+from datetime import UTC, datetime
 from typing import Any
 
 from arq import cron
@@ -10,7 +10,7 @@ from arq.connections import RedisSettings
 
 async def report(context: dict[str, Any]) -> None:
     """Record the ID of the job, which arq derives from its minute, and the time."""
-    await context["redis"].rpush("reports", f"{context['job_id']} {time.time()}")
+    await context["redis"].rpush("reports", f"{context['job_id']} {datetime.now(UTC).timestamp()}")
 
 
 class WorkerSettings:
