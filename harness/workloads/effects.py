@@ -374,7 +374,7 @@ def record_initial(
     return None
 
 
-def _last_without_effect(counts: Counts) -> list[int]:
+def _last_without_effect(counts: Counts) -> list[float]:
     """Return the times of the acknowledged requests after the last with an effect, newest first."""
     newest = reversed(counts.with_outcome(Outcome.OK))
     silent = takewhile(lambda name: not counts.new[name], newest)
