@@ -22,11 +22,11 @@ from typing import Final
 import trio
 from msgspec import UNSET
 
-from gong.harness.client_errors import Tracebacks
 from gong.harness.cluster.interface import DEFECTS, Node, System
 from gong.harness.cluster.run_keys import keys_of
 from gong.harness.cluster.session import DualMethod, Session
 from gong.harness.formatting.json_values import as_json_value
+from gong.harness.timeline.client_errors import Tracebacks
 from gong.harness.user_code import place_of, with_place
 from gong.harness.virtual.usage import as_client
 from gong.harness.workloads import Request

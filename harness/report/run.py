@@ -7,7 +7,6 @@ from typing import Annotated, Any, Final, TypeVar
 
 import msgspec
 
-from gong.harness.client_errors import TRACEBACKS_FILE
 from gong.harness.errors import InputError
 from gong.harness.files.stored_json import read_json
 from gong.harness.report.assembly import ReportError, write_page
@@ -15,6 +14,7 @@ from gong.harness.report.explained import Explained, read_explained
 from gong.harness.report.figures import UNNAMED
 from gong.harness.report.page import Subject, render, table_block
 from gong.harness.report.stored import check_command
+from gong.harness.timeline.client_errors import TRACEBACKS_FILE
 from gong.history.errors import HistoryError
 from gong.history.formats import load
 from gong.history.history import History

@@ -18,7 +18,6 @@ from rich.console import Console
 from rich.live import Live
 from rich.text import Text
 
-from gong.harness.client_errors import ErrorGroup
 from gong.harness.concurrency.interrupts import discard_lost_output
 from gong.harness.containers.images.names import short_id
 from gong.harness.formatting.plurals import count_of, times
@@ -28,6 +27,7 @@ from gong.harness.report.remarks import remarks_of
 from gong.harness.run.observations import Progress
 from gong.harness.run.result import FindingKind, Latency, RunResult, Searched
 from gong.harness.run.untested import is_summed_up, untested_line
+from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
 from gong.harness.timeline.fault_context import with_fewer_faults, without_faults
 

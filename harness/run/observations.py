@@ -4,12 +4,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final, Literal, TypeAlias
 
-from gong.harness.client_errors import Tracebacks
 from gong.harness.cluster.lifetimes import Suspect
 from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.concurrency.waiting import notify
 from gong.harness.faults.interface import FaultStats
 from gong.harness.run.result import FindingKind, VirtualTime
+from gong.harness.timeline.client_errors import Tracebacks
 
 DRAINING: Final = "draining"
 """The phase in which gong waits until the system is quiet, which may take minutes."""

@@ -7,10 +7,10 @@ from typing import Any, Final, Literal, Protocol, Self, TypeAlias
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
 
-from gong.harness.client_errors import ErrorGroup
 from gong.harness.exit_codes import ExitCode
 from gong.harness.faults.interface import Kill
 from gong.harness.faults.plan import FaultTimes
+from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
 
 Outcome: TypeAlias = Literal["failed", "undecided", "passed"]

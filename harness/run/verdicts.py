@@ -12,7 +12,6 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.checker import Invalid, NotLinearizable, Verdict
-from gong.harness.client_errors import error_groups, write_tracebacks
 from gong.harness.cluster.assertions import output_file, read_assertions
 from gong.harness.cluster.client_assertions import reporting_assertions
 from gong.harness.formatting.verdict_json import explanation_json, findings_json
@@ -35,6 +34,7 @@ from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.stored.replay import why_no_fix
 from gong.harness.run.user_tests.references import UNNAMED
 from gong.harness.timeline.bands import read_faults
+from gong.harness.timeline.client_errors import error_groups, write_tracebacks
 from gong.harness.timeline.fault_context import with_faults
 from gong.harness.timeline.outages import outages_of
 from gong.harness.timeline.timeline import Timeline

@@ -7,7 +7,6 @@ import pytest
 from click.testing import CliRunner
 
 from gong.harness.cli.check import command as check_command
-from gong.harness.client_errors import pattern
 from gong.harness.exit_codes import ExitCode
 from gong.harness.faults import KINDS
 from gong.harness.faults.interface import FaultStats, Kill
@@ -15,6 +14,7 @@ from gong.harness.planning.options import RunOptions
 from gong.harness.report import write_run_report
 from gong.harness.run.observations import Observed
 from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.timeline.client_errors import pattern
 from gong.harness.timeline.timeline import Timeline
 from gong.history import load
 from tests.support.prepared import result_of_run, summary_of

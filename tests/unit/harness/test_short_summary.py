@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from gong.harness.client_errors import ErrorGroup
 from gong.harness.formatting.plurals import duration
 from gong.harness.run.display import summary
 from gong.harness.run.preparation import prepare
 from gong.harness.run.result import Found, RunResult, Violation
 from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.timeline.client_errors import ErrorGroup
 from gong.harness.timeline.coverage import Coverage
 
 ROW = Coverage(
