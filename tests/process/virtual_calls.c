@@ -378,6 +378,23 @@ static void stop_and_continue(void) {
   SHOW(status_of(child, 0));
 }
 
+static void stop_of_threads(void) {
+  volatile int* counter = shared_memory();
+  pid_t child = LATER(start(keep_counting, (void*)counter); pause());
+  for (int round = 0; round < 2; ++round) {
+    for (int before = *counter; *counter == before;) nap();
+    kill(child, SIGSTOP);
+    siginfo_t stop;
+    SHOW(waitid(P_PID, child, &stop, WSTOPPED | WNOWAIT));
+    SHOW(stop.si_pid == child && stop.si_code == CLD_STOPPED);
+    SHOW(status_of(round == 0 ? child : -getpgrp(), WUNTRACED));
+    SHOW(waitpid(child, NULL, WUNTRACED | WNOHANG));
+    kill(child, SIGCONT);
+    SHOW(WIFCONTINUED(status_of(child, WCONTINUED)));
+  }
+  finish(child);
+}
+
 static void* exit_process(void* unused) { exit(unused == NULL ? 5 : 0); }
 static void* replace_process(void* unused) { return execlp("sh", "sh", "-c", "exit 6", NULL) ? unused : NULL; }
 
@@ -697,7 +714,7 @@ static const struct Case kCompared[] = {
     CASE(sockets), CASE(interruptions), CASE(restarts), CASE(signal_masks), CASE(signal_descriptors),
     CASE(main_thread_gets_signals), CASE(stop_and_continue), CASE(ends_of_processes), CASE(death_of_a_parent),
     CASE(signal_timers), CASE(timer_descriptors), CASE(futexes), CASE(shared_futexes), CASE(locks),
-    CASE(inheriting_mutexes), CASE(signal_driven_io), CASE(changing_blocking_mode), {0}};
+    CASE(inheriting_mutexes), CASE(signal_driven_io), CASE(changing_blocking_mode), CASE(stop_of_threads), {0}};
 static const struct Case kVirtual[] = {
     CASE(entropy), CASE(one_year), CASE(clock_jump), CASE(busy_loop), CASE(unknown_wait), CASE(deadlock),
     CASE(requeue_to_mutex), CASE(message_queue), CASE(outside_socket), CASE(forbid), {0}};

@@ -253,6 +253,14 @@ void notice_children(World& world) {
   }
 }
 
+void stop_process(World& world, const Thread& thread, int signal) {
+  thread.process->is_stopped = true;
+  // The kernel tells the parent only when every thread has entered the stop.
+  thread.process->unreported_stop = has_other_threads(world, thread) ? signal : 0;
+  notice_signals(world);
+  notice_children(world);
+}
+
 Action on_kill(World& world, Thread& thread) {
   const Call& call = thread.call;
   const bool has_two_ids = call.type->number == SYS_tgkill || call.type->number == SYS_rt_tgsigqueueinfo;

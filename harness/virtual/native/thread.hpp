@@ -59,6 +59,7 @@ struct Process {
   std::string routes;          // the directory that says which proxies its connections go through, if any
   Time cpu_time = 0;           // the sum of the costs of its calls
   bool is_stopped = false;     // by SIGSTOP
+  int unreported_stop = 0;     // the signal of a stop that the kernel cannot report to the parent
   Random random;               // the source of its random bytes
   Random offspring;            // the source of the streams of its threads and children
   std::string node;            // the name of the node to which it belongs, if any

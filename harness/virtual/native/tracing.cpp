@@ -235,9 +235,7 @@ class Turn {
   bool on_interruption(int signal) {
     if (call_.finish && !finish_attempt()) return false;
     if (signal == SIGTRAP) return true;
-    thread_.process->is_stopped = true;  // a group-stop; the other threads stay where they are
-    notice_signals(world_);
-    notice_children(world_);
+    stop_process(world_, thread_, signal);
     return false;
   }
 

@@ -70,6 +70,51 @@ Action await_descriptors(World& world, Thread& thread, Timeout timeout, bool is_
   return respond(0);
 }
 
+// Returns whether the first arguments of `wait4` or `waitid` select a child.
+bool is_awaited(const Thread& parent, const Thread& child) {
+  constexpr int kByDescriptor = 3;  // P_PIDFD
+  const Call& call = parent.call;
+  const bool is_wait4 = call.type->number == SYS_wait4;
+  const int id = call.integer(is_wait4 ? 0 : 1);
+  int type = call.integer(0);
+  if (is_wait4) type = id == -1 ? P_ALL : id > 0 ? P_PID : P_PGID;
+  switch (type) {
+    case P_ALL: return true;
+    case P_PID: return child.process->id == id;
+    case P_PGID: return child.stat_field(5) == (id == 0 ? parent.stat_field(5) : std::to_string(std::abs(id)));
+    case kByDescriptor: {
+      const std::string line = "\nPid:\t" + std::to_string(child.process->id) + "\n";
+      return parent.proc("fdinfo/" + std::to_string(id)).find(line) != std::string::npos;
+    }
+    default: return false;
+  }
+}
+
+// Gives a waiting parent the stop of a child with several threads, and returns the result of the call.
+std::optional<long> report_stop(const World& world, const Thread& parent) {
+  const Call& call = parent.call;
+  const bool is_wait4 = call.type->number == SYS_wait4;
+  const int flags = call.integer(is_wait4 ? 2 : 3);
+  const uint64_t status = call[is_wait4 ? 1 : 2], usage = call[is_wait4 ? 3 : 4];
+  if (!(flags & WUNTRACED)) return std::nullopt;
+  for (const auto& child : world.threads) {
+    Process& process = *child->process;
+    if (!process.is_stopped || process.unreported_stop == 0 || child->place == Thread::Place::kGone) continue;
+    if (child->stat_field(4) != std::to_string(parent.process->id) || !is_awaited(parent, *child)) continue;
+    const int signal = process.unreported_stop;
+    if (!(flags & WNOWAIT)) process.unreported_stop = 0;
+    if (usage != 0) parent.write(usage, rusage{});
+    if (is_wait4) return status != 0 && parent.write(status, W_STOPCODE(signal)) < 0 ? -EFAULT : process.id;
+    siginfo_t information{};
+    information.si_signo = SIGCHLD;
+    information.si_code = CLD_STOPPED;
+    information.si_pid = process.id;
+    information.si_status = signal;
+    return status != 0 ? parent.write(status, information) : 0;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 Action deliver_signals(const Call& call, long result) {
@@ -188,7 +233,8 @@ Action on_signal_wait(World& world, Thread& thread) {
   return has_expired(world, thread) ? respond(-EAGAIN) : block();
 }
 
-Action on_child_wait(World&, Thread& thread) {
+Action on_child_wait(World& world, Thread& thread) {
+  if (const std::optional<long> result = report_stop(world, thread)) return respond(*result);
   if (thread.call.was_attempted && !thread.call.has_news) return block();
   return attempt({}, [&thread](long result) {
     const uint64_t usage = thread.call[thread.call.type->number == SYS_wait4 ? 3 : 4];

@@ -103,6 +103,8 @@ void reap_dying(World& world);
 void notice_signals(World& world, pid_t only = 0);
 // Wakes the threads that wait for a child to change its state.
 void notice_children(World& world);
+// Notes that a thread has entered a group-stop. The other threads of its process stay where they are.
+void stop_process(World& world, const Thread& thread, int signal);
 
 // calls.cpp
 // Returns words such as `ioctl on /dev/pts/0`.
