@@ -203,6 +203,8 @@ def _with_figures(result: RunResult, run: EndedRun) -> RunResult:
         healing_s=round(observed.healing_s, 3),
         throughput=round(tally.ok / load_s, 1) if load_s else 0.0,
         latency_ms=_latency_of(run.timeline),
+        cluster_size=run.options.replicas,
+        restarts=sum(len(fault.nodes) for fault in run.timeline.faults if fault.is_crash),
         leader_changes=observed.leader_changes,
         faults=stats.faults,
         fault_times=stats.times,
