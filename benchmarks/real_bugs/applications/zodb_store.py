@@ -52,6 +52,13 @@ class Connection:
     def put(self, key, value):
         self._object_of(key)[key] = json.dumps(value)
 
+    def delete(self, key):
+        return self._object_of(key).pop(key, None) is not None
+
+    def scan(self, low, high):
+        values = ((key, self.get(key)) for key in range(low, high))
+        return [(key, value) for key, value in values if value is not None]
+
     def _object_of(self, key):
         return self._connection.root()[key % _OBJECTS]
 
