@@ -12,7 +12,7 @@ from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Need, Needs, Placement, Role
 from gong.harness.timeline.stalls import Stall
 
-_LONGEST_AT_LOCKS_S: Final = (0.02, 0.04, 0.1)
+_LONGEST_AT_LOCKS_S: Final = (0.02, 0.02, 0.04, 0.1)
 """A stall lasts at least half as long. CPython takes its global lock from a thread after 5 ms, and Go
 preempts a goroutine after 10 ms."""
 _SHARE_AT_FUNCTIONS: Final = 0.25

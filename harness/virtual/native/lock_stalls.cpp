@@ -29,6 +29,7 @@ struct Site {
   // The rest concerns one injection. A site of an earlier one keeps its breakpoint until a thread hits it.
   uint64_t injection = 0;
   int credit = 0, hits = 0;
+  bool has_rested = false;
   uint64_t best_rank = UINT64_MAX;  // among its places
 };
 
@@ -43,7 +44,7 @@ struct Progress {
   uint64_t injection = 0;
   int hits = 0;
   std::unordered_set<uint64_t> seen;      // the pairs of a site and a place
-  std::set<uint64_t> chosen;              // the lowest ranks
+  std::map<uint64_t, int> chosen;         // the lowest ranks, each with its number of stalls
   std::multimap<Time, uint64_t> resting;  // the sites that get their breakpoints back, and when
   std::optional<DueStall> due;
 };
@@ -56,7 +57,8 @@ struct Breakpoints {
 
 namespace {
 
-constexpr size_t kChosenPlaces = 3;
+constexpr size_t kChosenPlaces = 8;
+constexpr int kStallsPerPlace = 3;  // otherwise the busiest of those places would get nearly all stalls
 // These limits trade CPU time for reach, and have not been tuned. A site in the C library serves all locks of its kind.
 constexpr int kCredit = 8, kCreditInCLibrary = 200, kCreditPerPlace = 8;
 constexpr int kHitsMax = 8000;  // of one process in one injection
@@ -96,12 +98,15 @@ class Stalls {
       return stall(std::exchange(progress_.due, {})->place);
     }
     const bool is_current = site.injection == node_.injection && site.injection != 0 && progress_.hits < kHitsMax;
-    const std::optional<Place> place = is_current ? place_of(program_, thread_, registers) : std::nullopt;
-    // The scheduler of Go and the allocators share their sites with the program, whose places must not go unseen.
-    if (!is_current || (!place && ++site.hits >= site.credit)) return lift(address, site);
+    if (!is_current) return lift(address, site);
     end_rests();
-    const bool is_chosen = place && note(address, site, *place);
-    if (is_chosen && world_.now() >= node_.quiet_until && !progress_.due && thread_.timing.one_in(2)) {
+    ++site.hits;
+    const std::optional<Place> place = place_of(program_, thread_, registers);
+    if (!place) return pass(registers, site);
+    const uint64_t rank = scramble(place->digest() ^ node_.injection);
+    const bool is_wanted = note(address, site, rank) && progress_.chosen.at(rank) < kStallsPerPlace;
+    if (is_wanted && world_.now() >= node_.quiet_until && !progress_.due && thread_.timing.one_in(2)) {
+      ++progress_.chosen.at(rank);
       const std::string name = describe_place(program_, thread_, *place);
       if (thread_.timing.one_in(2) || !stall_after(address, name)) return stall(name);
     }
@@ -168,13 +173,11 @@ class Stalls {
   }
 
   // Counts a hit, and returns whether its place is a chosen one.
-  bool note(uint64_t address, Site& site, const Place& place) {
-    const uint64_t rank = scramble(place.digest() ^ node_.injection);
+  bool note(uint64_t address, Site& site, uint64_t rank) {
     ++progress_.hits;
-    ++site.hits;
     if (progress_.seen.insert(rank ^ address).second) site.credit += kCreditPerPlace;
     site.best_rank = std::min(site.best_rank, rank);
-    progress_.chosen.insert(rank);
+    progress_.chosen.try_emplace(rank, 0);
     if (progress_.chosen.size() > kChosenPlaces) progress_.chosen.erase(std::prev(progress_.chosen.end()));
     return progress_.chosen.contains(rank);
   }
@@ -182,10 +185,13 @@ class Stalls {
   // Lets the thread execute the instruction of a site.
   void pass(Registers registers, Site& site) {
     const uint64_t address = registers.instruction();
-    if (site.hits >= site.credit) {
+    // Once a site has shown its places, a hit is useless while no stall may begin.
+    const bool is_useless = site.has_rested && world_.now() < node_.quiet_until;
+    if (is_useless || site.hits >= site.credit) {
       lift(address, site);
       site.hits = 0;
-      const Time until = std::max(node_.quiet_until, world_.now() + kRest);
+      site.has_rested = true;
+      const Time until = std::max(node_.quiet_until, world_.now() + (is_useless ? 0 : kRest));
       if (progress_.chosen.contains(site.best_rank)) progress_.resting.emplace(until, address);
     } else if (registers.skip_prefix(site.original)) {
       thread_.set_registers(registers);
@@ -213,7 +219,7 @@ class Stalls {
     record = {world_.now(), world_.now() + length, {}};
     place.copy(record.place, sizeof record.place - 1);
     // The pause lets the node catch up, even if the thread has held a lock that all others need.
-    node_.quiet_until = record.end + thread_.timing.between(kMillisecond, length + kMillisecond);
+    node_.quiet_until = record.end + thread_.timing.between(kMillisecond, length / 2 + kMillisecond);
     thread_.ready_at = record.end;
     thread_.lock_stall = &record;
   }
