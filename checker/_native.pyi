@@ -1,7 +1,7 @@
 # Type stubs for the compiled module, with one section for each folder of checker/native.
 
 # native/search/bindings.cpp, called by checker/search/lowering.py
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from gong.checker.columnar.operations import View
 from gong.checker.limits import Watch
@@ -203,6 +203,7 @@ class TransactionAnalysis:
         columns: object,
         calls: memoryview[int],
         returns: memoryview[int],
+        has_real_time: bool,
         has_lists: bool,
         watch: Watch,
         /,
@@ -212,6 +213,10 @@ class TransactionAnalysis:
     def declined(self) -> list[int] | None: ...
     # The numbers of committed transactions and of keys.
     def counts(self) -> tuple[int, int]: ...
+    # Whether there are deletes or predicate reads. If so, only `counts` and `serial_schedule` apply.
+    def has_absences(self) -> bool: ...
+    # A replayed order of the transactions as 32-bit integers, or None if the search found none.
+    def serial_schedule(self, ordering: int, steps_max: int, watch: Watch, /) -> bytes | None: ...
     # Each anomaly's name, total and examples, which have the fields of `Sighting`.
     def anomalies(
         self,
@@ -248,3 +253,11 @@ def order_by_versions(
 def replay_versions(
     view: View, first: int, shares_versions: bool, order: list[tuple[int, int]], /
 ) -> bool: ...
+
+# native/revisions/bindings.cpp, called by checker/ranges/native.py
+
+# The fields of `Coverage` if a log of writes explains the history, and otherwise None. `partial` has the
+# JSON of what each watch that broke had delivered.
+def prove_by_log(
+    view: View, partial: dict[int, str], in_real_time: bool, watch: Watch, /
+) -> dict[str, Any] | None: ...

@@ -7,6 +7,7 @@
 namespace gong { void bind_replay(nanobind::module_& m); }
 namespace gong::exact { void bind(nanobind::module_& m); }
 namespace gong::orders { void bind(nanobind::module_& m); }
+namespace gong::revisions { void bind(nanobind::module_& m); }
 namespace gong::search { void bind(nanobind::module_& m); }
 namespace gong::sweeps { void bind(nanobind::module_& m); }
 namespace gong::transactions { void bind(nanobind::module_& m); }
@@ -20,6 +21,7 @@ NB_MODULE(_native, m) {
   gong::bind_replay(m);
   gong::exact::bind(m);
   gong::orders::bind(m);
+  gong::revisions::bind(m);
   gong::search::bind(m);
   gong::sweeps::bind(m);
   gong::transactions::bind(m);

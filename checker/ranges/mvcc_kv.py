@@ -28,12 +28,15 @@ from gong.checker.ranges.findings import Finding, line
 from gong.checker.ranges.gaps import unseen_revisions
 from gong.checker.ranges.guesses import Search
 from gong.checker.ranges.initial_events import separate_initial_events
+from gong.checker.ranges.native import prove_natively
 from gong.checker.ranges.real_time import Frontier, check_real_time
 from gong.checker.ranges.records import Records
 from gong.checker.ranges.replay import Replay
-from gong.checker.ranges.streams import Segment, segments_of
+from gong.checker.ranges.streams import segments_of
+from gong.checker.ranges.summary import Coverage, coverage_of, summarize
 from gong.checker.ranges.unlocated import skipped_puts
 from gong.checker.ranges.writers import Writers
+from gong.checker.search import REFERENCE
 from gong.checker.values import Value
 from gong.checker.verdict import Invalid, Undecided, Valid
 from gong.history import History, HistoryError
@@ -64,12 +67,12 @@ class MvccStore(GuaranteeModel):
 
     def decide(self, history: History, guarantee: str, engine: str) -> Valid | Invalid | Undecided:
         """Check the history, and see whether undeclared initial events would explain a violation."""
-        del engine
-        records = Records(
-            RowStream(history, self),
-            partial(_partial_result, history),
-            needs_revisions=self.needs_revisions,
-        )
+        rows, partial_result = RowStream(history, self), partial(_partial_result, history)
+        if engine != REFERENCE and guarantee != _GAPLESS:
+            coverage = prove_natively(rows, self, partial_result, in_real_time=guarantee == _STRICT)
+            if coverage is not None:
+                return self._summarized(Tally(), coverage).verdict(guarantee, 1)
+        records = Records(rows, partial_result, needs_revisions=self.needs_revisions)
         separate_initial_events(records, [w for w in records.watches if w.has_initial_events])
         tally = self._check(records, guarantee)
         if tally.examples and (
@@ -100,7 +103,10 @@ class MvccStore(GuaranteeModel):
         unseen = unseen_revisions(records, writers, tally) if guarantee == _GAPLESS else None
         if not tally.examples:
             Search(Replay(records, segments, writers, unseen), writers).run(tally)
-        _summarize(records, segments, writers, tally)
+        return self._summarized(tally, coverage_of(records, segments, writers))
+
+    def _summarized(self, tally: Tally, coverage: Coverage) -> Tally:
+        summarize(coverage, tally)
         if (reason := self.lacks(tally)) is not None:
             tally.cannot_pass(None, reason)
         return tally
@@ -124,58 +130,6 @@ def _future_read(row: Row, revision: int) -> Finding:
         [line(row, f"succeeded, but reported that the store was at revision {revision}")],
         "A read of a future revision must fail, because later writes can still change that state.",
     )  # fmt: skip
-
-
-def _summarize(records: Records, segments: list[Segment], writers: Writers, tally: Tally) -> None:
-    tally.add("acknowledged", len(records.acknowledged) + sum(map(len, records.claims.values())))
-    tally.add("without_revision", len(records.unplaced))
-    tally.summarize("Writes", "acknowledged", "without_revision")
-    reads = [s for some in records.snapshots.values() for s in some if s.row.f != "watch"]
-    if reads:
-        tally.add("snapshots", len(reads))
-        tally.add("rows", sum(len(snapshot.rows or ()) for snapshot in reads))
-        tally.summarize("Reads", "snapshots", "rows", singular=("snapshot", "row"))
-    if not records.watches:
-        return
-    batches = [batch for watch in records.watches for batch in watch.batches]
-    tally.add("watches", len(records.watches))
-    tally.add("events", sum(len(batch) for batch in batches if not isinstance(batch, int)))
-    tally.add("progress_notifications", sum(isinstance(batch, int) for batch in batches))
-    singular = ("watch", "event", "progress notification")
-    tally.summarize("Watches", "watches", "events", "progress_notifications", singular=singular)
-    if initial := sum(len(watch.initial_events) for watch in records.watches):
-        tally.add("initial_events", initial)
-        tally.summarize("Initial states", "initial_events", singular=("initial event",))
-    if not tally.examples:
-        tally.summary.append(f"Not checked: {'; '.join(_gaps(records, segments, writers, tally))}.")
-
-
-def _gaps(records: Records, segments: list[Segment], writers: Writers, tally: Tally) -> list[str]:
-    """Return what the history could not show about its watches."""
-    delivered = {event[2] for segment in segments for event in segment.events}
-    silent = {write for write in records.unplaced if write.row.is_ok}
-    silent -= {writers.at.get(revision) for revision in delivered} if silent else set()
-    made = {revision for revision, _ in records.acknowledged} | (records.claims.keys() & writers.at)
-    counts = {
-        "unwatched": len(made - delivered),
-        "unlocated": len(silent),
-        "unanchored": sum(watch.revision is None for watch in records.watches),
-    }
-    words = {
-        "unwatched": "the delivery of writes that no watch covered",
-        "unlocated": "the loss of writes that returned no revision and were never delivered",
-        "unanchored": "the start of watches that asked for no revision",
-    }
-    for figure, count in counts.items():
-        tally.add(figure, count)
-    gaps = [f"{words[figure]} ({count:,})" for figure, count in counts.items() if count]
-    if not any(segment.watch.revision for segment in segments):
-        gaps.append("resuming, because no watch with a start revision delivered anything")
-    if len(delivered) == len({event for segment in segments for event in segment.events}):
-        gaps.append("atomicity, because no revision had several events")
-    if not tally.count("progress_notifications"):
-        gaps.append("progress notifications, because there were none")
-    return [*gaps, "whether a watch stalled, or was refused without cause"]
 
 
 MODEL: Final = MvccStore()

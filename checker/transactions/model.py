@@ -7,7 +7,7 @@ from gong.checker.garbage import without_gc
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.isolation import DEFAULT_LEVEL, LEVEL_NAMES, Claim, KeyRule, Ordering, claim_named
 from gong.checker.transactions.found import Analysis
-from gong.checker.transactions.native import Native, native_analysis
+from gong.checker.transactions.native import native_analysis
 from gong.checker.transactions.parsing import LIST_APPEND
 from gong.checker.transactions.reference import Reference
 from gong.checker.transactions.results import isolation_of
@@ -48,7 +48,7 @@ class TransactionModel(GuaranteeModel):
         ok, _, keys = analysis.counts
         statistics = Statistics(
             partitions=keys,
-            engines={"native" if isinstance(analysis, Native) else "reference": keys},
+            engines={"reference" if isinstance(analysis, Reference) else "native": keys},
         )
         if not ok:
             return Undecided("no transaction committed, so there is nothing to check", statistics)

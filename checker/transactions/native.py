@@ -1,10 +1,11 @@
 """The analysis in C++, which works on columns and creates no object per transaction.
 
-Whatever it does not decide goes to the reference: input that is unusual or wrong, and the search
-that consistent view needs.
+Whatever it does not decide goes to the reference: input that is unusual or wrong, the search that
+consistent view needs, and a history with deletes or predicates that does not satisfy every level.
 """
 
 from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import dataclass
 from functools import cached_property
 from itertools import pairwise, starmap
 from operator import le
@@ -61,7 +62,7 @@ _UNREQUESTED_MAX: Final = 5_000
 """A longer history goes to the reference only for the requested level, because that takes seconds."""
 
 
-def native_analysis(history: History, model: str) -> "Native | None":
+def native_analysis(history: History, model: str) -> "Native | Serial | None":
     """Return the analysis of a history, or None if only the reference can make it.
 
     Raises:
@@ -78,13 +79,60 @@ def native_analysis(history: History, model: str) -> "Native | None":
         return None
     with Watch() as watch:
         native: TransactionAnalysis = analyse(
-            columns.native, *columns.points[:2], model == LIST_APPEND, watch
+            columns.native,
+            *columns.points[:2],
+            history.has_invocations,
+            model == LIST_APPEND,
+            watch,
         )
-    if native.declined is None:
+    if native.declined is not None:
+        # If the input is wrong, these few transactions show it, and the reference words the error.
+        Reference([operations[at] for at in sorted(set(native.declined))], model)
+        return None
+    if not native.has_absences():
         return Native(operations, columns, native, model)
-    # If the input is wrong, these few transactions show it, and the reference words the error.
-    Reference([operations[at] for at in sorted(set(native.declined))], model)
-    return None
+    ordering = Ordering.REALTIME if history.has_invocations else Ordering.PROCESS
+    steps = _SPEEDUP * Effort.EXTRA.steps(len(operations))
+    with Watch() as watch:
+        order = native.serial_schedule(ordering, steps, watch)
+    if order is None:
+        return None
+    return Serial(operations, _counts(columns, native), memoryview(order).cast("i"), model)
+
+
+def _counts(columns: Columns, native: "TransactionAnalysis") -> tuple[int, int, int]:
+    ok = bytes(columns.native.outcome).count(OUTCOMES.index(Outcome.OK))
+    return ok, *native.counts()
+
+
+@dataclass(frozen=True, slots=True)
+class Serial:
+    """The `Analysis` of a history with a replayed schedule for the strongest level, and so for all."""
+
+    operations: Sequence[Operation]
+    counts: tuple[int, int, int]
+    order: Sequence[int]
+    model: str
+
+    def transaction(self, number: int) -> Transaction:
+        """See `Analysis`."""
+        return parse(self.operations[number], self.model)
+
+    def anomalies(self, mildest: CycleClass) -> Iterator[Found]:
+        """There are none."""
+        del mildest
+        return iter(())
+
+    def write_cycles(self) -> Iterator[Found]:
+        """There are none."""
+        return iter(())
+
+    def attempt(self, level: Level, effort: Effort) -> Scheduled:
+        """At snapshot isolation, a schedule has each transaction where it begins and where it commits."""
+        del effort
+        if level.base is Base.SNAPSHOT_ISOLATION:
+            return Scheduled([number for number in self.order for _ in range(2)])
+        return Scheduled(self.order)
 
 
 class Native:
@@ -100,8 +148,7 @@ class Native:
         self._columns = columns  # `native` borrows their memory
         self._native, self._model = native, model
         self.operations: Final = operations
-        ok = bytes(columns.native.outcome).count(OUTCOMES.index(Outcome.OK))
-        self.counts: Final = ok, *native.counts()
+        self.counts: Final = _counts(columns, native)
 
     @cached_property
     def _reference(self) -> Reference:

@@ -36,6 +36,8 @@ _WANTED: Final = re.compile("|".join([*_NOT_OK, "rebalance"]).encode())
 """Most lines have none of these words, and need not be parsed."""
 _OK_EVENT: Final = re.compile(rb'type"?:? *[":](ok|invoke)\b')
 """Any other line with a watch may have an unknown outcome, even if it has none of those words."""
+_OWN_OK_EVENTS: Final = (b'{"type":"invoke"', b'{"type":"ok"')
+"""gong itself begins most lines like this, which is much faster to test than the patterns."""
 
 _Found = dict[str, list[tuple[int, Completion]]]
 """For each process, the completions that have something to keep, with their lines."""
@@ -126,6 +128,8 @@ def _in_lines(file: BinaryIO, format: str, watch: Watch) -> list[tuple[int, Any]
     records = []
     for line, text in enumerate(watch(file), start=1):
         lower = text.lower()
+        if text.startswith(_OWN_OK_EVENTS) and b"rebalance" not in lower:
+            continue
         if _WANTED.search(lower) or (b"watch" in lower and not _OK_EVENT.search(lower)):
             try:
                 record = edn.read_one(text.decode()) if format == EDN else msgspec.json.decode(text)

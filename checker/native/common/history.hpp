@@ -83,6 +83,11 @@ class History {
   }
   // The characters of a string, with JSON's escapes.
   [[nodiscard]] std::string_view characters(Word word) const { return inside(payload_of(word)); }
+  // A string, list or object as JSON.
+  [[nodiscard]] std::string_view json(Word text) const {
+    const std::string_view content = inside(payload_of(text));
+    return {content.data() - 1, content.size() + 2};
+  }
   [[nodiscard]] Word first(Word pair) const { return pairs[2 * payload_of(pair)]; }
   [[nodiscard]] Word second(Word pair) const { return pairs[2 * payload_of(pair) + 1]; }
 

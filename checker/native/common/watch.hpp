@@ -68,4 +68,17 @@ class Watch {
   std::optional<nanobind::gil_scoped_release> released_;
 };
 
+// Runs `work` without the GIL. `work` gets a function to call in long loops, which ends it early if a limit has been
+// reached. Python's `Watch` then raises an exception.
+inline void watched(nanobind::handle limits, const std::function<void(const std::function<void()>&)>& work) {
+  struct Stopped {};
+  Watch watch(limits);
+  try {
+    work([&] {
+      if (watch.is_over()) throw Stopped{};
+    });
+  } catch (const Stopped&) {
+  }
+}
+
 }  // namespace gong

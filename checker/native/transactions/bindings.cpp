@@ -19,26 +19,17 @@ namespace gong::transactions {
 
 namespace {
 
-// Runs `work` without the GIL. At a limit it ends early, and Python's `Watch` then raises an exception.
-void watched(nb::handle limits, const std::function<void(const Poll&)>& work) {
-  struct Stopped {};
-  Watch watch(limits);
-  try {
-    work([&] {
-      if (watch.is_over()) throw Stopped{};
-    });
-  } catch (const Stopped&) {
-  }
-}
-
 // Borrows the memory of the columns and their points, which `native.py` keeps alive.
 class Analysis {
  public:
   using Points = nb::ndarray<const std::int32_t, nb::ndim<1>, nb::c_contig>;
 
-  Analysis(const Columns& columns, const Points& calls, const Points& returns, bool has_lists, nb::handle limits)
-      : times_{
-            {calls.data(), calls.size()}, {returns.data(), returns.size()}, {columns.process.data(), columns.size()}} {
+  Analysis(const Columns& columns, const Points& calls, const Points& returns, bool has_real_time, bool has_lists,
+           nb::handle limits)
+      : times_{{calls.data(), calls.size()},
+               {returns.data(), returns.size()},
+               {columns.process.data(), columns.size()},
+               has_real_time} {
     if (calls.size() != columns.size() || returns.size() != columns.size())
       throw std::invalid_argument("columns differ in length");
     watched(limits, [&](const Poll& poll) {
@@ -47,13 +38,13 @@ class Analysis {
         parsed_.emplace(columns, has_lists, poll);
       } catch (Declined& why) {
         declined = std::move(why.transactions);
+      } catch (const UnusualInput&) {
+        declined.emplace();
       }
     });
   }
 
-  std::pair<std::size_t, std::size_t> counts() const {
-    return {std::ranges::count(parsed_.value().committed, 1), parsed_->keys.size()};
-  }
+  std::pair<std::size_t, std::size_t> counts() const { return {parsed_.value().known_committed, parsed_->keys.size()}; }
 
   nb::list anomalies() const {
     nb::list found;
@@ -87,20 +78,38 @@ class Analysis {
     watched(limits, [&](const Poll& poll) {
       const Inferred& known = inferred(reads == Reads::uncommitted, poll);
       const unsigned kinds = (reads >= Reads::snapshot ? kData : kWw | kWr) | kOrderingKinds[ordering];
-      found = visible ? order_visible_writes(*parsed_, times_, known, static_cast<Visible>(*visible), ordering,
-                                             steps_max, poll)
-                      : search(*parsed_, known, {known.graph, kinds, reads == Reads::snapshot}, steps_max, poll);
+      found =
+          visible
+              ? order_visible_writes(*parsed_, times_, known, static_cast<Visible>(*visible), ordering, steps_max, poll)
+              : search(*parsed_, times_, known, {known.graph, kinds, reads == Reads::snapshot}, steps_max, poll);
       if (found.order && !replays(*parsed_, times_, *found.order, reads, ordering, poll))
         throw std::logic_error("a schedule of transactions does not replay");
     });
-    nb::object order = nb::none();
-    if (found.order) order = nb::bytes(found.order->data(), found.order->size() * sizeof(Id));
-    return nb::make_tuple(order, listed(found.cycles, false), listed(found.lemmas, false));
+    return nb::make_tuple(as_bytes(found.order), listed(found.cycles, false), listed(found.lemmas, false));
+  }
+
+  bool has_absences() const { return parsed_.value().rows.has_value(); }
+
+  // This is the only question that a history with absences may be asked.
+  nb::object serial_schedule(int ordering, std::int64_t steps_max, nb::handle limits) {
+    if (!parsed_.value().anomalies.empty()) return nb::none();
+    std::optional<std::vector<Id>> replayed;
+    watched(limits, [&](const Poll& poll) {
+      const Inferred& known = inferred(/*is_dirty=*/false, poll);
+      Attempt found = search(*parsed_, times_, known, {known.graph, kData | kOrderingKinds[ordering]}, steps_max, poll);
+      if (found.order && replays(*parsed_, times_, *found.order, Reads::serial, ordering, poll))
+        replayed = std::move(found.order);
+    });
+    return as_bytes(replayed);
   }
 
   std::optional<std::vector<Id>> declined;
 
  private:
+  static nb::object as_bytes(const std::optional<std::vector<Id>>& order) {
+    return order ? nb::object(nb::bytes(order->data(), order->size() * sizeof(Id))) : nb::none();
+  }
+
   Inferred& inferred(bool is_dirty, const Poll& poll) {
     if (!inferred_[is_dirty]) inferred_[is_dirty].emplace(parsed_.value(), times_, is_dirty, poll);
     return *inferred_[is_dirty];
@@ -134,13 +143,15 @@ class Analysis {
 
 void bind(nb::module_& m) {
   nb::class_<Analysis>(m, "TransactionAnalysis")
-      .def(nb::init<const Columns&, const Analysis::Points&, const Analysis::Points&, bool, nb::handle>())
+      .def(nb::init<const Columns&, const Analysis::Points&, const Analysis::Points&, bool, bool, nb::handle>())
       .def_ro("declined", &Analysis::declined)
       .def("counts", &Analysis::counts)
       .def("anomalies", &Analysis::anomalies)
       .def("cycles", &Analysis::cycles)
       .def("contradictory", &Analysis::contradictory)
       .def("unordered", &Analysis::unordered)
+      .def("has_absences", &Analysis::has_absences)
+      .def("serial_schedule", &Analysis::serial_schedule)
       .def("attempt", &Analysis::attempt, nb::arg(), nb::arg().none(), nb::arg(), nb::arg(), nb::arg());
 }
 

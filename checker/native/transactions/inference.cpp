@@ -10,6 +10,7 @@ Inferred::Inferred(const Parsed& parsed, const Times& times, bool is_dirty, cons
   add_ordering_edges(times);
   for (Id key = 0; key < std::ssize(parsed.keys); ++key) {
     poll();
+    parsed.prefetch_accesses(key + 1);
     if (parsed.has_lists)
       is_dirty ? add_dirty_edges(key) : add_read_edges(key);
     else if (!is_dirty)
@@ -30,7 +31,7 @@ void Inferred::add_ordering_edges(const Times& times) {
   for (Id at = 0; at < parsed_.size(); ++at) {
     if (!counts(at)) continue;
     const auto has_completed = [&] { return completed != roots.end() && times.returns[*completed] < times.calls[at]; };
-    if (has_completed()) {
+    if (times.are_real && has_completed()) {
       if (barrier != kNobody) graph.add({barrier, graph.size, kRealtime});
       barrier = graph.size++;
       while (has_completed()) graph.add({*completed++, barrier, kRealtime});
@@ -51,7 +52,7 @@ void Inferred::add_read_edges(Id key) {
   for (const Id at : parsed_.accesses(key)) {
     const Micro& read = parsed_.micros[at];
     if (read.is_write()) continue;
-    const Id writer = parsed_.version(read);
+    const Id writer = read.version;
     if (writer == read.transaction) continue;
     if (counts(writer)) graph.add({writer, read.transaction, kWr, key});
     if (!is_ordered) continue;
@@ -131,7 +132,7 @@ void Inferred::add_register_edges(Id key) {
       if (parsed_.writes[micro.first].is_last && counts(micro.transaction)) writers.push_back(micro.transaction);
     } else if (micro.count == 0) {
       if (of_initial.empty() || of_initial.back() != micro.transaction) of_initial.push_back(micro.transaction);
-    } else if (const Id writer = parsed_.version(micro); writer != micro.transaction && counts(writer)) {
+    } else if (const Id writer = micro.version; writer != micro.transaction && counts(writer)) {
       graph.add({writer, micro.transaction, kWr, key});
       if (const Id write = parsed_.result(micro)[0]; parsed_.writes[write].is_last)
         reads.emplace_back(write, micro.transaction);

@@ -12,6 +12,7 @@ namespace gong::transactions {
 struct Times {
   std::span<const std::int32_t> calls, returns;
   std::span<const Word> processes;
+  bool are_real;  // otherwise they only order the transactions of each process
 };
 
 enum class Reads { uncommitted, committed, snapshot, serial };
@@ -61,13 +62,16 @@ class Inferred {
 };
 
 // Searches for a schedule that has the edges of an acyclic view. A split view stands for snapshot isolation.
-Attempt search(const Parsed& parsed, const Inferred& known, const View& view, std::int64_t steps_max, const Poll& poll);
+// If the history has absences, the view must not be split and may have cycles, and the result is never a proof.
+Attempt search(const Parsed& parsed, const Times& times, const Inferred& known, const View& view,
+               std::int64_t steps_max, const Poll& poll);
 
 // Decides a level that makes certain transactions visible to each read. See `checker/transactions/visibility.py`.
 Attempt order_visible_writes(const Parsed& parsed, const Times& times, const Inferred& known, Visible level,
                              int ordering, std::int64_t steps_max, const Poll& poll);
 
 // Whether the schedule explains every read, and respects the ordering. See the verifier's `schedules.py`.
+// If the history has absences, `reads` must be `serial`.
 bool replays(const Parsed& parsed, const Times& times, std::span<const Id> order, Reads reads, int ordering,
              const Poll& poll);
 

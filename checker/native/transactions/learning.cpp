@@ -13,7 +13,23 @@ Assumption Assumptions::add_pair() {
 bool Assumptions::decide(Assumption one) {
   ++depth_;
   assume(one, kNobody);
-  for (Id conflict = propagate(); conflict != kNobody; conflict = propagate()) {
+  return resolve(propagate());
+}
+
+bool Assumptions::avoid(std::vector<Assumption> assumptions) {
+  Id depth = 0;
+  for (const Assumption one : assumptions) {
+    if (!holds(one)) return decide(opposite(one));
+    depth = std::max(depth, states_[one].depth);
+  }
+  backtrack(depth);
+  nogoods_.push_back({std::move(assumptions), {}, {}});
+  return resolve(static_cast<Id>(nogoods_.size() - 1));
+}
+
+// Learns from each conflict until none is left. Returns false if one rests on no decision.
+bool Assumptions::resolve(Id conflict) {
+  for (; conflict != kNobody; conflict = propagate()) {
     if (depth_ == 0) {
       refutation_ = conflict;
       return false;

@@ -29,6 +29,9 @@ class Assumptions {
   Assumption add_pair();
   // Tries an assumption that is still open. Returns false if no solution exists.
   bool decide(Assumption one);
+  // Reverses the first of these assumptions that is still open, or else backtracks. The present order has them all,
+  // and they cannot all hold. Returns false if no solution exists.
+  bool avoid(std::vector<Assumption> assumptions);
   // The nogoods on which that result rests, each after those from which it follows.
   std::vector<Nogood> core() const;
 
@@ -44,6 +47,7 @@ class Assumptions {
 
   bool holds(Assumption one) const { return states_[one].depth != kNobody; }
   void assume(Assumption one, Id reason);
+  bool resolve(Id conflict);
   Id propagate();
   Id visit_watching(Assumption one);
   Nogood analyse(Id conflict);

@@ -7,9 +7,8 @@
 #include <string_view>
 #include <tuple>
 
-#include "../../../history/native/hash_map.hpp"
 #include "common/history.hpp"
-#include "transactions/graph.hpp"
+#include "transactions/table.hpp"
 
 namespace gong::transactions {
 
@@ -20,8 +19,9 @@ struct Declined {
 
 struct Micro {
   Id transaction, key;
-  Id count;  // of the elements that a read returned, or kNobody for a write
-  Id first;  // a write's index in `writes`, or where a read's elements start in `elements`
+  Id count;              // of the elements that a read returned, or kNobody for a write
+  Id first;              // a write's index in `writes`, or where a read's elements start in `elements`
+  Id version = kNobody;  // the transaction whose version a read returned, or kNobody for the initial version
 
   bool is_write() const { return count == kNobody; }
 };
@@ -45,6 +45,14 @@ struct Sightings {
   std::vector<std::tuple<std::vector<std::pair<Id, Id>>, Id, std::vector<Id>>> examples;
 };
 
+// A micro-operation as the history spells it.
+struct Spelled {
+  enum Name : std::uint8_t { kRead, kWrite, kDelete, kPredicate } name;
+  std::string_view key;  // or the predicate
+  std::string_view value;
+  Id count;  // as in `Micro`
+};
+
 class Parsed {
  public:
   Parsed(const Columns& columns, bool is_of_lists, const Poll& poll);
@@ -58,35 +66,63 @@ class Parsed {
   std::span<const Id> accesses(Id key) const {
     return {by_key_.data() + first_access_[key], by_key_.data() + first_access_[key + 1]};
   }
+  // With many keys, the accesses of one key are too far apart for the CPU's own prefetcher.
+  void prefetch_accesses(Id key) const {
+    if (key < std::ssize(keys))
+      for (const Id at : accesses(key)) __builtin_prefetch(&micros[at]);
+  }
   // The writes that a read returned.
   std::span<const Id> result(const Micro& read) const { return std::span(elements_).subspan(read.first, read.count); }
+  // Calls `visit` with the transaction of each of those writes. For a write, it does nothing.
+  void for_each_writer(const Micro& micro, auto visit) const {
+    if (micro.count == 1) visit(micro.version);  // this saves two cache misses for each read of a register
+    if (micro.count > 1)
+      for (const Id write : result(micro)) visit(writer(write));
+  }
   Id writer(Id write) const { return writes[write].transaction; }
-  // The transaction whose version a read returned, or kNobody for the initial version.
-  Id version(const Micro& read) const { return read.count == 0 ? kNobody : writer(result(read).back()); }
+
+  // The scans of a transaction, in order. This requires `rows`.
+  std::span<const Scan> scans_of(Id transaction) const {
+    if (!is_ok(transaction)) return {};
+    return {scans_.data() + first_scan_[transaction], scans_.data() + first_scan_[transaction + 1]};
+  }
 
   const bool has_lists;       // a read of a register is stored like a list of at most one element
   std::vector<Micro> micros;  // without the reads of transactions that are not ok
   std::vector<Write> writes;
   std::vector<Key> keys;
   std::vector<std::uint8_t> committed;
+  std::size_t known_committed = 0;  // the transactions that are ok, or whose writes were read
   std::map<std::string, Sightings> anomalies;
+  // This is set if the history has deletes or predicate reads. Each read of nil is then a scan instead of a `Micro`,
+  // and each transaction with an unknown outcome counts as committed, because it may explain why a row is absent.
+  std::optional<Rows> rows;
 
  private:
-  using Values = HashMap<std::string_view, Id, std::hash<std::string_view>>;
+  using Values = HashMap<Token, Id, Token::Hash>;
 
   Outcome outcome(Id transaction) const { return static_cast<Outcome>(columns_.outcome[transaction]); }
-  void parse(const Poll& poll);
+  bool parse(bool has_absences, const Poll& poll);
+  Id key_number(std::string_view text);
+  void add(Id transaction, const Spelled& step, bool has_absences);
+  void add_scan(Id transaction, const Spelled& step);
+  void compile_scans(const Poll& poll);
   Values number_writes(Id key);
   std::vector<Id> number_reads(Id key, Values& values);
   std::vector<Id> number_register_reads(Id key, Values& values);
   void number_elements(Id read, Values& values);
+  Id number_value(Id read, const Token& token, Values& values);
   void examine_transactions(Id key);
   void examine_elements(Id read);
   void note(const char* name, std::initializer_list<Id> reads, Id element = kNobody, std::vector<Id> writers = {});
 
   const Columns& columns_;
-  std::vector<std::string_view> texts_;  // of each micro-operation: its value, or its list without brackets
+  std::vector<Token> texts_;  // of each micro-operation: its value, or its list without brackets
   std::vector<Id> first_micro_, first_access_, by_key_, elements_;
+  Values key_numbers_;
+  std::vector<Scan> scans_;
+  std::vector<Id> first_scan_;
+  std::vector<Spelled> spelled_scans_;
 };
 
 }  // namespace gong::transactions

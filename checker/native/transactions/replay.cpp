@@ -15,10 +15,13 @@ class Replay {
         states_(parsed.keys.size()),
         installed_(parsed.keys.size()),
         holders_(parsed.keys.size(), kNobody),
-        is_written_(parsed.writes.size()) {}
+        is_written_(parsed.writes.size()) {
+    if (parsed.rows) table_.emplace(*parsed.rows);
+  }
 
   // Runs a transaction's micro-operations. Its writes stay invisible to others, and lock their keys.
   bool begin(Id transaction) {
+    if (table_ && !explains_scans(transaction)) return false;
     for (const Micro& micro : parsed_.micros_of(transaction)) {
       Id& holder = holders_[micro.key];
       if (micro.is_write()) {
@@ -48,13 +51,33 @@ class Replay {
   }
 
  private:
+  // Whether each scan returned exactly the rows that match. The writes go into the table at once.
+  bool explains_scans(Id transaction) {
+    const auto micros = parsed_.micros_of(transaction);
+    Id done = 0;
+    const auto write_up_to = [&](Id end) {
+      for (; done < end; ++done)
+        if (micros[done].is_write()) table_->put(micros[done].key, micros[done].first);
+    };
+    for (const Scan& scan : parsed_.scans_of(transaction)) {
+      write_up_to(scan.start);
+      std::vector<Id> matching, returned;
+      table_->select(scan, [&](Id write) { matching.push_back(write); });
+      for (const Micro& row : micros.subspan(scan.start, scan.rows)) returned.push_back(parsed_.result(row)[0]);
+      std::ranges::sort(matching), std::ranges::sort(returned);
+      if (matching != returned) return false;
+    }
+    write_up_to(static_cast<Id>(micros.size()));
+    return true;
+  }
+
   bool explains(const Micro& read) const {
     const std::span<const Id> state = states_[read.key], result = parsed_.result(read);
     const std::size_t visible = holders_[read.key] == read.transaction ? state.size() : installed_[read.key];
     if (!parsed_.has_lists) {
       if (reads_ != Reads::committed) return std::ranges::equal(result, state.first(visible).last(visible > 0));
       if (result.empty()) return true;
-      return is_written_[result[0]] && (parsed_.writes[result[0]].is_last || parsed_.version(read) == read.transaction);
+      return is_written_[result[0]] && (parsed_.writes[result[0]].is_last || read.version == read.transaction);
     }
     if (result.size() > visible || !std::ranges::equal(result, state.first(result.size()))) return false;
     if (reads_ != Reads::committed) return result.size() == visible;
@@ -67,6 +90,7 @@ class Replay {
   std::vector<std::size_t> installed_;  // how much of each list is committed
   std::vector<Id> holders_;
   std::vector<bool> is_written_;
+  std::optional<Table> table_;
 };
 
 }  // namespace

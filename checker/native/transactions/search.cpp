@@ -2,6 +2,8 @@
 //
 // This version executes the present order up to its first wrong read, and rewinds only as far as a repair reaches. The
 // work therefore stays among concurrent transactions, however many writes a key has.
+//
+// If the history has absences, the execution also keeps a table, as in `checker/transactions/missing_rows.py`.
 #include <algorithm>
 #include <stdexcept>
 #include <utility>
@@ -15,8 +17,9 @@ namespace {
 
 class ScheduleSearch {
  public:
-  ScheduleSearch(const Parsed& parsed, const Inferred& known, const View& view, Components sorted)
+  ScheduleSearch(const Parsed& parsed, const Times& times, const Inferred& known, const View& view, Components sorted)
       : parsed_(parsed),
+        times_(times),
         known_(known),
         view_(view),
         position_(std::move(sorted.of)),
@@ -25,27 +28,37 @@ class ScheduleSearch {
         newest_arc_(view.size(), kNobody),
         onward_(view.size()),
         current_(parsed.keys.size(), kNobody),
-        replaced_(parsed.writes.size()) {}
+        replaced_(parsed.writes.size()) {
+    if (parsed.rows) table_.emplace(*parsed.rows);
+  }
 
   Attempt run(std::int64_t steps_max, const Poll& poll) {
     while (executed_ < std::ssize(order_)) {
       if (executed_ % 1024 == 0) poll();
       const Assumption wanted = obstacle(order_[executed_]);
-      if (wanted == kNobody) {
+      const Miss miss = wanted == kNobody && table_ ? first_miss(order_[executed_]) : Miss{};
+      if (table_ && assumptions_.steps >= steps_max) return {};
+      if (wanted == kNobody && miss.scan == nullptr) {
         for (const Micro& micro : micros_at(order_[executed_++], true))
-          if (is_version(micro)) replaced_[micro.first] = std::exchange(current_[micro.key], micro.first);
+          if (is_version(micro)) replaced_[micro.first] = install(micro.key, micro.first);
         continue;
       }
       poll();
       if (assumptions_.steps >= steps_max) return {};
-      if (!assumptions_.decide(wanted)) return proof();
+      const bool is_solvable = miss.scan ? assumptions_.avoid(reasons_for(miss)) : assumptions_.decide(wanted);
+      if (!is_solvable) return table_ ? Attempt{} : proof();  // only Python words a proof with missing rows
     }
     return {known_.schedule(order_, view_.is_split)};
   }
 
  private:
   struct Order {
-    Id key, earlier, later;  // two writes
+    Id key, earlier, later;  // two writes, or two transactions if the key is kNobody
+  };
+  // A row that is present, but that a scan lacks.
+  struct Miss {
+    const Scan* scan = nullptr;
+    Id write = kNobody;
   };
   // An edge that an assumption added. The arcs into a vertex form a linked list.
   struct Arc {
@@ -73,7 +86,7 @@ class ScheduleSearch {
     ++assumptions_.steps;
     for (const Micro& read : micros_at(vertex, false)) {
       // The known edges already place the reads of lists and of initial versions.
-      if (parsed_.has_lists || read.count != 1 || parsed_.version(read) == read.transaction) continue;
+      if (parsed_.has_lists || read.count != 1 || read.version == read.transaction) continue;
       const Id write = parsed_.result(read)[0];
       Id next = current_[read.key];
       if (next == write) continue;
@@ -88,9 +101,57 @@ class ScheduleSearch {
     return kNobody;
   }
 
+  // Returns the write that is replaced.
+  Id install(Id key, Id write) {
+    if (table_) table_->put(key, write);
+    return std::exchange(current_[key], write);
+  }
+
+  Miss first_miss(Id vertex) {
+    if (vertex >= parsed_.size()) return {};
+    for (const Scan& scan : parsed_.scans_of(vertex)) {
+      const auto earlier = parsed_.micros_of(vertex).first(scan.start + scan.rows);
+      explained_.clear();
+      for (Id at = 0; at < std::ssize(earlier); ++at)
+        if (earlier[at].is_write() || at >= scan.start) explained_.push_back(earlier[at].key);
+      std::ranges::sort(explained_);
+      Miss miss;
+      assumptions_.steps += std::ssize(earlier) + table_->select(scan, [&](Id write) {
+        if (!std::ranges::binary_search(explained_, (*parsed_.rows)[write].key)) miss = {&scan, write};
+      });
+      if (miss.scan != nullptr) return miss;
+    }
+    return {};
+  }
+
+  // The orders of transactions that make the row present, with the one that is easiest to reverse first.
+  std::vector<Assumption> reasons_for(const Miss& miss) {
+    const Id reader = miss.scan->transaction, writer = parsed_.writer(miss.write);
+    const Key& key = parsed_.keys[(*parsed_.rows)[miss.write].key];
+    std::vector<Order> orders{{kNobody, writer, reader}};
+    for (Id write = key.first_write; write < key.end_write; ++write) {
+      const Id other = parsed_.writer(write);
+      if (other == reader || !parsed_.committed[other] || !parsed_.writes[write].is_last) continue;
+      if (parsed_.rows->matches(*miss.scan, write)) continue;
+      orders.push_back(position_[other] < position_[writer] ? Order{kNobody, other, writer}
+                                                            : Order{kNobody, reader, other});
+    }
+    assumptions_.steps += key.end_write - key.first_write;
+    const auto gap = [&](const Order& one) {
+      return parsed_.is_ok(one.earlier) ? std::max(times_.calls[one.later] - times_.returns[one.earlier], 0) : 0;
+    };
+    if (view_.kinds & kRealtime) std::erase_if(orders, [&](const Order& one) { return gap(one) > 0; });
+    std::ranges::stable_sort(orders, {}, [&](const Order& one) {
+      return std::pair(gap(one), position_[one.later] - position_[one.earlier]);
+    });
+    std::vector<Assumption> reasons;
+    for (const Order& one : orders) reasons.push_back(number(one));
+    return reasons;
+  }
+
   Assumption number(const Order& order) {
     const auto [low, high] = std::minmax(order.earlier, order.later);
-    const auto [entry, is_new] = numbers_.try_emplace(std::int64_t{low} << 32 | high);
+    const auto [entry, is_new] = numbers_[order.key == kNobody].try_emplace(std::int64_t{low} << 32 | high);
     if (is_new) {
       entry->second = assumptions_.add_pair();
       orders_.push_back({order.key, low, high}), orders_.push_back({order.key, high, low});
@@ -105,6 +166,7 @@ class ScheduleSearch {
 
   std::optional<Nogood> apply(Assumption one) {
     first_arcs_.push_back(arcs_.size());
+    if (orders_[one].key == kNobody) return add({orders_[one].earlier, orders_[one].later, kLink}, one);
     const Edge edge = write_edge(one);
     std::optional<Nogood> conflict = add(edge, one);
     for (const Id reader : known_.readers_of(orders_[one].earlier))
@@ -175,7 +237,7 @@ class ScheduleSearch {
   void move_ancestors(Id first, Id last) {
     while (executed_ > first)
       for (const Micro& micro : micros_at(order_[--executed_], true))
-        if (is_version(micro)) current_[micro.key] = replaced_[micro.first];
+        if (is_version(micro)) install(micro.key, replaced_[micro.first]);
     std::stable_partition(order_.begin() + first, order_.begin() + last + 1,
                           [&](Id vertex) { return is_reached(vertex); });
     for (Id at = first; at <= last; ++at) position_[order_[at]] = at;
@@ -196,30 +258,34 @@ class ScheduleSearch {
   }
 
   const Parsed& parsed_;
+  const Times& times_;
   const Inferred& known_;
   const View view_;
   std::vector<Id> position_, order_;
   Assumptions assumptions_;
-  std::unordered_map<std::int64_t, Assumption> numbers_;
-  std::vector<Order> orders_;  // of each assumption
+  std::unordered_map<std::int64_t, Assumption> numbers_[2];  // of pairs of writes, and of pairs of transactions
+  std::vector<Order> orders_;                                // of each assumption
   std::vector<Arc> arcs_;
   std::vector<std::size_t> first_arcs_;  // of each assumption that was applied
   std::vector<Id> newest_arc_, ancestors_;
   std::vector<Onward> onward_;
-  Id executed_ = 0;           // the length of the prefix of the order that is a schedule
-  std::vector<Id> current_;   // the write that each key has after that prefix
-  std::vector<Id> replaced_;  // the write that each write in that prefix replaced
+  Id executed_ = 0;             // the length of the prefix of the order that is a schedule
+  std::vector<Id> current_;     // the write that each key has after that prefix
+  std::vector<Id> replaced_;    // the write that each write in that prefix replaced
+  std::optional<Table> table_;  // the rows after that prefix, if the history has absences
+  std::vector<Id> explained_;   // the keys that a scan returned, or that its transaction had written
 };
 
 }  // namespace
 
-Attempt search(const Parsed& parsed, const Inferred& known, const View& view, std::int64_t steps_max,
-               const Poll& poll) {
+Attempt search(const Parsed& parsed, const Times& times, const Inferred& known, const View& view,
+               std::int64_t steps_max, const Poll& poll) {
   Components sorted = components(view, known.roots, poll);
+  if (!sorted.is_acyclic && parsed.rows) return {};
   if (!sorted.is_acyclic) throw std::logic_error("a forbidden cycle was overlooked");
   const bool has_choices = (view.kinds & kRw) && (view.is_split || !parsed.has_lists);
   if (!has_choices) return {known.schedule(sorted.order, view.is_split)};
-  return ScheduleSearch(parsed, known, view, std::move(sorted)).run(steps_max, poll);
+  return ScheduleSearch(parsed, times, known, view, std::move(sorted)).run(steps_max, poll);
 }
 
 }  // namespace gong::transactions

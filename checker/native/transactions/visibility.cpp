@@ -16,25 +16,15 @@ constexpr Id kSessionsPerPass = 16;
 class Visibility {
  public:
   Visibility(const Parsed& parsed, const Times& times, const Inferred& known, int ordering, const Poll& poll)
-      : parsed_(parsed), times_(times), poll_(poll), graph_(parsed.size()), causes_(parsed.size()) {
-    const unsigned kinds = kWw | kWr | kOrderingKinds[ordering];
-    std::vector<Id> observer(parsed.size(), kNobody), roots;
-    for (Id reader = 0; reader < parsed.size(); ++reader) {
-      if (reader % 1024 == 0) poll();
-      observer[reader] = reader;
-      for (const Micro& micro : parsed.micros_of(reader))
-        for (const Id write : micro.is_write() ? std::span<const Id>() : parsed.result(micro))
-          if (std::exchange(observer[parsed.writer(write)], reader) != reader)
-            causes_.add({parsed.writer(write), reader, kWr, micro.key});
-      for (const Edge& edge : known.graph.into(reader)) {
-        if (edge.kind & kinds) graph_.add(edge);
-        if (edge.kind & kinds & kProcess) causes_.add(edge);
-      }
-    }
-    graph_.close(), causes_.close();
+      : parsed_(parsed),
+        times_(times),
+        poll_(poll),
+        known_{known.graph, kWw | kWr | kOrderingKinds[ordering]},
+        causes_(parsed.size()) {
+    std::vector<Id> roots;
     std::ranges::copy_if(known.roots, std::back_inserter(roots),
                          [&](Id at) { return at < parsed.size() && parsed.committed[at]; });
-    sorted_ = components({graph_, ~0U}, roots, poll);
+    sorted_ = components(known_, roots, poll);
   }
 
   // A writer that a transaction observed is visible to its later reads, or with `is_atomic` to all of them.
@@ -43,6 +33,7 @@ class Visibility {
     std::vector<std::pair<Id, Id>> last_read(parsed_.keys.size(), {kNobody, kNobody});  // a transaction and a position
     for (Id reader = 0; reader < parsed_.size(); ++reader) {
       if (reader % 256 == 0) poll_();
+      if (reader + 1 < parsed_.size()) prefetch_writers(reader + 1);
       const auto micros = parsed_.micros_of(reader);
       const auto last_of = [&](Id key) { return last_read[key].first == reader ? last_read[key].second : kNobody; };
       earlier_read.resize(micros.size());
@@ -62,9 +53,9 @@ class Visibility {
       };
       observer[reader] = reader;
       for (Id at = 0; at < std::ssize(micros); ++at)
-        for (const Id write : micros[at].is_write() ? std::span<const Id>() : parsed_.result(micros[at]))
-          if (std::exchange(observer[parsed_.writer(write)], reader) != reader)
-            force_reads(parsed_.writer(write), is_atomic ? 0 : at + 1);
+        parsed_.for_each_writer(micros[at], [&](Id writer) {
+          if (std::exchange(observer[writer], reader) != reader) force_reads(writer, is_atomic ? 0 : at + 1);
+        });
     }
   }
 
@@ -88,6 +79,7 @@ class Visibility {
   // Returns false at once if that would take too many steps.
   bool force_causal_past(std::int64_t steps_max) {
     const auto all = sessions();
+    find_causes();
     if (std::ssize(all) * std::ssize(causes_.edges) > steps_max) return false;
     for (std::size_t first = 0; first < all.size() && !contradicted_; first += kSessionsPerPass)
       force_causal_past(std::span(all).subspan(first, std::min<std::size_t>(kSessionsPerPass, all.size() - first)));
@@ -98,11 +90,8 @@ class Visibility {
     if (contradicted_) return {.cycles = {missed(*contradicted_, kNobody)}};
     const auto is_backward = [&](const Forced& one) { return sorted_.of[one.visible] > sorted_.of[one.writer]; };
     if (std::ranges::none_of(forced_, is_backward)) return {sorted_.order};
-    const auto edge_of = [](const Forced& one) { return Edge{one.visible, one.writer, kWw, one.key, one.visible}; };
-    graph_.edges.reserve(graph_.edges.size() + forced_.size());
-    for (const Forced& one : forced_) graph_.add(edge_of(one));
-    graph_.close();
-    const View view{graph_, ~0U};
+    const Graph graph = whole_graph();
+    const View view{graph, ~0U};
     const Components found = components(view, sorted_.order, poll_);
     if (found.is_acyclic) return {found.order};
     std::vector<Edge> starts;
@@ -128,6 +117,44 @@ class Visibility {
   // For each session of a pass, one more than the number of its latest transaction in a causal past.
   using Clock = std::array<Id, kSessionsPerPass>;
 
+  void prefetch_writers(Id reader) const {
+    for (const Micro& micro : parsed_.micros_of(reader)) {
+      if (micro.version == kNobody) continue;
+      const auto written = parsed_.micros_of(micro.version);
+      prefetch(written.data(), written.size_bytes());
+    }
+  }
+
+  // Only causal consistency and the proof of a violation need the causes.
+  void find_causes() {
+    if (!causes_.first.empty()) return;
+    std::vector<Id> observer(parsed_.size(), kNobody);
+    for (Id reader = 0; reader < parsed_.size(); ++reader) {
+      if (reader % 1024 == 0) poll_();
+      observer[reader] = reader;
+      for (const Micro& micro : parsed_.micros_of(reader))
+        parsed_.for_each_writer(micro, [&](Id writer) {
+          if (std::exchange(observer[writer], reader) != reader) causes_.add({writer, reader, kWr, micro.key});
+        });
+      for (const Edge& edge : known_.graph.into(reader))
+        if (edge.kind & known_.kinds & kProcess) causes_.add(edge);
+    }
+    causes_.close();
+  }
+
+  // The known dependencies, and the forced orders.
+  Graph whole_graph() const {
+    Graph graph(parsed_.size());
+    graph.edges.reserve(known_.graph.edges.size() + forced_.size());
+    std::ranges::copy_if(known_.graph.edges, std::back_inserter(graph.edges),
+                         [&](const Edge& edge) { return known_.has(edge); });
+    for (const Forced& one : forced_) graph.add(edge_of(one));
+    graph.close();
+    return graph;
+  }
+
+  static Edge edge_of(const Forced& one) { return {one.visible, one.writer, kWw, one.key, one.visible}; }
+
   bool has_written(Id transaction, Id key) const {
     const auto writes = parsed_.writes.begin();
     return std::ranges::binary_search(writes + parsed_.keys[key].first_write, writes + parsed_.keys[key].end_write,
@@ -135,7 +162,7 @@ class Visibility {
   }
 
   void force(Id visible, const Micro& read) {
-    const Forced one{visible, parsed_.version(read), read.key, read.transaction};
+    const Forced one{visible, read.version, read.key, read.transaction};
     if (contradicted_ || one.writer == visible || one.writer == one.reader) return;
     if (one.writer == kNobody || (parsed_.has_lists && sorted_.of[visible] > sorted_.of[one.writer]))
       contradicted_ = one;
@@ -193,7 +220,7 @@ class Visibility {
       for (const Id at : parsed_.accesses(key)) {
         const Micro& read = parsed_.micros[at];
         if (read.is_write()) continue;
-        const Clock &of_reader = clock(read.transaction), &of_writer = clock(parsed_.version(read));
+        const Clock &of_reader = clock(read.transaction), &of_writer = clock(read.version);
         for (const auto written : std::span(by_session).first(count)) {
           const Id session = written[0].session, end = of_reader[session] - (session_of[read.transaction] == session);
           if (end <= of_writer[session]) continue;
@@ -208,7 +235,8 @@ class Visibility {
   Clock& clock(Id transaction) { return clocks_[transaction + 1]; }  // the past of kNobody is empty
 
   // The cycle that exists unless the writes have the forced order.
-  std::vector<Edge> missed(const Forced& one, Id assumes) const {
+  std::vector<Edge> missed(const Forced& one, Id assumes) {
+    find_causes();
     std::unordered_map<Id, Edge> onward;
     std::vector<Id> reached{one.reader};
     for (std::size_t next = 0; !onward.contains(one.visible); ++next) {
@@ -228,7 +256,7 @@ class Visibility {
   const Parsed& parsed_;
   const Times& times_;
   const Poll& poll_;
-  Graph graph_;   // the known dependencies, and in the end the forced orders
+  const View known_;
   Graph causes_;  // from each writer that a transaction observed, and then from its predecessor in the process
   Components sorted_;
   std::vector<Clock> clocks_;
