@@ -10,7 +10,7 @@ from gong.checker.budget import Meter
 from gong.checker.limits import LimitReached
 from gong.checker.search.culprit import Share, find_culprit
 from gong.checker.search.few_states import with_proven_effects
-from gong.checker.search.guesses import FirstLook, Guesses
+from gong.checker.search.guesses import ROUND_S, FirstLook, Guesses, Round
 from gong.checker.search.guided import search_if_additive
 from gong.checker.search.lowering import Lowered, NativeSearch, run
 from gong.checker.search.prepare import Problem
@@ -51,6 +51,8 @@ class Attempts:
         self._lowered, self._apart = lowered, apart
         self._last = Stopped("", 0)
         """Why the latest search stopped, and the last response that any valid order got to."""
+        self._searched = 0
+        """The last response that the exhaustive search got to."""
         self._missing: dict[str, list[str]] | None = None
 
     def search(self) -> Found | Stuck | Stopped:
@@ -81,7 +83,10 @@ class Attempts:
         if proven is None:
             self._missing = guesses.missing_declarations()
             return (
-                self._as_additive() or self._if_likely_violated(guesses) or guesses.try_the_rest()
+                self._as_additive()
+                or self._if_likely_violated(guesses)
+                or self._unless_slower(guesses)
+                or guesses.try_the_rest()
             )
         self._lowered = self._apart = proven
         self._missing = {}
@@ -92,11 +97,27 @@ class Attempts:
         share = Share(self._meter, _LOOKING_AHEAD_S)
         return self._exhaustively(share) if guesses.is_refuted else None
 
+    def _unless_slower(self, guesses: Guesses) -> Found | Stuck | None:
+        """Search exhaustively for as long as that gets further, unless a guess is much faster.
+
+        A guess cannot prove a violation, so one that merely keeps pace would double the time.
+        """
+        if guesses.gets_far_past(self._searched):
+            return None
+        seconds, before = 2 * ROUND_S, -1
+        while self._searched > before:
+            before = self._searched
+            if (found := self._exhaustively(Round(self._meter, seconds))) is not None:
+                return found
+            seconds *= 2
+        return None
+
     def _exhaustively(self, meter: Meter) -> Found | Stuck | None:
         native, problem = self._native, self._problem
         answer = run(native, problem.table, self._lowered, meter)
         if isinstance(answer, Stopped):
             self._last = Stopped(answer.why, max(self._last.event, answer.event))
+            self._searched = max(self._searched, answer.event)
             return None
         if answer.status == "found":
             return Found(answer.order)

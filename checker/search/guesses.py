@@ -7,6 +7,7 @@ costs time but cannot change a verdict. If no order is found, nothing has been p
 import time
 from collections.abc import Callable
 from functools import partial
+from math import inf
 from typing import Final
 
 from gong.checker.budget import Meter
@@ -31,7 +32,7 @@ from gong.checker.search.table import IMPOSSIBLE, Table
 _Guess = Callable[[], tuple[Lowered, Step]]
 """Returns the problem as it would be if the guess were true, and its transitions."""
 
-_ROUND_S: Final = 0.1
+ROUND_S: Final = 0.1
 """The CPU time for the first round of a guess. It doubles for as long as the search gets further."""
 
 _SECOND_CHANCE_S: Final = 1.0
@@ -55,7 +56,7 @@ class _Part(Meter):
         raise NotImplementedError
 
 
-class _Round(_Part):
+class Round(_Part):
     """This counts CPU time, so that a busy machine does not make a good guess look bad."""
 
     def __init__(self, meter: Meter, seconds: float) -> None:
@@ -122,7 +123,7 @@ class Guesses:
     def try_the_best(self) -> Found | None:
         """Search with the guesses that leave few choices, if there are any."""
         for guess in self._best:
-            answer = self._try(guess, _ROUND_S)
+            answer = self._try(guess, ROUND_S)
             if isinstance(answer, Found):
                 return answer
             if answer is None:
@@ -131,9 +132,16 @@ class Guesses:
                 self._stalled.append(guess)
         return None
 
+    def gets_far_past(self, event: int) -> bool:
+        """Whether one round with one of the remaining guesses gets twice as far as this response."""
+        for guess in (*self._stalled, *self._rest):
+            if self.reached >= 2 * event or isinstance(self._try(guess, ROUND_S, rounds=1), Found):
+                return True
+        return self.reached >= 2 * event
+
     def try_the_rest(self) -> Found | None:
         """Search again with the guesses that stalled, and then with the others."""
-        for guesses, seconds in ((self._stalled, _SECOND_CHANCE_S), (self._rest, _ROUND_S)):
+        for guesses, seconds in ((self._stalled, _SECOND_CHANCE_S), (self._rest, ROUND_S)):
             for guess in guesses:
                 if isinstance(answer := self._try(guess, seconds), Found):
                     return answer
@@ -143,15 +151,17 @@ class Guesses:
         """Return the declarations that appear to be true and that the model lacks."""
         return self._guesser.missing()
 
-    def _try(self, guess: _Guess, seconds: float) -> Found | Stopped | None:
+    def _try(self, guess: _Guess, seconds: float, rounds: float = inf) -> Found | Stopped | None:
         """Return None if the guess is wrong or the history has no order."""
         while True:
             try:
-                return self._search(*guess(), seconds)
+                return self._search(*guess(), seconds, rounds)
             except _NoObserver:
                 continue  # this ends, because one more family of actions is known to change states
 
-    def _search(self, lowered: Lowered, step: Step, seconds: float) -> Found | Stopped | None:
+    def _search(
+        self, lowered: Lowered, step: Step, seconds: float, rounds: float
+    ) -> Found | Stopped | None:
         def checked_step(state: int, kind: int) -> int:
             after = step(state, kind)
             if lowered.kinds[kind] == OBSERVER and after not in (state, IMPOSSIBLE):
@@ -162,7 +172,7 @@ class Guesses:
         table, reached = self._guesser.table, -1
         while True:
             try:
-                meter = _Round(self._meter, seconds)
+                meter = Round(self._meter, seconds)
                 answer = run(self._native, table, lowered, meter, step=checked_step)
                 if isinstance(answer, Answer) and answer.status == "found":
                     return Found(answer.order) if self._replays(answer.order) else None
@@ -172,9 +182,9 @@ class Guesses:
             check_limits()
             if isinstance(answer, Answer):
                 return None
-            if answer.event <= reached:
+            if answer.event <= reached or rounds == 1:
                 return answer
-            seconds, reached = 2 * seconds, answer.event
+            seconds, reached, rounds = 2 * seconds, answer.event, rounds - 1
 
     def _replays(self, order: list[int]) -> bool:
         """Whether the model allows the order. The search keeps real time, whatever was guessed."""

@@ -11,12 +11,13 @@ from msgspec import Struct
 from gong.checker.budget import Meter
 from gong.checker.engines.interface import Refuted
 from gong.checker.explain.findings import Finding
-from gong.checker.model import Model, State
+from gong.checker.model import Model, State, is_written_by_user
 from gong.checker.per_key.one_key import try_engines
 from gong.checker.search import REFERENCE, general
 from gong.checker.shrink.counting import Tallied
 from gong.checker.shrink.work import Facts, Tally, Work
 from gong.checker.verdict import Counterexample
+from gong.history import Operation
 
 _REFERENCE_MAX: Final = 30
 """Up to this many operations go to the reference search, because setting up the native one is
@@ -47,7 +48,7 @@ def look(work: Work, facts: Facts, meter: Meter) -> Violation | general.OutOfBud
     if not work.operations:
         return None
     model = remembering(facts, work.initial)
-    appends = (operation.f == "append" for operation in work.operations)
+    appends = (_is_append(operation, facts) for operation in work.operations)
     is_small = len(work.operations) <= _REFERENCE_MAX and sum(appends) <= _APPENDS_MAX
     if not is_small and (violation := _by_engines(work, model, meter)) is not None:
         return violation
@@ -57,6 +58,13 @@ def look(work: Work, facts: Facts, meter: Meter) -> Violation | general.OutOfBud
     if isinstance(found, general.OutOfBudget):
         return (_by_engines(work, model, meter) if is_small else None) or found
     return None
+
+
+def _is_append(operation: Operation, facts: Facts) -> bool:
+    """A user's model may call its appends anything, but it can declare that they grow the state."""
+    if operation.f == "append":
+        return True
+    return is_written_by_user(facts.model) and facts.model.grows(facts.action(operation))
 
 
 def _violation(found: Refuted, *, is_first: bool) -> Violation:

@@ -23,7 +23,7 @@ from msgspec.structs import replace
 from gong.checker.budget import Meter
 from gong.checker.explain.findings import Finding
 from gong.checker.limits import LimitReached
-from gong.checker.model import ILLEGAL, Model
+from gong.checker.model import ILLEGAL, Model, is_written_by_user
 from gong.checker.search import general
 from gong.checker.shrink.counting import is_countable
 from gong.checker.shrink.deletions import apply, is_unobserved, state_after
@@ -92,7 +92,8 @@ def shrink(
     if not first and not shrinker.begin(found):
         return None
     try:
-        shrinker.reduce()
+        if shrinker.may_become_readable():
+            shrinker.reduce()
         if len(shrinker.work.operations) > READABLE_MAX:
             shrinker.try_harder()
     except LimitReached:
@@ -156,6 +157,12 @@ class _Shrinker:
             ):
                 return True
         return self._try(until) or self._try([]) or self.violation is not None
+
+    def may_become_readable(self) -> bool:
+        """Whether `reduce` alone may be enough. It cannot delete the updates of a user's model."""
+        if not is_written_by_user(self._facts.model):
+            return True
+        return sum(not self._facts.is_observer(o) for o in self.work.operations) <= READABLE_MAX
 
     def reduce(self) -> None:
         """Delete groups and single operations until no single deletion preserves the violation."""
@@ -243,6 +250,7 @@ class _Shrinker:
             return None
         self._meter.share(_SHARE)
         found = look(work, self._facts, self._meter)
+        self._meter.share(1)  # otherwise the next call of the model could end the shrinking
         if isinstance(found, general.OutOfBudget):
             self.is_out_of_budget = True
             return None

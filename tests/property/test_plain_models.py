@@ -1,6 +1,7 @@
 """Guesses, proven declarations and windows agree with trying every order, on models that users write."""
 
 import random
+from importlib import import_module
 
 import pytest
 from msgspec import structs
@@ -15,6 +16,8 @@ from gong.checker.search.guesses import FirstLook, Guesses
 from gong.checker.search.lowering import lower, native_search, run
 from gong.checker.search.prepare import prepare
 from gong.checker.search.windows import stuck_near
+from gong.checker.shrink import shrinker
+from gong.checker.shrink.recheck import look
 from gong.checker.witness import validate_order
 from gong.history import Outcome
 from tests.support.brute_force import brute_force
@@ -85,6 +88,7 @@ def test_no_verdict_changes_if_every_attempt_runs(name, seeds, monkeypatch):
     monkeypatch.setattr(attempts, "_FIRST_STEPS_LOOKING_AHEAD", 5)
     monkeypatch.setattr(attempts, "brief_share", lambda *_: Meter(Budget(time_limit_s=0)))
     for seed in seeds:
+        monkeypatch.setattr(Guesses, "gets_far_past", lambda *_, seed=seed: seed % 4 > 1)
         history = small_history(ALL[name], seed)
         verdict = check(history, ALL[name].model, shrink=False)
         assert verdict.kind is brute_force(history, ALL[name].model), seed
@@ -180,6 +184,27 @@ def test_a_stale_read_is_proved_only_with_the_declarations_that_the_advice_names
     assert advice in verdict.explanation
     declared = check(history, plain_models.DeclaredVersions(), budget=BUDGET, shrink=False)
     assert declared.counterexample.operation == 119
+
+
+def test_a_stale_read_shrinks_to_one_burst_even_if_each_recheck_uses_up_its_time(monkeypatch):
+    def slow_look(work, facts, meter):
+        found = look(work, facts, meter)
+        meter.share(10**12)
+        return found
+
+    monkeypatch.setattr(shrinker, "look", slow_look)
+    monkeypatch.setattr(import_module("gong.checker.shrink.cut_down"), "SHRINKING_S_MAX", 120)
+    verdict = check(stalls(420, every=30, is_stale=True), plain_models.DeclaredVersions())
+    assert verdict.counterexample.core == tuple(range(360, 390))
+
+
+def test_a_guess_that_only_keeps_pace_waits_for_the_exhaustive_search(monkeypatch):
+    monkeypatch.setattr(attempts, "brief_share", lambda *_: Meter(Budget(time_limit_s=0)))
+    monkeypatch.setattr(Guesses, "gets_far_past", lambda *_: False)
+    monkeypatch.setattr(Guesses, "try_the_rest", lambda _: pytest.fail("the guesses ran first"))
+    bank = WORKLOADS["bank"]
+    history = history_of(bank, random.Random(1), operations=300, clients=3, is_stale=True)
+    assert isinstance(check(history, bank.model, shrink=False), NotLinearizable)
 
 
 def test_without_guesses_the_advice_names_all_that_is_undeclared():
