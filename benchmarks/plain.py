@@ -1,12 +1,12 @@
 """Measure `gong check` with models that users write, beside Porcupine and another version of gong.
 
-    python -m benchmarks.plain [--only REGEX] [--scale 10] [--limit SECONDS]
+    python -m benchmarks.plain [--only REGEX] [--limit SECONDS] [--write PAGE]
                                [--porcupine PROGRAM] [--kv DIR] [--baseline GONG]
 
 Each time is the CPU time of a whole command, with its start, loading and explanation, as the least of
-`--rounds` runs. `--scale` multiplies the lengths of the generated histories. PROGRAM is described in
-`benchmarks.grid_porcupine`, DIR is Porcupine's folder `test_data/kv`, and GONG is the command of the other
-version. The benchmark fails if two verdicts contradict each other.
+`--rounds` runs. PROGRAM is described in `benchmarks.grid_porcupine`, DIR is Porcupine's folder
+`test_data/kv`, and GONG is the command of the other version. The benchmark fails if two verdicts
+contradict each other.
 """
 
 import argparse
@@ -24,12 +24,27 @@ from typing import Final, NamedTuple
 
 from benchmarks import grid_porcupine, plain_models
 from benchmarks.plain_histories import WORKLOADS, history_of, stalls
+from benchmarks.tables import add_write_option, table_head, table_row, write_machine, write_table
 from gong.history import Operation, load
 
-OPERATIONS: Final = 2_000
+TITLE: Final = "Custom model and history"
 
-LOADS: Final = ((5, 0.01), (20, 0.0))
-"""The number of clients, and the share of unknown outcomes."""
+
+class Shape(NamedTuple):
+    """The arguments of `history_of`."""
+
+    operations: int
+    clients: int
+    unknown: float = 0.0
+    is_stale: bool = False
+
+    def __str__(self) -> str:
+        words = f"{self.operations:,} operations, {self.clients} clients"
+        words += f", {self.unknown:.0%} unknown" if self.unknown else ""
+        return f"{words}, stale" if self.is_stale else words
+
+
+SHAPES: Final = (Shape(2_000, 20), Shape(20_000, 20), Shape(2_000, 5, unknown=0.01, is_stale=True))
 
 MEMORY_MB: Final = 2_000
 
@@ -45,27 +60,25 @@ class Case(NamedTuple):
     history: Callable[[], list[Operation]] | Path
 
 
-def cases(scale: int, kv: Path | None) -> Iterator[Case]:
-    """Yield the rows."""
+def _generated(name: str, model: str, shape: Shape) -> Case:
+    history = partial(history_of, WORKLOADS[name], random.Random(name), **shape._asdict())
+    return Case(f"{model}, {shape}", model, history)
+
+
+def cases(kv: Path | None) -> Iterator[Case]:
+    """Yield the rows. Those of the list are short, because the size of its reads is quadratic."""
     for name in ("c50-ok.txt", "c50-bad.txt"):
         if kv is not None:
-            yield Case(name, "Text", kv / name)
-    size = 6_000 * scale
-    yield Case("list, 29 operations, one stall", "Versions", partial(stalls, 29, every=29))
-    yield Case(f"list, {size}, one stall", "Versions", partial(stalls, size, every=size))
-    yield Case(f"list, {size}, many stalls", "Versions", partial(stalls, size, every=30 * scale))
-    stale = partial(stalls, size, every=30 * scale, is_stale=True)
-    yield Case(f"declared list, {size}, many stalls, stale", "DeclaredVersions", stale)
+            yield Case(f"Text, Porcupine's `{name}`", "Text", kv / name)
+    for size in (29, 6_000):
+        history = partial(stalls, size, every=size)
+        yield Case(f"Versions, {size:,} operations, one burst", "Versions", history)
+    history = partial(stalls, 6_000, every=30, is_stale=True)
+    yield Case("DeclaredVersions, 6,000 operations, bursts, stale", "DeclaredVersions", history)
+    yield _generated("versions", "DeclaredVersions", Shape(6_000, 20, is_stale=True))
     for name, workload in WORKLOADS.items():
-        for clients, unknown in LOADS:
-            for is_stale in (False, True):
-                history = partial(
-                    history_of, workload, random.Random(name), operations=OPERATIONS * scale,
-                    clients=clients, unknown=unknown, is_stale=is_stale,
-                )  # fmt: skip
-                words = f"{name}, {OPERATIONS * scale}, {clients} clients, {unknown:.0%} unknown"
-                words += ", stale" if is_stale else ""
-                yield Case(words, type(workload.model).__name__, history)
+        for shape in SHAPES if name != "versions" else ():
+            yield _generated(name, type(workload.model).__name__, shape)
 
 
 def write(history: Sequence[Operation], path: Path) -> None:
@@ -123,18 +136,18 @@ def main() -> None:
     """Print the table."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--only", default="", help="a regular expression that selects rows")
-    parser.add_argument("--scale", type=int, default=1, help="a factor for the lengths")
-    parser.add_argument("--limit", type=float, default=5.0, help="seconds for each check")
+    parser.add_argument("--limit", type=float, default=4.0, help="seconds for each check")
     parser.add_argument("--rounds", type=int, default=1, help="runs of each command")
     parser.add_argument("--porcupine", type=Path, metavar="PROGRAM")
     parser.add_argument("--kv", type=Path, metavar="DIR")
     parser.add_argument("--baseline", metavar="GONG")
+    add_write_option(parser, TITLE)
     arguments = parser.parse_args()
-    peers = [name for name in ("baseline", "porcupine") if getattr(arguments, name)]
-    print("| " + " | ".join(("history", "verdict", "gong", *peers)) + " |")
-    print("|---" * (3 + len(peers)) + "|")
+    peers = {"Older gong": arguments.baseline, "Porcupine": arguments.porcupine}
+    given = [name for name, program in peers.items() if program]
+    print(table := table_head([TITLE, "Verdict", "gong", *given]))
     with tempfile.TemporaryDirectory(prefix="plain-") as directory:
-        for case in cases(arguments.scale, arguments.kv):
+        for case in cases(arguments.kv):
             if not re.search(arguments.only, case.name):
                 continue
             results = measure(case, Path(directory), arguments)
@@ -142,7 +155,11 @@ def main() -> None:
             if len(verdicts) > 1:
                 sys.exit(f"{case.name}: the verdicts differ: {results}")
             cells = [UNDECIDED if one == UNDECIDED else f"{s:.2f} s" for one, s in results]
-            print("| " + " | ".join((case.name, *verdicts, *cells)) + " |", flush=True)
+            print(row := table_row([case.name, *verdicts, *cells]), flush=True)
+            table += f"\n{row}"
+    if arguments.write:
+        write_table(arguments.write, table)
+        write_machine(arguments.write, TITLE)
 
 
 if __name__ == "__main__":

@@ -49,7 +49,8 @@ class DeclaredVersions(Versions):
 class Bank(Model):
     """Transfers between five accounts, and reads of all balances (Porcupine's issues 3 and 6)."""
 
-    name, initial = "bank", (100,) * 5
+    name = "bank"
+    initial: State = (100,) * 5
 
     def step(self, state: State, action: Action) -> State:
         if action.f == "read":

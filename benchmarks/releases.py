@@ -1,35 +1,44 @@
 """Compare `gong check` with another release of gong, on the models with versions and transactions.
 
-    python -m benchmarks.releases OTHER_GONG [--scale 1] [--awdit PROGRAM] [--keep DIR] [CASE ...]
+    python -m benchmarks.releases OTHER_GONG [--scale 1] [--awdit PROGRAM] [--keep DIR]
+                                  [--write PAGE] [CASE ...]
 
-At scale 1, the histories have a million operations, 20,000 transactions with predicates, or a million
-micro-operations in Plume's format. They are those of `benchmarks.models` and `benchmarks.transactions`.
-Each figure is the CPU time or the peak memory of one whole command. The benchmark fails if the two
-releases give different verdicts.
+The histories are those of `benchmarks.models` and `benchmarks.transactions`, and `--scale` multiplies
+their sizes. Generating them takes longer than checking them, so `--keep` saves time. Each figure is the
+CPU time or the peak memory of one whole command. The benchmark fails if two verdicts differ.
 """
 
 import argparse
 import json
 import sys
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
 from benchmarks.models import history_of
-from benchmarks.transactions import AWDIT_LEVELS, lines_of, run, write_once, write_sessions
+from benchmarks.tables import add_write_option, table_head, table_row, write_machine, write_table
+from benchmarks.transactions import lines_of, run, write_once, write_sessions
 from gong.history.formats.saving import save
 from tests.support.predicates import SimulatedTable
 from tests.support.transactions import REGISTERS
 
+TITLE: Final = "Model or level"
+
+AWDIT_LEVELS: Final = {
+    "strong-session-monotonic-atomic-view": "read-committed",
+    "strong-session-read-atomic": "read-atomic",
+    "causal": "causal",
+}
+
 
 class Case(NamedTuple):
-    """A history at scale 1, and how to check it."""
+    """A kind of history, and how to check it."""
 
     file: str
     write: Callable[[Path, int], None]
-    size: int
+    sizes: tuple[int, ...]
+    """Numbers of operations or transactions."""
     model: str
     level: str | None = None
 
@@ -38,7 +47,9 @@ def _simulated(model: str, *, loses_write: bool = False) -> Case:
     def write(path: Path, size: int) -> None:
         save(path, history_of(model, size, loses_write=loses_write))
 
-    return Case(f"{model}-{'lossy' if loses_write else 'valid'}.jsonl", write, 1_000_000, model)
+    if loses_write:
+        return Case(f"{model}-lossy.jsonl", write, (100_000,), model)
+    return Case(f"{model}-valid.jsonl", write, (100_000, 1_000_000), model)
 
 
 def _write_predicates(path: Path, size: int) -> None:
@@ -46,21 +57,31 @@ def _write_predicates(path: Path, size: int) -> None:
     write_once(path, lines_of(steps, "jsonl"))
 
 
-_in_sessions: Final = partial(Case, "sessions.txt", write_sessions, 125_000, REGISTERS.name)
+def _in_sessions(level: str, *sizes: int) -> Case:
+    return Case("sessions.txt", write_sessions, sizes, REGISTERS.name, f"strong-session-{level}")
+
 
 CASES: Final = {
     "versioned-kv": _simulated("versioned-kv"),
     "versioned-kv-lost-write": _simulated("versioned-kv", loses_write=True),
-    "revisioned-kv": _simulated("revisioned-kv"),
     "mvcc-kv": _simulated("mvcc-kv"),
+    "mvcc-kv-lost-write": _simulated("mvcc-kv", loses_write=True),
     "watch": _simulated("watch"),
-    "predicates": Case("predicates.jsonl", _write_predicates, 20_000, REGISTERS.name),
-    "read-atomic": _in_sessions("strong-session-read-atomic"),
-    "monotonic-atomic-view": _in_sessions("strong-session-monotonic-atomic-view"),
+    "predicates": Case("predicates.jsonl", _write_predicates, (20_000, 200_000), REGISTERS.name),
+    "read-atomic": _in_sessions("read-atomic", 125_000, 1_250_000),
+    "monotonic-atomic-view": _in_sessions("monotonic-atomic-view", 125_000),
+    "causal": Case("sessions.txt", write_sessions, (125_000,), REGISTERS.name, "causal"),
 }
 
 
-def _compared(case: Case, path: Path, other: Path, awdit: Path | None) -> str:
+def _by_awdit(awdit: Path, path: Path, level: str, verdict: str) -> str:
+    output, seconds = run(awdit, "check", "-i", AWDIT_LEVELS[level], path)
+    if (b"Consistent." in output) != (verdict == "valid"):
+        sys.exit(f"{path.name}: the verdict is {verdict}, but AWDIT printed {output[-200:]!r}")
+    return f"{seconds:.1f} s"
+
+
+def _compared(case: Case, path: Path, other: Path, awdit: Path | None) -> list[str]:
     """Check the file with each program, and return the cells of its row."""
     level = ("--consistency", case.level) if case.level else ()
     arguments = "check", str(path), "--model", case.model, *level, "--json"
@@ -69,37 +90,40 @@ def _compared(case: Case, path: Path, other: Path, awdit: Path | None) -> str:
     ours, theirs = json.loads(our_output), json.loads(their_output)
     if ours["verdict"] != theirs["verdict"]:
         sys.exit(f"{path.name}: the verdict is {ours['verdict']}, but was {theirs['verdict']}")
-    peer = ""
-    if awdit and case.level:
-        peer = f"{run(awdit, 'check', '-i', AWDIT_LEVELS[case.level], path)[1]:.2f} s"
-    return (
-        f"{ours['verdict']} | {our_s:.2f} s, {ours['peak_rss_mb']:.0f} MB | "
-        f"{their_s:.2f} s, {theirs['peak_rss_mb']:.0f} MB | {their_s / our_s:.1f} | {peer}"
-    )
+    return [
+        f"{our_s:.1f} s, {ours['peak_rss_mb']:,.0f} MB",
+        f"{their_s:.1f} s, {theirs['peak_rss_mb']:,.0f} MB",
+        f"{their_s / our_s:.1f}",
+        _by_awdit(awdit, path, case.level, ours["verdict"]) if awdit and case.level else "",
+    ]
 
 
 def main() -> None:
-    """Print a row for each case."""
+    """Print a row for each case and size."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("other", type=Path, help="the gong program of the other release")
     parser.add_argument("cases", nargs="*", default=[*CASES], help=", ".join(CASES))
     parser.add_argument("--scale", type=float, default=1.0)
     parser.add_argument("--awdit", type=Path, help="AWDIT's program, to compare with as well")
     parser.add_argument("--keep", type=Path, help="a directory in which to keep and reuse files")
+    add_write_option(parser, TITLE)
     options = parser.parse_intermixed_args()
     if unknown := [name for name in options.cases if name not in CASES]:
         parser.error(f"there is no case {unknown[0]}; expected one of {', '.join(CASES)}")
-    print("| Case | Size | Verdict | This release | The other | Speedup | AWDIT |")
-    print("|---|---|---|---|---|---|---|")
+    print(table := table_head([TITLE, "Size", "gong", "Older gong", "Speedup", "AWDIT"]))
     with TemporaryDirectory() as folder:
         for name in options.cases:
             case = CASES[name]
-            size = round(case.size * options.scale)
-            path = (options.keep or Path(folder)) / f"{size}-{case.file}"
-            if not path.exists():
-                case.write(path, size)
-            cells = _compared(case, path, options.other, options.awdit)
-            print(f"| {name} | {size:,} | {cells} |", flush=True)
+            for size in (round(size * options.scale) for size in case.sizes):
+                path = (options.keep or Path(folder)) / f"{size}-{case.file}"
+                if not path.exists():
+                    case.write(path, size)
+                cells = _compared(case, path, options.other, options.awdit)
+                print(row := table_row([f"`{name}`", f"{size:,}", *cells]), flush=True)
+                table += f"\n{row}"
+    if options.write:
+        write_table(options.write, table)
+        write_machine(options.write, TITLE)
 
 
 if __name__ == "__main__":

@@ -12,13 +12,13 @@ from heapq import heapify, heappop, heappush
 from itertools import accumulate, product
 from typing import Any, ClassVar, Final, NamedTuple
 
-from benchmarks import grid_histories
+from benchmarks import grid_histories, plain_models
 from benchmarks.grid_histories import Cell, Done, Thing, alter, ranked
-from gong.checker import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, State, find_model
+from gong.checker import ANYWHERE, UNKNOWN, Action, Model, State, find_model
 from gong.checker.values import Value
 from gong.history import Operation
 
-ACCOUNTS: Final = (100,) * 5
+ACCOUNTS: Final = plain_models.Bank.initial
 
 TIMEOUT: Final = 50.0
 """How long a client waits during a partition. The median latency is 1."""
@@ -26,26 +26,10 @@ TIMEOUT: Final = 50.0
 LATENCY_MAX: Final = 500.0
 
 
-class BankModel(Model):
-    """A user's model: transfers between accounts, and reads of all balances."""
+class BankModel(plain_models.Bank):
+    """A user's model of transfers between accounts, with declarations."""
 
-    name = "bank"
     operations: ClassVar[tuple[str, ...]] = ("move", "read")
-    initial: State = ACCOUNTS
-
-    def step(self, state: State, action: Action) -> State:
-        """A transfer returns whether the source had enough money."""
-        if action.f == "read":
-            return state if action.output is UNKNOWN or tuple(action.output) == state else ILLEGAL
-        source, target, amount = action.value
-        if action.output not in (UNKNOWN, state[source] >= amount):
-            return ILLEGAL
-        if state[source] < amount:
-            return state
-        balances = list(state)
-        balances[source] -= amount
-        balances[target] += amount
-        return tuple(balances)
 
     def is_observer(self, action: Action) -> bool:
         """Reads and refused transfers change nothing."""
@@ -55,12 +39,6 @@ class BankModel(Model):
         """A read returns the state."""
         is_known = action.f == "read" and action.output is not UNKNOWN
         return tuple(action.output) if is_known else ANYWHERE
-
-
-class PlainBankModel(BankModel):
-    """The same model without any declarations."""
-
-    is_observer, only_in = Model.is_observer, Model.only_in
 
 
 class Bank(Thing):
@@ -142,7 +120,7 @@ OBJECTS: Final[dict[str, Callable[[random.Random, Cell, int], Thing]]] = {
     "set silent-read": ReadSilentSet,
 }
 
-_USER_MODELS: Final = {"bank": BankModel, "bank plain": PlainBankModel}
+_USER_MODELS: Final = {"bank": BankModel, "bank plain": plain_models.Bank}
 
 _MODELS: Final = ("cas-register", "fifo-queue", "set silent", "counter money", "bank")
 _LOADS: Final = (

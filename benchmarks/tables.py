@@ -4,6 +4,8 @@ A table is recognized by the title of its first column.
 """
 
 import argparse
+import os
+import platform
 import re
 from collections.abc import Sequence
 from pathlib import Path
@@ -41,3 +43,16 @@ def write_table(page: Path, table: str) -> None:
     """Replace the page's older version of a table."""
     old = _pattern(table.split("|")[1].strip())
     page.write_text(old.sub(lambda _: table, page.read_text()))
+
+
+def write_machine(page: Path, title: str) -> None:
+    """Say below a table on which machine it was measured, in place of an older such line."""
+    pattern = re.compile(rf"({_pattern(title).pattern})(?:\n\nMeasured on .*)?", re.MULTILINE)
+    line = f"Measured on {_processor()}, with {os.cpu_count()} cores and Python {platform.python_version()}."
+    page.write_text(pattern.sub(lambda found: f"{found[1]}\n\n{line}", page.read_text()))
+
+
+def _processor() -> str:
+    details = Path("/proc/cpuinfo")
+    name = re.search(r"model name\s*: (.*)", details.read_text()) if details.exists() else None
+    return name[1] if name else platform.machine()

@@ -3,7 +3,7 @@
     python -m benchmarks.transactions lists [--sizes 100000,1000000] [--format edn] [--keep DIR]
     python -m benchmarks.transactions registers [--sizes 3000,30000]
     python -m benchmarks.transactions predicates [--sizes 10000,100000] [--format jsonl]
-    python -m benchmarks.transactions levels [--sizes 10000,100000] [--awdit PROGRAM]
+    python -m benchmarks.transactions levels [--sizes 10000,100000]
     python -m benchmarks.transactions agreement [--seeds 20000]
 
 `lists` and `registers` write the histories of a simulated database at several settings, and
@@ -15,8 +15,8 @@ which puts the whole history into one strongly connected component.
 `predicates` does the same for histories with inserts, deletes and predicate reads, at the level that
 the database provides. In one of them, every predicate covers all keys that ever exist.
 
-`levels` checks valid register histories: those of 200 clients at strict-serializable, and one of a
-million micro-operations in Plume's format at the three levels that AWDIT checks too.
+`levels` checks valid register histories of 200 clients at strict-serializable. `benchmarks.releases`
+compares the weaker levels with AWDIT.
 
 `agreement` checks small random histories of both models. For all levels, the reference must agree with
 enumeration and the native analysis with the reference, and the verifier must accept the certificate.
@@ -46,12 +46,6 @@ PREDICATE_CASES: Final = {
     "snapshot": ("snapshot", "snapshot-isolation"),
 }
 """The isolation of each database, and the level that is checked."""
-
-AWDIT_LEVELS: Final = {
-    "strong-session-monotonic-atomic-view": "read-committed",
-    "strong-session-read-atomic": "read-atomic",
-    "causal": "causal",
-}
 
 _TO_EDN: Final = str.maketrans({",": None, '"': None})
 
@@ -145,24 +139,14 @@ def predicates(args: argparse.Namespace, directory: Path) -> None:
 
 
 def levels(args: argparse.Namespace, directory: Path) -> None:
-    print("| history | CPU, s | peak, MB | ruled out | proved | AWDIT's CPU, s |")
-    print("|---|---|---|---|---|---|")
+    print("| history | CPU, s | peak, MB | ruled out | proved |")
+    print("|---|---|---|---|---|")
     for size in map(int, (args.sizes or "10000,100000").split(",")):
         for name, keys, writes in (("short-lived", 10, 32), ("fixed", 100, None)):
             database = Database(has_lists=False, clients=200, keys=keys, writes_per_key=writes)
             path = directory / f"{name}-{size}.{args.format}"
             write_once(path, lines_of(database.run(size), args.format))
-            print(
-                f"| {size} on {keys} {name} keys | {measure(path, REGISTERS.name)} | |", flush=True
-            )
-    path = directory / "sessions.txt"
-    write_sessions(path, 125_000)
-    for level, theirs in AWDIT_LEVELS.items():
-        other = f"{run(args.awdit, 'check', '-i', theirs, path)[1]:.2f}" if args.awdit else ""
-        print(
-            f"| 125000 in 100 sessions | {measure(path, REGISTERS.name, level)} | {other} |",
-            flush=True,
-        )
+            print(f"| {size} on {keys} {name} keys | {measure(path, REGISTERS.name)} |", flush=True)
 
 
 def agreement(seeds: int) -> None:
@@ -186,7 +170,6 @@ def main() -> None:
     parser.add_argument(
         "--keep", type=Path, help="a directory in which to keep and reuse the files"
     )
-    parser.add_argument("--awdit", type=Path, help="the program to compare with")
     parser.add_argument("--seeds", type=int, default=20_000)
     args = parser.parse_args()
     if args.what == "agreement":
