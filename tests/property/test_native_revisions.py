@@ -114,3 +114,20 @@ def test_a_long_history_with_timeouts_is_proved_natively(keys, gaps, proofs):
         history = loaded(history_of(store, operations=1000, clients=20, unknown=0.03))
         assert gong.check(history, gong.find_model("mvcc-kv"))
     assert not proofs[False]
+
+
+@pytest.mark.parametrize("kind", ["info", "fail"])
+@pytest.mark.parametrize(("first", "is_valid"), [(1, True), (2, False)])
+def test_the_events_of_a_watch_that_broke_are_checked(kind, first, is_valid, proofs, tmp_path):
+    events = [["a", number, number] for number in (1, 2)]
+    steps = [("put", "ok", number, number) for number in (1, 2)]
+    steps.append(("watch", kind, {"revision": 1}, [events[first - 1 :]]))
+    records = [
+        {"type": type_, "process": 0, "f": f, "key": "a", "value": value}
+        for f, end, argument, result in steps
+        for type_, value in (("invoke", argument), (end, result))
+    ]
+    path = tmp_path / "history.jsonl"
+    path.write_text("".join(json.dumps(one, separators=(",", ":")) + "\n" for one in records))
+    assert bool(gong.check(gong.load(path), gong.find_model("watch"))) == is_valid
+    assert proofs == {is_valid: 1}

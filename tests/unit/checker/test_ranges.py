@@ -35,7 +35,13 @@ def read(revision, *rows, **query):
 def check(tmp_path):
     def call(model, *records, **options):
         history = saved(tmp_path / "history.jsonl", records)
-        return gong.check(history, gong.find_model(model), **options)
+        verdict = gong.check(history, gong.find_model(model), **options)
+        in_python = gong.check(history, gong.find_model(model), **options | {"engine": "reference"})
+        assert (type(verdict), verdict.findings.summary) == (
+            type(in_python),
+            in_python.findings.summary,
+        )
+        return verdict
 
     return call
 
@@ -157,7 +163,8 @@ def test_revisions_may_be_timestamps(check):
 def test_a_search_that_gives_up_is_undecided(check, monkeypatch):
     monkeypatch.setattr(guesses, "_STEPS_MIN", 0)
     monkeypatch.setattr(guesses, "_STEPS_PER_STOP", 0)
-    assert "too many ways" in check("mvcc-kv", *WRITES, DELETE | UNKNOWN, read(3, B, C)).reason
+    verdict = check("mvcc-kv", *WRITES, DELETE | UNKNOWN, read(3, B, C), engine="reference")
+    assert "too many ways" in verdict.reason
 
 
 def test_a_pass_says_what_it_did_not_check(check):

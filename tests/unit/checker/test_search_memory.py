@@ -18,7 +18,7 @@ def left_behind(kind, history, model):
 
     with without_gc():
         before = count()
-        assert check(history, find_model(model))
+        assert check(history, find_model(model), engine="reference")
         return count() - before
 
 
