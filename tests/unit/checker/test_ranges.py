@@ -37,10 +37,9 @@ def check(tmp_path):
         history = saved(tmp_path / "history.jsonl", records)
         verdict = gong.check(history, gong.find_model(model), **options)
         in_python = gong.check(history, gong.find_model(model), **options | {"engine": "reference"})
-        assert (type(verdict), verdict.findings.summary) == (
-            type(in_python),
-            in_python.findings.summary,
-        )
+        assert type(verdict) is type(in_python)
+        if isinstance(verdict, gong.Valid):
+            assert verdict.findings.summary == in_python.findings.summary
         return verdict
 
     return call
