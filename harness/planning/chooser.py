@@ -2,7 +2,7 @@
 
 A search has three stages. It opens with a few short runs in a fixed order. Then two of three runs go
 to recipes that it has not tried, because the first run of a recipe finds more than any later one. All
-other runs follow the shares.
+other runs go to the tried recipes, by their shares.
 
 Independent draws would let the shares drift. A strict rotation would give the same recipe to all jobs
 that start together, because they know the same earlier runs. The choice is therefore random, but a
@@ -78,10 +78,13 @@ def _by_share(
     shares: Mapping[str, Fixed | OfTheRest], fractions: Mapping[str, float], memory: Memory
 ) -> dict[str, float]:
     """Return the relative chance of each recipe for the next run."""
+    tries = memory.tries(RECIPE)
+    tried = {name: share for name, share in shares.items() if tries[name]}
+    if memory.number is not None and any(isinstance(each, OfTheRest) for each in tried.values()):
+        shares = tried  # the untried recipes have turns of their own
     fixed = {name: fractions[name] for name, share in shares.items() if isinstance(share, Fixed)}
     parts = {name: share.weight for name, share in shares.items() if isinstance(share, OfTheRest)}
 
-    tries = memory.tries(RECIPE)
     owed = {name: fraction * memory.runs - tries[name] for name, fraction in fixed.items()}
     if overdue := {name: runs for name, runs in owed.items() if runs >= 1}:
         return overdue

@@ -78,7 +78,7 @@ def _at_most(affordable: float, wanted: float, *, floor: float) -> float:
 
 def costs_of(runs: Sequence[Usage]) -> Costs:
     """Return the costs that explain the CPU time of these runs best."""
-    runs = [run for run in runs if run.cpu_s and run.operations and run.seconds]
+    runs = [run for run in runs if run.cpu_s and run.operations and run.nodes and run.seconds]
     if not runs:
         return Costs()
     costs = Costs(spent_s=sum(run.cpu_s for run in runs))

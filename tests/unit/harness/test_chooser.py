@@ -148,3 +148,4 @@ def test_a_long_search_affords_full_runs_again():
 
 def test_a_run_that_broke_says_nothing_about_costs():
     assert costs_of([Usage(cpu_s=9, operations=0, nodes=0, restarts=0, seconds=0)]) == USUAL
+    assert costs_of([Usage(cpu_s=9, operations=5, nodes=0, restarts=0, seconds=3)]) == USUAL

@@ -86,7 +86,7 @@ def test_jobs_that_start_together_differ():
 
 def test_a_recipe_waits_for_its_turn_and_is_reported_as_untried_meanwhile():
     recipes = (*RECIPES, Made("late", Fixed(0.5), after_runs=6))
-    assert search(recipes, 8).index("late") == 6
+    assert search(recipes, 8).index("late") in {6, 7}
     assert "late" in untried_note(choice(recipes, [], Random(0))[1])
 
 
@@ -96,9 +96,11 @@ def test_an_unsuitable_recipe_is_neither_chosen_nor_reported():
     assert "focus: unsuitable" not in choice(recipes, [], Random(0))[1]
 
 
-def test_a_short_search_rarely_repeats_a_recipe_before_it_has_tried_the_others():
-    recipes = [Made(name, OfTheRest(1)) for name in "abcd"]
-    assert sum(len(set(search(recipes, 4, seed=seed))) == 4 for seed in range(100)) > 75
+def test_the_main_recipe_gets_a_second_run_before_all_others_have_had_their_first():
+    recipes = [Made("main", OfTheRest(3)), *(Made(name, OfTheRest(1)) for name in "abcde")]
+    for seed in range(20):
+        names = search(recipes, 8, seed=seed, opening=[Made(name, Fixed(0)) for name in "xy"])
+        assert names[2:6] == ["main", "main", "a", "b"]
 
 
 def test_a_new_recipe_needs_only_its_class_and_an_entry_in_a_list():
