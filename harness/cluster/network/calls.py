@@ -96,6 +96,8 @@ class Stop:
     """Whether the held bytes are the response to a poll that found no work."""
     is_poll_with_work: bool = False
     """Whether they are the response to a poll that found work, unlike some earlier ones."""
+    is_continued: bool = False
+    """Set this to have the next bytes of the same response offered to the holders too."""
 
 
 class Calls:
@@ -222,6 +224,7 @@ class Conversation:
         self._sent_at = self._answered_at = -inf
         self._number = next(calls.connection_numbers)
         self._entry: Entry | None = None
+        self._last_response: Stop | None = None
         self._interim = b""
         """The beginning of an interim response whose headers come in several chunks."""
 
@@ -268,12 +271,17 @@ class Conversation:
         shown = self._logins.masked_response(self._calls.masked(data))
         entry.received.extend(shown[: _SENT_BYTES_MAX - len(entry.received)])
         if request is not None:
-            stop = Stop(request, "response", self._connection, data)
+            stop = self._last_response = Stop(request, "response", self._connection, data)
             self._calls.classify(stop)
             if may_hold and (hold := self._offer(stop, entry)):
                 entry.is_lost = True  # until it is released
                 return hold
             self._calls.count_response(request)
+        elif may_hold and (last := self._last_response) and last.is_continued:
+            last.is_continued = False
+            if hold := self._offer(Stop(last.request, "response", self._connection, data), entry):
+                entry.is_lost = True
+                return hold
         return None
 
     def _is_interim(self, data: bytes) -> bool:

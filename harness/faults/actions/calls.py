@@ -1,6 +1,7 @@
 """The actions that need a call as their moment. A proxy holds it back until the action returns."""
 
 import json
+import re
 from functools import partial
 from http import HTTPStatus
 from random import Random
@@ -25,6 +26,13 @@ from gong.harness.virtual.supervisor import is_supervised
 _OVERTAKE_S: Final = 4.0
 """How much longer a request is held, if no other has passed it yet."""
 _DELIVERY_S: Final = 0.02
+_HEAD_BEFORE_BODY: Final = re.compile(
+    rb"HTTP/(?=.*\r\n(?:content-length: *[1-9]|transfer-encoding:))(?:[^\r]+\r\n)+\r\n",
+    re.IGNORECASE | re.DOTALL,
+)
+"""Many servers send the headers of a response first. A cut body is more likely to go unnoticed."""
+_BODY_SHARE: Final = 0.75
+_BODY_WAIT_S: Final = 1.0
 
 
 class _HeldCall:
@@ -63,13 +71,26 @@ async def _cut_response(cluster: ClusterControl, random: Random) -> None:
     call = _HeldCall(cluster, "cut-response")
     if call.stop.side != "response":
         raise UserCodeError("a step with the action cut-response must wait for a response")
-    response = call.stop.held
-    size = random.randrange(1, len(response)) if len(response) > 1 else 0
+    stop, delivered = call.stop, 0
+    if _HEAD_BEFORE_BODY.fullmatch(stop.held) and random.random() < _BODY_SHARE:
+        if (body := await _next_part(cluster, stop)) is None:
+            return
+        stop, delivered = body, len(stop.held)
+    size = random.randrange(1, len(stop.held)) if len(stop.held) > 1 else 0
     call.begin(
-        f"after {call.sent}, the connection was closed when only {count_of(size, 'byte')} of the "
-        "response had arrived"
+        f"after {call.sent}, the connection was closed when only "
+        f"{count_of(delivered + size, 'byte')} of the response had arrived"
     )
-    call.stop.connection.answer(response[:size])
+    stop.connection.answer(stop.held[:size])
+
+
+async def _next_part(cluster: ClusterControl, stop: Stop) -> Stop | None:
+    """Deliver the held part of a response, and hold the next one if it follows soon."""
+    stop.is_continued = True
+    stop.released.set()
+    with trio.move_on_after(_BODY_WAIT_S):
+        return await calls_of(cluster.network).stop_at(lambda request, _: request is stop.request)
+    return None
 
 
 async def _kill_caller(cluster: ClusterControl, _random: Random) -> None:

@@ -332,9 +332,16 @@ class HalfOpen(Links):
     affects, tests_failover = "connections", False
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
-        """Spare gong's own clients, whose timeouts say nothing about the system."""
-        used = links_in_use(self, cluster) or permutations(cluster.nodes, 2)
-        links = [link for link in used if CLIENTS not in link]
+        """Hit the fault's links in a stack, and otherwise those between one node and its peers.
+
+        gong's own clients are spared, because their timeouts say nothing about the system.
+        """
+        if self.links:
+            links = [link for link in links_in_use(self, cluster) if CLIENTS not in link]
+            hit = _callers(links)
+        else:
+            hit = [*map(cluster.host_of, cluster.targets[:1])] or [random.choice(cluster.nodes)]
+            links = [(hit[0], peer) for peer in cluster.nodes if peer != hit[0]]
         if not links:
             cluster.stats.not_injected[self.name] = "it spares the connections of gong's clients"
             return
@@ -342,7 +349,7 @@ class HalfOpen(Links):
             cluster, random, partial(cluster.silence, links), may_wait=bool(self.links)
         )
         event = f"{count_of(count, 'connection')} died without a FIN or a reset"
-        cluster.begin(*_callers(links) if self.links else (), details={"event": event})
+        cluster.begin(*hit, details={"event": event})
         cluster.count_effect(count)
 
 

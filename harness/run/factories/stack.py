@@ -63,6 +63,7 @@ class Stacked(Adapted):
             check_roles,
             check_calls,
             _remark_on_disks,
+            _remark_on_real_time,
             self._remark_on_images,
         )
 
@@ -147,6 +148,13 @@ def _check_stand_ins(run: EndedRun) -> Iterator[Finding]:
             yield Finding(Level.MEANINGLESS, text, kind=FindingKind.MISTAKE, subject=role)
         else:
             yield Finding(Level.WARNING, missed.text, ["failed", "undecided"])
+
+
+def _remark_on_real_time(run: EndedRun) -> Iterator[Finding]:
+    """Say what a search leaves untested in real time."""
+    if run.options.vary and run.options.mixes_faults and not run.options.virtual_time:
+        note = "Half-open connections were not tested, because they need virtual time."
+        yield Finding(Level.NOTE, note, outcomes=["passed"], kind=FindingKind.COVERAGE)
 
 
 def _remark_on_disks(run: EndedRun) -> Iterator[Finding]:
