@@ -65,9 +65,9 @@ def test_a_worker_passes_with_a_timeout_that_is_longer_than_settle_s(tmp_path):
 
 
 def test_a_cut_body_fails_only_a_worker_that_ignores_its_length(tmp_path):
-    result = run("trusting", "cut-response@call:next", tmp_path).result
-    assert result["outcome"] == "failed"
-    assert "of the response had arrived" in str(result["story"])
+    finished = run("trusting", "cut-response@call:next", tmp_path)
+    assert finished.result["outcome"] == "failed"
+    assert "of the response had arrived" in (finished.path / "report.html").read_text()
     run("plain", "cut-response@call:next", tmp_path).assert_passed()
 
 
