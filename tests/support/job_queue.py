@@ -4,7 +4,7 @@ import json
 import os
 import socket
 import sys
-import threading
+import threading  # noqa: TID251 - it stands for a program of a user
 import time
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
