@@ -195,8 +195,8 @@ class ClusterControl(FaultRecord):
         size = min(CROWD_MIN, run.clients)
         if self.in_flight >= size:
             return  # holding clients back now would let a busy system clear its backlog
-        if not self.is_alone:
-            return  # the timing relative to the other fault matters more
+        if run.at_full_minutes or not self.is_alone:
+            return  # the timing relative to a periodic job or another fault matters more
         gathered, is_rate_low = size + (run.clients - size) // 2, False
         for attempt in range(tries):
             if is_rate_low:

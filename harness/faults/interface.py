@@ -234,6 +234,8 @@ class Target:
     """The wall clock of each of the `hosts`, if the run has clock faults."""
     maintenance: Sequence[str] = ()
     """The methods from the adapter's `varied_maintenance` that the run has drawn."""
+    at_full_minutes: bool = False
+    """Whether planned faults start only around full minutes of the wall clock."""
     active: list[ActiveFault] = field(default_factory=list)
     """The faults that are in place. All nemeses of a run share this list."""
     planned: PlannedFault | None = None

@@ -179,6 +179,7 @@ class _Run:
             disks=testbed.disks,
             clocks=testbed.clocks,
             maintenance=context.options.maintenance,
+            at_full_minutes=context.options.fault_order == "full minutes",
             secrets=run.secrets,
         )
         self._schedule = Schedule(
@@ -196,7 +197,6 @@ class _Run:
             ),
             successes=(lambda: context.progress.ok) if context.options.limits_downtime else None,
             cues=tested.cues,
-            at_full_minutes=context.options.fault_order == "full minutes",
         )
 
     async def perform(self) -> None:

@@ -3,16 +3,23 @@
 from random import Random
 from typing import Final
 
+from gong.harness.faults.fault import Kind, Need
+
 _MINUTE_S: Final = 60.0
-_FIRST_S: Final = (-3.0, 0.5)
-"""When the first fault starts, relative to the full minute. It may then wait a second for requests."""
-_LAST_S: Final = 10.0
-"""Further faults may start for this long, while a job runs or is retried."""
+_BEFORE_S: Final = 3.0
+_AFTER_S: Final = 5.0
+"""Faults may start for this long around a full minute, while a job runs or is retried."""
 
 
-def wait_for_full_minute_s(wall_clock_s: float, random: Random) -> float:
-    """Return how long a fault has to wait, which is 0 around a full minute."""
+def wait_for_full_minute_s(wall_clock_s: float, kind: Kind, random: Random) -> float:
+    """Return how long a fault has to wait, which is 0 around a full minute.
+
+    A crash comes within the first second of a job, and mostly early, because most jobs are short.
+    Any other fault is in place when the job begins, or already waits for its calls.
+    """
     second = wall_clock_s % _MINUTE_S
-    if not _LAST_S < second < _MINUTE_S + _FIRST_S[0]:
+    if not _AFTER_S < second < _MINUTE_S - _BEFORE_S:
         return 0.0
-    return _MINUTE_S + random.uniform(*_FIRST_S) - second
+    if Need.KILL in kind.needs and not kind.chooses_moment:
+        return _MINUTE_S - second + random.random() ** 2
+    return _MINUTE_S - second - random.uniform(0, _BEFORE_S)

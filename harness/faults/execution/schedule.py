@@ -75,7 +75,6 @@ class Schedule:
         progress: ProgressWait | None = None,
         successes: Callable[[], int] | None = None,
         cues: Cues | None = None,
-        at_full_minutes: bool = False,
     ) -> None:
         """Prepare to carry out `plan`.
 
@@ -91,7 +90,6 @@ class Schedule:
             successes: returns the number of successful operations so far. If it is given, faults
                 are delayed so that the system serves for half of the time.
             cues: what the system asks of the timing.
-            at_full_minutes: whether faults start only around full minutes of the wall clock.
         """
         self._target = target
         plan = upgraded(plan, kinds)
@@ -104,7 +102,7 @@ class Schedule:
         self._store: Callable[[Plan], None] = lambda timed: store((*standing, *timed))
         self._progress = progress
         self._successes = successes
-        self._cues, self._at_full_minutes = cues or Cues(), at_full_minutes
+        self._cues = cues or Cues()
         self._downtime: Downtime | None = None
         self._injections: list[Injection] = []
         self._running: list[int] = []
@@ -140,7 +138,7 @@ class Schedule:
                     measuring.start_soon(self._downtime.measure)
                 for index in range(len(self._plan)):
                     is_due = await self._wait_turn(index, began, end)
-                    if is_due and self._at_full_minutes:
+                    if is_due and self._target.at_full_minutes:
                         is_due = await self._wait_full_minute(index, end)
                     is_due = is_due and await self._wait_cue(end)
                     if is_due and not self._has_ended and self._find_target(index):
@@ -195,7 +193,10 @@ class Schedule:
     async def _wait_full_minute(self, index: int, end: float) -> bool:
         """Wait until a periodic job is about to start. Return False if that is after `end`."""
         now_s = time.time()  # noqa: TID251 - in virtual time, the nodes have the same wall clock
-        wait_s = wait_for_full_minute_s(now_s, stream(self._plan[index].seed, "minute"))
+        fault = self._plan[index]
+        wait_s = wait_for_full_minute_s(
+            now_s, self._kinds[fault.kind], stream(fault.seed, "minute")
+        )
         if trio.current_time() + wait_s >= end - _LENGTH_MIN_S:
             return False
         await trio.sleep(wait_s)

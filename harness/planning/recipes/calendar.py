@@ -12,12 +12,13 @@ from typing import Final
 from gong.harness.faults.fault import Kind, Need, Role
 from gong.harness.planning.episodes.plans import is_basic
 from gong.harness.planning.episodes.sequences import is_crash
+from gong.harness.planning.memory import RECIPE
 from gong.harness.planning.recipe import Drawn, Fixed, Recipe
 from gong.harness.planning.recipes.profile import Profile
 from gong.harness.planning.situation import Situation
 
 _ONE_MINUTE: Final = Drawn(
-    drawn_faults=(), fault_order="full minutes", start_time="23:59:30", time_limit_s=50.0, rate=2.0
+    drawn_faults=(), fault_order="full minutes", start_time="23:59:30", time_limit_s=55.0, rate=2.0
 )
 _THREE_MINUTES: Final = replace(_ONE_MINUTE, start_time="23:58:30", time_limit_s=165.0, rate=0.5)
 """This run is almost idle. It also reaches midnight if the services need over 30 s to start."""
@@ -38,16 +39,18 @@ class PeriodicJobs(Recipe):
         return Fixed(0.15)
 
     def draw(self, situation: Situation) -> Drawn:
-        """Draw the length, and either all faults or only kills and pauses of the services."""
-        given, choices = situation.draft.given, situation.choices
-        is_long = choices.pick("full minutes", ("1", "1", "3")) == "3"
-        drawn = _THREE_MINUTES if is_long and situation.is_open else _ONE_MINUTE
+        """Take crashes, all faults and outages of services in turn. Each fourth run is long."""
+        given, turn = situation.draft.given, situation.choices.memory.tries(RECIPE)[self.name]
+        drawn = _THREE_MINUTES if turn % 4 == 2 and situation.is_open else _ONE_MINUTE
         start_time = given.get("start_time") or drawn.start_time
         if not situation.is_open:
             return Drawn(drawn_faults=(), start_time=start_time)
-        outages = _outages_of_services(situation) if choices.random.random() < 0.5 else []
+        outages = _outages_of_services(situation)
+        # A run has only one midnight, and a crash of all nodes cannot miss the one with the job.
+        crashes = situation.in_mix(lambda kind: is_crash(kind) and kind.role is Role.CLUSTER)
+        faults = ([kind.name for kind in crashes] or outages, [], outages)[turn % 3]
         rate = None if "rate" in given else drawn.rate
-        return replace(drawn, drawn_faults=tuple(outages), start_time=start_time, rate=rate)
+        return replace(drawn, drawn_faults=tuple(faults), start_time=start_time, rate=rate)
 
 
 def _outages_of_services(situation: Situation) -> list[str]:
@@ -65,7 +68,7 @@ class DailyMaintenance(Recipe):
 
     name = "midnight"
     after_runs = 8
-    profile = Profile(rate=(5, 15), length_s=(50, 50), has_main_workload=True, is_length_fixed=True)
+    profile = Profile(rate=(5, 15), length_s=(55, 55), has_main_workload=True, is_length_fixed=True)
 
     def suits(self, situation: Situation) -> bool:
         """Require a clock that gong can set, and a workload for which a low rate suffices."""

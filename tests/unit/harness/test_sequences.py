@@ -9,6 +9,7 @@ import pytest
 import gong
 from gong.harness.errors import InputError
 from gong.harness.faults.execution.full_minutes import wait_for_full_minute_s
+from gong.harness.faults.kinds import KINDS
 from gong.harness.planning import variation
 from gong.harness.planning.episodes.sequences import is_crash
 from gong.harness.planning.recipes import calendar, sequences
@@ -94,8 +95,12 @@ def test_some_runs_cross_midnight_but_keep_a_given_start_time(drawn, recipe, tes
 
 
 def test_a_fault_waits_for_the_next_full_minute_unless_that_is_near():
-    assert [wait_for_full_minute_s(6000 + s, Random(0)) for s in (-1, 0, 9)] == [0, 0, 0]
-    assert all(27 <= wait_for_full_minute_s(6030, Random(seed)) <= 30.5 for seed in range(20))
+    def waits_s(kind, second):
+        return [wait_for_full_minute_s(6000 + second, KINDS[kind], Random(n)) for n in range(20)]
+
+    assert {*waits_s("pause", -1), *waits_s("kill", 4)} == {0}
+    assert all(27 <= each < 30 for each in waits_s("pause", 30))
+    assert all(30 < each <= 31 for each in waits_s("kill", 30))
 
 
 @pytest.mark.parametrize(
