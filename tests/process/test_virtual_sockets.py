@@ -37,6 +37,10 @@ def test_no_option_or_flag_makes_a_transfer_wait_for_real_time():
     assert supervised("-S", PROGRAMS, "transfers") == ["done"]
 
 
+def test_no_window_probe_delivers_data_at_a_moment_of_real_time():
+    assert supervised("-S", PROGRAMS, "full_windows") == ["0"]
+
+
 def test_a_packet_is_stamped_with_the_virtual_time_of_its_arrival():
     assert supervised("-S", PROGRAMS, "timestamps") == ["60.5"] * 13
 

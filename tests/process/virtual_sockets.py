@@ -13,6 +13,7 @@ import threading
 import time
 from contextlib import suppress
 from socket import IPPROTO_TCP as TCP, SOL_SOCKET as SOCKET
+from termios import FIONREAD
 
 HOST = "127.0.0.1"
 SO_TIMESTAMP, SO_TIMESTAMPNS, SO_TIMESTAMPING, SO_MAX_PACING_RATE, SO_COOKIE = 29, 35, 37, 47, 57
@@ -121,6 +122,24 @@ def transfers():
             client.send(data, socket.MSG_DONTWAIT)
     client.close()
     print("done")
+
+
+def full_windows():
+    """Print how many bytes reach slow readers while only real time passes."""
+
+    def unread():
+        return sum(struct.unpack("i", fcntl.ioctl(end, FIONREAD, bytes(4)))[0] for _, end in pairs)
+
+    pairs = [connection() for _ in range(4)]
+    for number, (client, _) in enumerate(pairs):
+        with suppress(BlockingIOError):
+            while True:
+                client.send(bytes(65536 - 5000 * number), socket.MSG_DONTWAIT)
+    before = unread()
+    for _ in range(600):  # this takes longer than the kernel's usual timeout of 0.2 s
+        sum(range(100_000))
+        os.sched_yield()
+    print(unread() - before)
 
 
 def timestamps():

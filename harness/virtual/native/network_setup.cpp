@@ -22,6 +22,11 @@ constexpr std::pair<const char*, const char*> kTcpSettings[] = {
     {"tcp_timestamps", "0"},  // the kernel merges queued segments only if their timestamps are equal
 };
 
+// If a slow reader's window has no room for a whole segment, the sender waits for its retransmission timeout, and then
+// sends a part as a probe. This is the longest such timeout. Data then moves only when the reader makes room.
+constexpr uint32_t kLongestTimeoutMs = 120'000;
+bool has_long_timeouts = false;
+
 std::string attribute(unsigned short type, const std::string& value) {
   std::string bytes = bytes_of(rtattr{static_cast<unsigned short>(RTA_LENGTH(value.size())), type}) + value;
   bytes.resize(RTA_ALIGN(bytes.size()));
@@ -57,8 +62,11 @@ std::string route_to(const std::string& destination, uint8_t prefix, int device,
 
 // Adds a route that acknowledges each segment at once, and whose congestion control does not pace.
 void add_route(const std::string& route) {
-  const std::string metrics = attribute(RTAX_QUICKACK, bytes_of(1)) + attribute(RTAX_INITCWND, bytes_of(1000)) +
-                              attribute(RTAX_INITRWND, bytes_of(1000)) + attribute(RTAX_CC_ALGO, {"reno", 5});
+  std::string metrics = attribute(RTAX_QUICKACK, bytes_of(1)) + attribute(RTAX_INITCWND, bytes_of(1000)) +
+                        attribute(RTAX_INITRWND, bytes_of(1000)) + attribute(RTAX_CC_ALGO, {"reno", 5});
+  if (has_long_timeouts) {
+    metrics += attribute(RTAX_LOCK, bytes_of(1 << RTAX_RTO_MIN)) + attribute(RTAX_RTO_MIN, bytes_of(kLongestTimeoutMs));
+  }
   create_in_kernel(RTM_NEWROUTE, route + attribute(RTA_METRICS, metrics), "a route");
 }
 
@@ -163,6 +171,8 @@ void set_up_interface(const Hub& hub, const Descriptor& own, int end) {
 }
 
 }  // namespace
+
+void use_long_tcp_timeouts() { has_long_timeouts = true; }
 
 void configure_network() {
   const Descriptor control(check(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), "open a socket"));

@@ -139,6 +139,7 @@ void enter_sandbox(const std::string& directory, const std::string& mount_point,
   mount_file_systems(std::move(source), mount_point);
   turn_off_leak_checks();
   check(sethostname("localhost", std::strlen("localhost")), "set the host name");
+  if (!is_real_time) use_long_tcp_timeouts();
   configure_network();
   rlimit descriptors;  // the supervisor holds a copy of each descriptor for which a thread waits
   getrlimit(RLIMIT_NOFILE, &descriptors);

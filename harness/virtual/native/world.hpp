@@ -167,6 +167,8 @@ void wake_abandoned_futexes(World& world);
 Refusal forbidden(const std::string& what);
 // Returns only in the first process of new namespaces. The original process waits for it, and exits as it does.
 void enter_sandbox(const std::string& directory, const std::string& mount_point, bool is_real_time);
+// Applies to all namespaces that are configured afterwards. In real time, programs may need the kernel's timeouts.
+void use_long_tcp_timeouts();
 void configure_network();
 
 }  // namespace gong
