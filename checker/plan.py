@@ -2,7 +2,7 @@
 
 Each built-in model has its plan in `gong.checker.models.built_in`, and `gong.checker.pipeline` carries it
 out. Engines are named by strings and imported on first use, because importing all of them takes longer than
-checking a small history. `docs/internals/engines.md` shows the plans, and a test keeps the two equal.
+checking a small history. `docs/internals/engines.md` describes each engine.
 """
 
 from collections.abc import Callable
@@ -108,7 +108,7 @@ def plan_of(model: Model) -> Plan:
 def route_of(model: Model, columns: Columns) -> tuple[str, ...]:
     """Return the names of the engines that run on these columns before `PER_KEY`."""
     for route in plan_of(model).on_columns:
-        if route.when is None or route.when.holds(columns):
+        if route.when is None or route.when(columns):
             return route.engines
     return ()
 

@@ -15,18 +15,12 @@ _LONG: Final = 5_000
 """In more operations the register search usually goes astray somewhere, so the beam runs before it."""
 
 
-class Condition(Struct, frozen=True):
-    """A property of a history that selects a route."""
-
-    text: str
-    holds: Callable[[Columns], bool]
-
-
 class Route(Struct, frozen=True):
     """A sequence of engines, by their names in `plan.ENGINES`."""
 
     engines: tuple[str, ...]
-    when: Condition | None = None
+    when: Callable[[Columns], bool] | None = None
+    """The property of a history that selects this route."""
 
 
 class Plan(Struct, frozen=True):
@@ -54,18 +48,21 @@ def _has_appends_on_every_key(columns: Columns) -> bool:
     return appended == columns.words(native.key, native.names)
 
 
-_IS_LONG: Final = Condition(f"over {_LONG:,} operations", lambda columns: len(columns) > _LONG)
-_ALL_APPEND: Final = Condition("appends on every key", _has_appends_on_every_key)
-_SOME_APPEND: Final = Condition("other appends", _has_appends)
+def _is_long(columns: Columns) -> bool:
+    return len(columns) > _LONG
+
 
 _ZONES: Final = ("zones", "contradiction")
 _SWEEP: Final = ("sweep", "window", "resume-sweep")
 
 OF_REGISTERS: Final = (
-    Route((*_ZONES, "dive-and-beam", "window", "register-search"), _IS_LONG),
+    Route((*_ZONES, "dive-and-beam", "window", "register-search"), _is_long),
     Route((*_ZONES, "dive", "window", "register-search", "beam", "window")),
 )
-OF_TEXTS: Final = (Route(_SWEEP, _ALL_APPEND), Route((*_ZONES, *_SWEEP), _SOME_APPEND))
+OF_TEXTS: Final = (
+    Route(_SWEEP, _has_appends_on_every_key),
+    Route((*_ZONES, *_SWEEP), _has_appends),
+)
 OF_ITEMS: Final = (Route(("sweep", "few-suspects", "window", "many-suspects", "resume-sweep")),)
 OF_SUMS: Final = (Route(_SWEEP),)
 OF_LOCKS: Final = (Route(("sweep", "suspects", "window", "resume-sweep")),)

@@ -5,6 +5,10 @@ to the first that is present. That is repeated with process edges and then with 
 the classes that are more serious than what the component already has. Each of these three rounds
 first leaves out the `rw` edges of predicates, and then includes them. If the split graph has no
 cycle, as under snapshot isolation, every cycle is G2 and the other classes are skipped.
+
+The *split graph* has a begin and a commit for each transaction. `rw` leads from a begin to a commit
+and every other edge from a commit to a begin, so its cycles are exactly those that snapshot isolation
+forbids.
 """
 
 from collections.abc import Iterator, Sequence

@@ -1,4 +1,12 @@
-"""Infer the dependencies that every possible execution of a history has."""
+"""Infer the dependencies that every possible execution of a history has.
+
+Every read of a list should be a prefix of its key's longest read, which then gives the order of the
+appends. The appends that it lacks come later, in an unknown order. A key with garbage, duplicates or
+contradictory reads gives only `wr` edges, so that no cycle rests on one side of a contradiction.
+
+In a register, the initial version comes first, and a transaction that reads a version and writes the
+key comes after that version. Everything else follows from the level and the user's assumptions.
+"""
 
 from collections.abc import Hashable, Sequence
 from itertools import pairwise

@@ -1,10 +1,12 @@
 """One container of a run. Its files outlive kills, and each launch has a keeper as its init.
 
-instance = Instance("db", container)
-with mounted([instance.create_view()]), closing(instance):
-    plan = instance.write_plan(instance.default_variables())     for `keeper.command_for`
-    ...
-    instance.execute(["pg_isready"]).status
+The container's view is mounted once, because a second mount would get another device number.
+
+    instance = Instance("db", container)
+    with mounted([instance.create_view()]), closing(instance):
+        plan = instance.write_plan(instance.default_variables())     for `keeper.command_for`
+        ...
+        instance.execute(["pg_isready"]).status
 """
 
 import os

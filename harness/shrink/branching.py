@@ -2,7 +2,8 @@
 
 A branch repeats the run up to a moment, and then continues with another seed. The share of branches
 that fail rises with the moment, so a bisection finds where it reaches 1. One branch that does not
-fail proves that a moment is too early, so most moments need only a few.
+fail proves that a moment is too early, so most moments need only a few. A branch that
+differs from the run before its moment is not counted, and the search stops if that is frequent.
 """
 
 import tempfile

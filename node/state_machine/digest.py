@@ -5,8 +5,9 @@
     …                      ┘
 
 Each part is hashed as MessagePack, in which msgspec has exactly one encoding for each string, byte
-string, number and array. If you change what is summed, give `StateDigest` a new tag. Otherwise
-replicas of the two versions would report each other as diverged.
+string, number and array. Deterministic CBOR would be much slower to produce. If you change what is
+summed, give `StateDigest` a new tag. Otherwise replicas of the two versions would report each other
+as diverged.
 """
 
 from collections.abc import Iterable

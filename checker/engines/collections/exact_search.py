@@ -12,6 +12,12 @@ The search therefore remembers only which operations have taken effect, and conf
 only in the operations in flight. This takes polynomial time for a fixed number of clients; in
 general the problem is NP-complete. The search and the proof for each kind of collection are in
 `checker/native/exact/`, so this engine requires the native extension.
+
+The problem is NP-complete because it contains registers with repeated values (Gibbons and Korach
+1997). A stack is a register if `push` writes and `peek` reads. A queue whose inserts span the whole
+history is a register with time reversed: a peek shows what the next dequeue takes. Gibbons, Bruno and
+Phillips prove it for priority queues ("Black-box correctness tests for basic parallel data
+structures", 2002).
 """
 
 from collections.abc import Callable, Hashable

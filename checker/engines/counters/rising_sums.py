@@ -1,6 +1,6 @@
 """An exact search for counters whose adds have different amounts, all of the same sign.
 
-The problem is NP-complete (`docs/internals/engines.md`), but the search is usually fast, because
+The problem contains subset sum, so it is NP-complete, but the search is usually fast, because
 the adds between two reads must sum to exactly their difference. The search and its proof are in
 `checker/native/exact/counter.cpp`, so this engine requires the native extension.
 

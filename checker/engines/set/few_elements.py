@@ -1,7 +1,12 @@
 """An exact search for small sets that are read whole while elements are added and removed.
 
-The problem is NP-complete (`docs/internals/engines.md`), but the search is usually fast. The search
-and its proof are in `checker/native/exact/set.cpp`, so this engine requires the native extension.
+The search is usually fast. It is in `checker/native/exact/set.cpp` with its proof, so this engine
+requires the native extension.
+
+The problem is NP-complete. Write the reads as rows of a table with one column per element, and let
+all operations be concurrent, with two adds and two removes of each element. A valid order then
+arranges the rows so that no column has more than two blocks of ones (Goldberg, Golumbic, Kaplan and
+Shamir, "Four strikes against physical mapping of DNA", 1995).
 """
 
 from collections.abc import Callable, Hashable

@@ -10,7 +10,8 @@ from gong.harness.faults.moments.files import wait_any_reached
 from gong.harness.faults.moments.watch import FILE
 
 _GATHER_S: Final = 1.5
-"""How long the first node at a point waits for a majority."""
+"""How long the first node at a point waits for a majority. To the server, this looks like a slow
+disk. Without the wait, the other replicas could always repair the damage."""
 _STRAGGLER_S: Final = 0.2
 
 

@@ -6,7 +6,8 @@
 The replica blocks only for the capture, a shallow copy of the map and the sessions, which takes a
 few milliseconds for 100,000 keys. The rest is done a piece at a time, and other tasks run in
 between. Only writing and syncing use a thread. Encoding in a thread would gain nothing: it needs
-the GIL throughout, and would release it less often than once per piece.
+the GIL throughout, and would release it less often than once per piece. Forking a process with
+threads is unsafe.
 """
 
 import math

@@ -51,23 +51,8 @@ def engines_run_by(run: Callable[[], object]) -> list[str]:
     return [line.partition(":")[0] for line in lines]
 
 
-def plan_table() -> str:
-    """The table as the documentation shows it."""
-    lines = ["| Model | History | On columns | Then for each key |", "|---|---|---|---|"]
-    for model, record in BUILT_IN.items():
-        its = record.plan
-        for route in its.on_columns:
-            otherwise = "any" if len(its.on_columns) == 1 else "otherwise"
-            when = otherwise if route.when is None else route.when.text
-            lines.append(
-                f"| `{model}` | {when} | {', '.join(route.engines)} | {', '.join(its.per_key)} |"
-            )
-    return "\n".join(lines)
-
-
-def test_the_documentation_shows_the_plan() -> None:
+def test_the_documentation_describes_every_engine() -> None:
     page = ENGINES_PAGE.read_text()
-    assert f"\n\n{plan_table()}\n\n" in page, f"{ENGINES_PAGE.name} should have:\n{plan_table()}"
     described = {
         name.strip()
         for line in page.splitlines()
