@@ -106,11 +106,13 @@ def faults_in_words(
         return [f"No fault was active at that time. {_nearest(faults, begin, history)}"]
     only_looks = is_of_state and all(each.value is None for each in involved)
     lines = [_UNKNOWN_TIME] if only_looks and not blamed else []
-    at_calls = {"the calls of this work": [*blamed]} if blamed else {}
+    at_calls: dict[str, list[Fault]] = {}
     others: list[Fault] = []
-    for fault in (each for each in active if each not in blamed):
+    for fault in (*blamed, *(each for each in active if each not in blamed)):
         if shared := _mentioned_ids(fault, steps.values()):
             at_calls.setdefault(f"calls that mentioned {min(shared)}", []).append(fault)
+        elif fault in blamed:
+            at_calls.setdefault("the calls or nodes that did this work", []).append(fault)
         else:
             others.append(fault)
     for calls, hits in at_calls.items():
