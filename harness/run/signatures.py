@@ -26,8 +26,9 @@ def signature_of(
     history: History,
     invariants: Sequence[Invariant],
     story: RequestStory | None,
+    roles: Mapping[str, str],
 ) -> Signature:
-    """Return what is known about the cause of a violation."""
+    """Return what is known about the cause of a violation. `roles` has that of each node's name."""
     counting = [each for each in invariants if isinstance(each, Effects)]
     if anomaly == LOST and any(each.has_stopped(history) for each in counting):
         # The first request that was lost need not be the one at which the worker stopped.
@@ -35,7 +36,6 @@ def signature_of(
     # The operations that a user's invariant cites may be far from the damage.
     if story is None or not counting or str(anomaly).startswith("broken invariant"):
         return Signature()
-    roles = {name: role for role, names in history.header["roles"].items() for name in names}
     calls = [row for row in story.rows if row.style == "call"]
     # A fault that has held one of the request's own calls outweighs those that came near it.
     faults = [each for each in story.blamed if each.action] or story.blamed

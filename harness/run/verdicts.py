@@ -132,7 +132,9 @@ def _with_cause(result: RunResult, run: EndedRun) -> RunResult:
     story = request_story(path, run.history, judged)
     result = replace(result, cause=cause_of(path, run.history, judged, story))
     if result.counterexample and (workload := run.test.own_workload):
-        signature = signature_of(result.anomaly, run.history, workload.invariants, story)
+        layout = run.topology.layout(run.options.replicas)
+        roles = {name: layout.role_of(node) for node, name in enumerate(layout.names, start=1)}
+        signature = signature_of(result.anomaly, run.history, workload.invariants, story, roles)
         result = replace(result, signature=signature)
     if story is None:
         return result

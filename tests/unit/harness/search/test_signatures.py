@@ -10,7 +10,7 @@ from gong.harness.search.tally import Tally
 from gong.harness.timeline.faults import Fault
 from gong.history.history import history_of
 
-ROLES = {"api": ["api"], "worker": ["worker-1", "worker-2"], "queue": ["queue"]}
+ROLES = {"api": "api", "worker-1": "worker", "worker-2": "worker", "queue": "queue"}
 ALL_BUT_ONE = [0, *range(2, 20)]
 
 
@@ -25,9 +25,7 @@ def history(done, *, healed_after=20):
             recorder.annotate("nemesis", "heal")
     recorder.ok(recorder.invoke(0, "charges"), [*done])
     events = enumerate(recorder.events, start=1)
-    found = history_of(events, source=None, format="gong", warnings=(), ranked_by_time=False)
-    found.header["roles"] = ROLES
-    return found
+    return history_of(events, source=None, format="gong", warnings=(), ranked_by_time=False)
 
 
 def fault(name, node, action=""):
@@ -44,7 +42,7 @@ def failure(*blamed, worker="worker-1", anomaly="lost effect", done=ALL_BUT_ONE,
     ]
     story = RequestStory(title="", rows=rows, ids=(), faults=blamed, blamed=blamed, remarks=())
     invariants = [gong.exactly_once("order", "charges")]
-    signature = signature_of(anomaly, history(done, **more), invariants, story)
+    signature = signature_of(anomaly, history(done, **more), invariants, story, ROLES)
     return RunResult(
         outcome="failed", counterexample=Violation(anomaly=anomaly), signature=signature
     )
