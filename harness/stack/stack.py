@@ -612,4 +612,10 @@ def _callers_directory() -> Path:
 
 def _commands(given: str | Service | Sequence[str | Service] | None) -> list[Service]:
     commands = [given] if isinstance(given, str | Service) else given or ()
-    return [each if isinstance(each, Service) else Service(str(each)) for each in commands if each]
+    return [_as_service(each) for each in commands if each]
+
+
+def _as_service(command: object) -> Service:
+    if isinstance(command, Service):
+        return command
+    return Service(command if isinstance(command, list | tuple) else str(command))

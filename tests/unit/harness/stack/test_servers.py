@@ -23,6 +23,11 @@ def test_a_server_starts_before_the_migrations_and_may_lose_their_data():
     assert (stack.layout.dependencies, stack.migration_sources()) == ({"store"}, [])
 
 
+def test_a_migration_may_be_a_list_of_words():
+    stack = gong.Stack(api=gong.Service("serve {port}"), migrate=["first", ["second", "a b"]])
+    assert [each.script for each in stack._migrations] == ["first", "second 'a b'"]
+
+
 def test_a_fixed_address_is_a_link():
     api = gong.Service("serve", port=80, env={"CACHE": "redis://cache:6379/1"})
     stack = gong.Stack(api=api, job=gong.Service("work http://localhost:80"), cache=gong.Redis())
