@@ -31,6 +31,12 @@ TESTS: Final = {
     "arq": [f"{_APPLICATIONS}/reports_test.py"],
     "ioredis": [f"{_APPLICATIONS}/notes_test.py"],
     "redispy": [f"{_APPLICATIONS}/prices_test.py"],
+    "asyncredis": [f"{_APPLICATIONS}/prices_test.py:with_asyncio"],
+    "celery": [f"{_APPLICATIONS}/jobs_test.py:celery"],
+    "dramatiq": [f"{_APPLICATIONS}/jobs_test.py:dramatiq"],
+    "huey": [f"{_APPLICATIONS}/jobs_test.py:huey"],
+    "rq": [f"{_APPLICATIONS}/jobs_test.py:rq"],
+    "pgstore": ["--system=postgres"],
 }
 
 
@@ -59,13 +65,19 @@ _REDIS: Final = Release("conda", "redis-server", "8.8.0")
 """The client-side cache of redis-py needs Redis 7.4 or newer."""
 _CRASH: Final = r"^faults: .*(kill|crash|power)"
 _CLUSTER: Final = r"^nodes: [35]$"
+_STOPPED: Final = "^shape: the work has stopped"
+_HALF_OPEN: Final = "^faults: .*(half-open|power-cut)"
+"""A worker without timeouts also stops on a dead connection, which is another bug."""
 _VIOLATION: Final = r"^violation"
 _NO_WATCH: Final = r"^violation: (?!.*(watch|event))"
 _IN_DEFRAGMENTATION: Final = r"snap/db\.tmp"
 """A crash point names the temporary file of a defragmentation."""
 _LOST_REVISION: Final = "compaction encountered error"
 """etcd logs this if it recovers with a revision below that of an unfinished compaction."""
-LOG_TEXTS: Final = (_LOST_REVISION,)
+_LOST_BROKER: Final = "Connection to broker lost"
+_NO_MESSAGE: Final = "Found 'None' message"
+_CLOSED: Final = "connection already closed"
+LOG_TEXTS: Final = (_LOST_REVISION, _LOST_BROKER, _NO_MESSAGE, _CLOSED)
 """The description of a failure includes those of these texts that a server has logged."""
 
 
@@ -202,5 +214,47 @@ BUGS: Final = (
         Release("pypi", "redis", "5.2.1", server=_REDIS),
         Release("pypi", "redis", "8.1.0", server=_REDIS),
         ("^hung request: GET",),
+    ),
+    Bug(
+        "asyncredis-2665",
+        "After a cancelled command, redis-py returns the response to another.",
+        Release("pypi", "redis", "4.5.3", ("aiohttp",)),
+        Release("pypi", "redis", "4.5.5", ("aiohttp",)),
+        ("it returned the price of",),
+    ),
+    Bug(
+        "celery-8091",
+        "A worker stops consuming after it has reconnected to Redis.",
+        Release("pypi", "kombu", "5.3.7", ("celery==5.4.0", "redis==5.0.8")),
+        Release("pypi", "kombu", "5.4.2", ("celery==5.4.0", "redis==5.0.8")),
+        (_STOPPED, _LOST_BROKER, _without(_HALF_OPEN)),
+    ),
+    Bug(
+        "dramatiq-442",
+        "A worker gets stuck on a message that was requeued after it had been acknowledged.",
+        Release("pypi", "dramatiq", "1.12.0", ("redis==4.6.0",)),
+        Release("pypi", "dramatiq", "1.12.1", ("redis==4.6.0",)),
+        (_VIOLATION, _NO_MESSAGE),
+    ),
+    Bug(
+        "huey-reconnection",
+        "A consumer never reconnects to PostgreSQL.",
+        Release("pypi", "huey", "2.4.0", ("peewee==3.17.9", "psycopg2-binary")),
+        Release("pypi", "huey", "2.4.1", ("peewee==3.17.9", "psycopg2-binary")),
+        (_STOPPED, _CLOSED, _without(_HALF_OPEN)),
+    ),
+    Bug(
+        "rq-580",
+        "A job is lost between the queue and the list of started jobs.",
+        Release("pypi", "rq", "1.14.1", ("redis==5.0.8",)),
+        Release("pypi", "rq", "1.16.2", ("redis==5.0.8",)),
+        ("^violation: lost effect", "^suspects: .*(crash of worker|lost response)"),
+    ),
+    Bug(
+        "pgstore-fsync",
+        "PostgreSQL repeats a failed fsync, and loses data.",
+        Release("conda", "postgresql", "10.6"),
+        Release("conda", "postgresql", "11.3"),
+        (_VIOLATION, "^faults: .*disk-(sync-)?error"),
     ),
 )

@@ -76,6 +76,8 @@ def describe(run: Path) -> str:
     ]
     if found := result["counterexample"]:
         lines += [f"violation: {found['anomaly']}", found["explanation"]]
+    if signature := result.get("signature"):  # older versions of gong lack it
+        lines += [f"shape: {signature['shape']}", f"suspects: {', '.join(signature['suspects'])}"]
     logs = [log.read_bytes() for log in run.glob("logs/*.log")]
     lines += [f"log: {text}" for text in LOG_TEXTS if any(text.encode() in log for log in logs)]
     return "\n".join(lines)

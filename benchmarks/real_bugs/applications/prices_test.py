@@ -25,9 +25,11 @@ def prices_match_products(history):
             yield each, f"it returned the price of {each.output}"
 
 
-prices = gong.Stack(
-    redis=gong.Redis(),
-    api=gong.Service("python prices.py {host} {port}", env={"REDIS_URL": "{redis.url}"}),
-    client=Prices,
-)
-test = gong.Test(prices, gong.Workload(next_request, invariants=[prices_match_products]))
+def prices_test(program):
+    api = gong.Service(["python", program, "{host}", "{port}"], env={"REDIS_URL": "{redis.url}"})
+    prices = gong.Stack(redis=gong.Redis(), api=api, client=Prices)
+    return gong.Test(prices, gong.Workload(next_request, invariants=[prices_match_products]))
+
+
+test = prices_test("prices.py")
+with_asyncio = prices_test("prices_async.py")
