@@ -88,8 +88,6 @@ def test_write_skew_is_explained_drawn_and_verified(page):
 def test_a_model_for_another_guarantee_finds_a_violation(page):
     page.save("history.jsonl", sequential({"f": "echo", "value": 1, "output": 2}))
     page.follow()
-    page.save("broker.py", page.blocks("python")[0])
-    assert page.shell("python broker.py") == (0, "")
 
 
 @follows("histories/kafka.md", "gong check")

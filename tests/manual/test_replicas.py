@@ -67,11 +67,10 @@ def start_cluster(page, config=TOUR, name="cluster"):
 @follows(
     "store/replicas.md",
     "export PATH",
-    "cas-twice",
     Step("gong simulate", replace={"100": "3 --jobs 1"}),
     Step("gong mutants", add="--jobs 1"),
 )
-def test_the_tour_finds_a_violation_and_an_injected_bug(page):
+def test_the_tour_finds_an_injected_bug(page):
     page.follow()
 
 

@@ -122,7 +122,7 @@ def test_a_suite_has_a_cell_for_each_combination(page):
 @follows(
     "running/writing-tests.md",
     Step("all,rewrite", seconds=10),
-    Step("tickets.py", replace={"--repeat 20": "--repeat 1"}, seconds=8),
+    Step("tickets.py", seconds=8),
 )
 def test_tickets_are_unique(page):
     if missing := find_system("redis").missing():

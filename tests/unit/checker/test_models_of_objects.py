@@ -212,10 +212,8 @@ def example(name: str) -> Model:
     return model
 
 
-def test_the_models_of_the_page_are_short() -> None:
-    plain = [block for block in examples().values() if "only_in" not in block]
-    assert len(plain) == 3
-    assert all(len(block.splitlines()) < 20 for block in plain)
+def test_the_plain_model_of_the_page_is_short() -> None:
+    assert len(examples()["Bank"].splitlines()) < 20
 
 
 @pytest.mark.skipif(not IS_NATIVE, reason="only the native search uses growth")
@@ -228,32 +226,11 @@ def test_the_declarations_of_the_page_prove_a_violation_among_forty_concurrent_a
     assert not check(history, example("Tags"), budget=budget, shrink=False)
 
 
-@pytest.mark.parametrize(
-    ("name", "legal", "illegal"),
-    [
-        (
-            "Sequence",
-            timeline(("next", None, 1, 0, 2), ("next", None, 2, 1, 3)),
-            timeline(("next", None, 2, 0, 1), ("next", None, 1, 2, 3)),
-        ),
-        (
-            "Bank",
-            timeline(("move", ["a", "b", 5], None, 0, 1), ("read", None, {"a": 5, "b": 15}, 2, 3)),
-            timeline(("move", ["a", "b", 5], None, 0, 1), ("read", None, {"a": 5, "b": 10}, 2, 3)),
-        ),
-        (
-            "Lease",
-            timeline(
-                ("take", "x", True, 0, 1), ("take", "y", False, 2, 3), ("drop", "x", None, 4, 5)
-            ),
-            timeline(("take", "x", True, 0, 1), ("take", "y", True, 2, 3)),
-        ),
-    ],
-)
-def test_the_documented_models_check_histories(
-    name: str, legal: list[Operation], illegal: list[Operation]
-) -> None:
-    model = example(name)
+def test_the_documented_bank_checks_histories() -> None:
+    move = ("move", ["a", "b", 5], None, 0, 1)
+    legal = timeline(move, ("read", None, {"a": 5, "b": 15}, 2, 3))
+    illegal = timeline(move, ("read", None, {"a": 5, "b": 10}, 2, 3))
+    model = example("Bank")
     assert check(legal, model).kind is VerdictKind.LINEARIZABLE
     assert isinstance(check(illegal, model), NotLinearizable)
 

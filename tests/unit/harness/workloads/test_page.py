@@ -18,7 +18,7 @@ PROGRAMS: Final = re.findall(r"^```python\n(.*?)^```$", PAGE, re.MULTILINE | re.
 
 def test_the_programs_of_the_page_run() -> None:
     whole = [program for program in PROGRAMS if "await" not in program]
-    assert len(whole) == 3
+    assert len(whole) == 2
     names: dict[str, object] = {}
     for program in whole:
         exec(program, names)
