@@ -26,6 +26,7 @@ from typing import Any, Final
 import trio
 
 from benchmarks.bars import Series, bars
+from benchmarks.tables import add_write_option, format_table, write_table
 from gong.harness.store.bench.runner import BenchOptions, measure
 from gong.harness.store.placement import preferred_leaders
 from gong.node.core.epaxos.messages import Commands
@@ -43,6 +44,13 @@ LOADS: Final[dict[str, dict[str, Any]]] = {
     "100 %": {"conflict_fraction": 1.0},
     "zipf 0.9": {"zipf": 0.9},
 }
+COLUMNS: Final = (
+    "Conflicts",
+    "EPaxos, until commit",
+    "EPaxos, until response",
+    "Multi-Paxos, near the leader",
+    "Multi-Paxos, far from the leader",
+)
 FAR_MS: Final = 45.0
 NEAR_MS: Final = 1.0
 TIMES: Final = "GONG_BENCHMARK_TIMES"
@@ -167,7 +175,7 @@ def cells(args: argparse.Namespace) -> Iterator[Cell]:
 
 
 def table(found: list[Cell]) -> str:
-    """Format the results as the Markdown table in the docs."""
+    """Format all results as a Markdown table."""
     rows = [
         "| | replicas | conflicts | system | puts/s | response p50, p99 | commit p50, p99 |",
         "|---|---|---|---|---|---|---|",
@@ -179,6 +187,18 @@ def table(found: list[Cell]) -> str:
             f"{each.puts_per_s:,.0f} | {each.p50_ms:.1f}, {each.p99_ms:.1f} | {commits} |"
         )
     return "\n".join(rows)
+
+
+def wide_area_table(found: list[Cell]) -> str:
+    """Format the manual's table, which has the latencies of the smallest cluster in a wide area."""
+    replicas = min(each.replicas for each in found)
+    own = [each for each in found if (each.area, each.replicas) == ("wide area", replicas)]
+    rows = []
+    for load in LOADS:
+        epaxos, *others = (each for each in own if each.load == load)
+        latencies = [epaxos.commits_ms, *([each.p50_ms, each.p99_ms] for each in (epaxos, *others))]
+        rows.append([load, *(", ".join(f"{ms:.0f}" for ms in pair) for pair in latencies)])
+    return format_table(COLUMNS, rows)
 
 
 def figure(found: list[Cell], area: str, what: str, title: str) -> str:
@@ -204,6 +224,7 @@ def main() -> None:
     parser.add_argument(
         "--figures", type=Path, help="the directory in which to write two SVG figures"
     )
+    add_write_option(parser, COLUMNS[0])
     args = parser.parse_args()
     args.directory.mkdir(parents=True, exist_ok=True)
     found = []
@@ -211,6 +232,8 @@ def main() -> None:
         found.append(cell)
         print(json.dumps(asdict(cell)), file=sys.stderr, flush=True)
     print(table(found))
+    if args.write:
+        write_table(args.write, wide_area_table(found))
     if args.figures:
         (args.figures / "conflicts-rate.svg").write_text(
             figure(found, "one machine", "puts_per_s", "Puts a second, by conflicts (one machine)")

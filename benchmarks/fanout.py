@@ -2,6 +2,7 @@
 
     python -m benchmarks.fanout [--shards 1,3,9] [--fan-outs 1,2,4,8,16,32] [--delay 2] [--seconds 8]
                                 [--rounds 1] [--coordination fast] [--directory D] [--json FILE] [--svg FILE]
+                                [--write PAGE]
     python -m benchmarks.fanout --wide edge|spread --seconds 2 ...
 
 For each cell, both protocols get a fresh cluster of three processes with the leaders spread out,
@@ -33,6 +34,7 @@ import msgspec
 import trio
 
 from benchmarks.fanout_figure import Line, figure
+from benchmarks.tables import add_write_option, format_table, write_table
 from benchmarks.turns import in_turns
 from gong.harness.store.bench.delays import read_delays
 from gong.harness.store.bench.meter import fsync_ms
@@ -52,6 +54,7 @@ PUBLISHED_WIDE: Final = {
 }
 """The paper's ratios in a wide area, with three shards."""
 
+TITLE: Final = "Operations at once"
 REPLICAS: Final = 3
 
 THRESHOLD: Final = 1.15
@@ -170,7 +173,7 @@ def cell(args: argparse.Namespace, shards: int, fan_out: int) -> Cell:
 
 
 def table(cells: list[Cell]) -> str:
-    """Format the results as the Markdown table in the docs."""
+    """Format all results as a Markdown table."""
     rows = [
         "| shards | fan-out | multipaxos ms | mdl ms | ratio | model | ratio / model | published |",
         "|---|---|---|---|---|---|---|---|",
@@ -184,12 +187,27 @@ def table(cells: list[Cell]) -> str:
     return "\n".join(rows)
 
 
+def ratio_table(cells: list[Cell]) -> str:
+    """Format the manual's table, in which the model's and the published ratio follow each measured one."""
+    rows: dict[int, list[str]] = {}
+    for each in cells:
+        others = [f"{ratio:.2f}" for ratio in (each.model, each.published) if ratio is not None]
+        row = rows.setdefault(each.fan_out, [str(each.fan_out)])
+        row.append(f"{each.ratio:.2f} ({', '.join(others)})")
+    columns = map(_shards, dict.fromkeys(each.shards for each in cells))
+    return format_table([TITLE, *columns], rows.values())
+
+
+def _shards(count: int) -> str:
+    return "1 shard" if count == 1 else f"{count} shards"
+
+
 def lines(cells: list[Cell]) -> list[Line]:
     """Return the measured, modelled and published curves for each number of shards."""
     found: list[Line] = []
     for shards in dict.fromkeys(each.shards for each in cells):
         own = [each for each in cells if each.shards == shards]
-        name = f"{shards} shard{'' if shards == 1 else 's'}"
+        name = _shards(shards)
         known = [(each.fan_out, each.published) for each in own if each.published is not None]
         found += [
             Line(name, shards, "measured", [(c.fan_out, c.ratio) for c in own]),
@@ -212,7 +230,10 @@ def main() -> None:
     parser.add_argument("--directory", type=Path, default=Path("/var/tmp"))  # noqa: S108
     parser.add_argument("--json", type=Path)
     parser.add_argument("--svg", type=Path)
+    add_write_option(parser, TITLE)
     args = parser.parse_args()
+    if args.write and args.wide:
+        parser.error("the manual's table has equal delays, so --write excludes --wide")
     for number in (signal.SIGTERM, signal.SIGHUP):
         # Treat these signals like Ctrl-C: a paused cluster would not notice that this process
         # exited.
@@ -226,6 +247,8 @@ def main() -> None:
             cells.append(cell(args, count, fan_out))
             print(json.dumps(msgspec.to_builtins(cells[-1])), flush=True)
     print(table(cells))
+    if args.write:
+        write_table(args.write, ratio_table(cells))
     if args.json is not None:
         args.json.write_bytes(msgspec.json.encode(cells))
     if args.svg is not None:

@@ -1,9 +1,9 @@
 """Measure the overhead of each kind of test network, with 100-byte requests to an echo server.
 
-    python -m benchmarks.network [--seconds 3]
+    python -m benchmarks.network [--seconds 3] [--rounds 9] [--connections 16] [--write PAGE]
 
-The benchmark prints requests per second, and gong's CPU time per request. That time is spent in
-gong's own process for proxies, and in the switch and the clients' process for namespaces.
+The table has the medians of the requests per second, and of gong's CPU time per request. That time is
+spent in gong's own process for proxies, and in the switch and the clients' process for namespaces.
 """
 
 import argparse
@@ -14,15 +14,25 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from random import Random
+from statistics import median
 from typing import Final
 
 import trio
 
+from benchmarks.tables import add_write_option, format_table, write_table
 from gong.harness.cluster.network.interface import CLIENTS, CannotIsolate
 from gong.harness.cluster.network.opening import Kind, open_network
 from gong.harness.cluster.network.ports import free_ports
 
 TICKS_PER_S: Final = 100
+COLUMNS: Final = ("Network", "Requests per second", "gong's CPU time per request")
+ROUTES: Final[dict[str, tuple[Kind, int]]] = {
+    "Direct": ("direct", CLIENTS),
+    "Proxies": ("proxies", CLIENTS),
+    "Namespaces, between nodes": ("namespaces", 2),
+    "Namespaces, from a client": ("namespaces", CLIENTS),
+}
+"""The kind of network, and the sender of the requests."""
 
 SERVER: Final = """
 import select, socket, sys
@@ -98,7 +108,10 @@ def _processor_s() -> float:
     return sum(int(tick) for each in _processes() for tick in _stat(each)[11:13]) / TICKS_PER_S
 
 
-async def _measure(kind: Kind, source: int, seconds: float) -> None:
+async def _measure(
+    kind: Kind, source: int, connections: int, seconds: float
+) -> tuple[float, float]:
+    """Return the requests per second, and gong's CPU time per request in microseconds."""
     async with open_network(kind, nodes=2, random=Random(1)) as network:
         (port,) = free_ports(1, Random())
         command = [*network.inside(1), sys.executable, "-c", SERVER, network.host(1), str(port)]
@@ -106,29 +119,40 @@ async def _measure(kind: Kind, source: int, seconds: float) -> None:
         try:
             way = network.way(source, 1, port).split(":")
             inside = () if source == CLIENTS else network.inside(source)
-            for clients in (1, 16):
-                before = _processor_s()
-                load = [*inside, sys.executable, "-c", LOAD, *way, str(clients), str(seconds)]
-                done = await trio.run_process(load, capture_stdout=True)
-                count = int(done.stdout)
-                cost = (_processor_s() - before) / count * 1e6
-                who = "a client" if source == CLIENTS else "a node"
-                rate = f"{count / seconds:>7,.0f} per second  {cost:>4.0f} µs gong CPU each"
-                print(f"{kind:<11} {who:<9} {clients:>2} connections  {rate}")
+            before = _processor_s()
+            load = [*inside, sys.executable, "-c", LOAD, *way, str(connections), str(seconds)]
+            count = int((await trio.run_process(load, capture_stdout=True)).stdout)
+            return count / seconds, (_processor_s() - before) / count * 1e6
         finally:
             server.kill()
             await server.wait()
 
 
-async def _main(seconds: float) -> None:
-    kinds: tuple[Kind, ...] = ("direct", "proxies", "namespaces")
-    for kind in kinds:
-        for source in (CLIENTS, 2):
-            with suppress(CannotIsolate):
-                await _measure(kind, source, seconds)
+def _row(route: str, options: argparse.Namespace) -> list[str]:
+    kind, source = ROUTES[route]
+    try:
+        rounds = [
+            trio.run(_measure, kind, source, options.connections, options.seconds)
+            for _ in range(options.rounds)
+        ]
+    except CannotIsolate:
+        return [route, "not available", ""]
+    rate, cost_us = map(median, zip(*rounds, strict=True))
+    return [route, f"{rate:,.0f}", "" if kind == "direct" else f"{cost_us:.0f} µs"]
+
+
+def main() -> None:
+    """Print a row for each route."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--seconds", type=float, default=3.0)
+    parser.add_argument("--rounds", type=int, default=9)
+    parser.add_argument("--connections", type=int, default=16)
+    add_write_option(parser, COLUMNS[0])
+    options = parser.parse_args()
+    print(table := format_table(COLUMNS, [_row(route, options) for route in ROUTES]))
+    if options.write:
+        write_table(options.write, table)
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seconds", type=float, default=3.0)
-    trio.run(_main, parser.parse_args().seconds)
+    main()

@@ -29,10 +29,20 @@ from pathlib import Path
 from statistics import median
 
 from benchmarks import etcd_load
+from benchmarks.tables import add_write_option, format_table, write_table
 from gong.harness.store.bench.meter import filesystem, fsync_ms
 
 LOADS = ((1, 1), (50, 1), (50, 20))
 """Connections, and requests in flight on each."""
+COLUMNS = (
+    "Connections",
+    "In flight on each",
+    "gong, puts/s",
+    "etcd, puts/s",
+    "Ratio",
+    "gong, median ms",
+    "etcd, median ms",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,8 +115,18 @@ def neighbours(count: int) -> Iterator[None]:
         yield
 
 
-def show(directory: Path, runs: dict[str, Run], busy: int, rounds: int, seconds: float) -> None:
-    """Print the rows for one number of busy programs."""
+def against_etcd(seen: dict[str, list[Figures]]) -> list[str]:
+    """Return the figures of one load for the manual's table."""
+    ours, theirs = (median(each.ops_per_s for each in seen[name]) for name in ("gong", "etcd"))
+    latencies = [f"{median(each.p50_ms for each in seen[name]):.2f}" for name in ("gong", "etcd")]
+    return [f"{ours:,.0f}", f"{theirs:,.0f}", f"{ours / theirs:.1f}", *latencies]
+
+
+def show(
+    directory: Path, runs: dict[str, Run], busy: int, rounds: int, seconds: float
+) -> list[list[str]]:
+    """Print the figures for one number of busy programs, and return the manual's rows."""
+    rows = []
     for clients, in_flight in LOADS:
         seen: dict[str, list[Figures]] = {name: [] for name in runs}
         with neighbours(busy):
@@ -123,6 +143,9 @@ def show(directory: Path, runs: dict[str, Run], busy: int, rounds: int, seconds:
                 f"{median(figures.server_us for figures in several):14.1f}{ours / rate:10.2f}",
                 flush=True,
             )
+        if "etcd" in seen:
+            rows.append([str(clients), str(in_flight), *against_etcd(seen)])
+    return rows
 
 
 def main() -> None:
@@ -137,7 +160,10 @@ def main() -> None:
         const="0,1,2",
         help="numbers of CPU-bound programs to run alongside (without a value: %(const)s)",
     )
+    add_write_option(parser, COLUMNS[0])
     options = parser.parse_args()
+    if options.write and options.busy != "0":
+        parser.error("--write describes an idle machine, so it excludes --busy")
     options.directory.mkdir(parents=True, exist_ok=True)
     print(
         f"{filesystem(options.directory)}, fsync {fsync_ms(options.directory):.3f} ms, "
@@ -145,12 +171,16 @@ def main() -> None:
     )
     with tempfile.TemporaryDirectory() as programs:
         runs = systems(Path(programs))
+        if options.write and "etcd" not in runs:
+            parser.error("--write needs etcd, Go and the package golang-etcd-server-dev")
         print(
             f"{'busy':6}{'':10}{'system':22}{'ops/s':>9}{'p50 ms':>9}{'p99 ms':>9}"
             f"{'server µs/op':>14}{'gong / it':>10}"
         )
         for busy in map(int, options.busy.split(",")):
-            show(options.directory, runs, busy, options.rounds, options.seconds)
+            rows = show(options.directory, runs, busy, options.rounds, options.seconds)
+            if options.write:
+                write_table(options.write, format_table(COLUMNS, rows))
 
 
 if __name__ == "__main__":

@@ -24,7 +24,7 @@ from typing import Final, NamedTuple
 
 from benchmarks import grid_porcupine, plain_models
 from benchmarks.plain_histories import WORKLOADS, history_of, stalls
-from benchmarks.tables import add_write_option, table_head, table_row, write_machine, write_table
+from benchmarks.tables import add_write_option, table_head, table_row, write_table
 from gong.history import Operation, load
 
 TITLE: Final = "Custom model and history"
@@ -159,7 +159,6 @@ def main() -> None:
             table += f"\n{row}"
     if arguments.write:
         write_table(arguments.write, table)
-        write_machine(arguments.write, TITLE)
 
 
 if __name__ == "__main__":

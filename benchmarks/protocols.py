@@ -15,11 +15,20 @@ from typing import Final
 
 import trio
 
+from benchmarks.tables import add_write_option, format_table, write_table
 from gong.harness.store.bench.load import Samples
 from gong.harness.store.bench.runner import BenchOptions, BenchResult, loading, measure, serving
 from gong.node.protocols.registry import PROTOCOLS
 from gong.node.types import ReplicaId
 
+COLUMNS: Final = (
+    "Protocol",
+    "Latency with one client, ms",
+    "Relative throughput, 50 clients",
+    "p50, p99 ms",
+    "CPU µs per put",
+    "Unavailable after a crash, s",
+)
 REPLICAS: Final = 3
 _LOOK_S: Final = 0.005
 _WATCHED_S: Final = 3.0
@@ -55,15 +64,22 @@ def crash(protocol: str, directory: Path) -> float:
     return max(found)
 
 
-def row(protocol: str, alone: list[BenchResult], many: list[BenchResult], silence: float) -> str:
-    """Format the table row of one protocol."""
-    return (
-        f"| {protocol} | {median(each.latency_ms.p50 for each in alone):.2f} | "
-        f"{median(each.ops_per_s for each in many):,.0f} | "
-        f"{median(each.latency_ms.p50 for each in many):.1f}, "
-        f"{median(each.latency_ms.p99 for each in many):.1f} | "
-        f"{median(each.cpu_us_per_op.replicas for each in many):.0f} | {silence:.2f} |"
-    )
+def row(
+    protocol: str, found: dict[tuple[str, int], list[BenchResult]], silence: float
+) -> list[str]:
+    """Return the row of one protocol. Its throughput is relative to that of Multi-Paxos."""
+    alone, many = found[protocol, 1], found[protocol, 50]
+    baseline = median(each.ops_per_s for each in found["multipaxos", 50])
+    p50 = median(each.latency_ms.p50 for each in many)
+    p99 = median(each.latency_ms.p99 for each in many)
+    return [
+        f"`{protocol}`",
+        f"{median(each.latency_ms.p50 for each in alone):.2f}",
+        f"{median(each.ops_per_s for each in many) / baseline:.2f}",
+        f"{p50:.1f}, {p99:.1f}",
+        f"{median(each.cpu_us_per_op.replicas for each in many):.0f}",
+        f"{silence:.2f}",
+    ]
 
 
 def main() -> None:
@@ -74,6 +90,7 @@ def main() -> None:
     parser.add_argument("directory", type=Path, help="a directory on a real disk")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=3.0)
+    add_write_option(parser, COLUMNS[0])
     args = parser.parse_args()
     args.directory.mkdir(parents=True, exist_ok=True)
     found: dict[tuple[str, int], list[BenchResult]] = {}
@@ -89,13 +106,10 @@ def main() -> None:
                 with tempfile.TemporaryDirectory(dir=args.directory) as below:
                     result = trio.run(measure, options, Path(below))
                 found.setdefault((protocol, clients), []).append(result)
-    print(
-        "| protocol | one client, ms | 50 clients, puts/s | p50, p99 ms | CPU µs per put "
-        "| silence after a crash, s |\n|---|---|---|---|---|---|"
-    )
-    for protocol in PROTOCOLS:
-        silence = crash(protocol, args.directory)
-        print(row(protocol, found[protocol, 1], found[protocol, 50], silence), flush=True)
+    rows = [row(protocol, found, crash(protocol, args.directory)) for protocol in PROTOCOLS]
+    print(table := format_table(COLUMNS, rows))
+    if args.write:
+        write_table(args.write, table)
 
 
 if __name__ == "__main__":

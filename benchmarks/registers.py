@@ -2,7 +2,7 @@
 
     python -m benchmarks.registers                    10^3 to 10^6 operations
     python -m benchmarks.registers --operations 10000000 --processes 20
-    python -m benchmarks.registers --operations 1000000 --processes 20 --write h.jsonl [--altered]
+    python -m benchmarks.registers --whole-command --operations 1000000 --processes 20 [--write PAGE]
 
 Each file is a history of an atomic register: at every step, a random process starts an operation,
 applies it or completes it. In an altered history, one read returns a value that was overwritten
@@ -11,8 +11,8 @@ its own peak. The figures are medians of five runs, or of three from 10^7 operat
 
 "load" ends when the columns are in memory. "check" is everything after that: ranks, interning,
 partitioning, zones, and either the witness and its replay or the counterexample and its
-explanation. "cpu" is the CPU time of the check, which is more reliable on a busy machine. `--write`
-measures nothing, and instead writes one file with which to time `gong check` as a whole.
+explanation. "cpu" is the CPU time of the check, which is more reliable on a busy machine.
+`--whole-command` instead times `gong check` on the valid histories, including its start.
 """
 
 import argparse
@@ -23,12 +23,15 @@ import subprocess
 import sys
 import tempfile
 import time
+from itertools import product
 from pathlib import Path
 from typing import TextIO
 
+from benchmarks.tables import add_write_option, format_table, write_table
 from gong.checker import check, find_model, peak_resident_mb
 from gong.history import load
 
+COLUMNS = ("Register operations", "Processes", "Time of `gong check`")
 REPETITIONS = 5
 LARGEST = 10_000_000
 STALE_BY = 1000
@@ -184,27 +187,41 @@ def print_row(name: str, found: dict[str, float]) -> None:
     )
 
 
+def time_command(count: int, processes: int, keys: int) -> list[str]:
+    """Return the row with the median real time of `gong check` on a valid history."""
+    times = []
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "valid.jsonl")
+        with path.open("w") as file:
+            Author(file, count, processes=processes, keys=keys).write()
+        command = [sys.executable, "-m", "gong", "check", "--json", str(path)]
+        for _ in range(REPETITIONS):
+            started = time.perf_counter()
+            subprocess.run(command, capture_output=True, check=True)  # noqa: S603
+            times.append(time.perf_counter() - started)
+    return [f"{count:,}", str(processes), f"{statistics.median(times):.1f} s"]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--operations", type=int, nargs="+", default=[10**3, 10**4, 10**5, 10**6])
     parser.add_argument("--processes", type=int, nargs="+", default=[5, 10, 20, 50])
     parser.add_argument("--keys", type=int, default=1)
-    parser.add_argument(
-        "--write", type=Path, help="write one history to this file instead of measuring"
-    )
-    parser.add_argument("--altered", action="store_true", help="with --write: include a stale read")
+    parser.add_argument("--whole-command", action="store_true", help="time `gong check` instead")
+    add_write_option(parser, COLUMNS[0])
     parser.add_argument("--measure", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.measure:
         measure(options.measure)
         return
-    if options.write:
-        count, processes = options.operations[0], options.processes[0]
-        with options.write.open("w") as file:
-            Author(
-                file, count, processes=processes, keys=options.keys, altered=options.altered
-            ).write()
+    if options.whole_command:
+        sizes = product(options.operations, options.processes)
+        print(table := format_table(COLUMNS, [time_command(*size, options.keys) for size in sizes]))
+        if options.write:
+            write_table(options.write, table)
         return
+    if options.write:
+        parser.error("--write needs --whole-command")
     print(f"{'':42} {'load s':>8} {'M/s':>7} {'check s':>8} {'M/s':>7} "
           f"{'cpu s':>8} {'M/s':>7} {'total s':>8} {'M/s':>7} {'peak MB':>7}")  # fmt: skip
     for count in options.operations:

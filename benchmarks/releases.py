@@ -17,7 +17,7 @@ from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
 from benchmarks.models import history_of
-from benchmarks.tables import add_write_option, table_head, table_row, write_machine, write_table
+from benchmarks.tables import add_write_option, table_head, table_row, write_table
 from benchmarks.transactions import lines_of, run, write_once, write_sessions
 from gong.history.formats.saving import save
 from tests.support.predicates import SimulatedTable
@@ -123,7 +123,6 @@ def main() -> None:
                 table += f"\n{row}"
     if options.write:
         write_table(options.write, table)
-        write_machine(options.write, TITLE)
 
 
 if __name__ == "__main__":

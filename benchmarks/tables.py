@@ -7,7 +7,7 @@ import argparse
 import os
 import platform
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 
@@ -19,6 +19,11 @@ def table_row(cells: Sequence[str]) -> str:
 def table_head(columns: Sequence[str]) -> str:
     """Return the first two lines of a table."""
     return f"{table_row(columns)}\n{'|---' * len(columns)}|"
+
+
+def format_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    """Return a whole table."""
+    return "\n".join([table_head(columns), *map(table_row, rows)])
 
 
 def _pattern(title: str) -> re.Pattern[str]:
@@ -40,16 +45,11 @@ def add_write_option(parser: argparse.ArgumentParser, *titles: str) -> None:
 
 
 def write_table(page: Path, table: str) -> None:
-    """Replace the page's older version of a table."""
-    old = _pattern(table.split("|")[1].strip())
-    page.write_text(old.sub(lambda _: table, page.read_text()))
-
-
-def write_machine(page: Path, title: str) -> None:
-    """Say below a table on which machine it was measured, in place of an older such line."""
-    pattern = re.compile(rf"({_pattern(title).pattern})(?:\n\nMeasured on .*)?", re.MULTILINE)
-    line = f"Measured on {_processor()}, with {os.cpu_count()} cores and Python {platform.python_version()}."
-    page.write_text(pattern.sub(lambda found: f"{found[1]}\n\n{line}", page.read_text()))
+    """Replace the page's older version of a table, and say below it on which machine it was measured."""
+    title = table.split("|")[1].strip()
+    old = re.compile(rf"{_pattern(title).pattern}(?:\n\nMeasured on .*)?", re.MULTILINE)
+    machine = f"{_processor()}, with {os.cpu_count()} cores and Python {platform.python_version()}"
+    page.write_text(old.sub(lambda _: f"{table}\n\nMeasured on {machine}.", page.read_text()))
 
 
 def _processor() -> str:

@@ -1,6 +1,6 @@
 """Measure the transaction checker, and compare it with enumeration.
 
-    python -m benchmarks.transactions lists [--sizes 100000,1000000] [--format edn] [--keep DIR]
+    python -m benchmarks.transactions lists [--sizes 100000,1000000] [--format edn] [--keep DIR] [--write PAGE]
     python -m benchmarks.transactions registers [--sizes 3000,30000]
     python -m benchmarks.transactions predicates [--sizes 10000,100000] [--format jsonl]
     python -m benchmarks.transactions levels [--sizes 10000,100000]
@@ -33,12 +33,17 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from benchmarks.tables import add_write_option, format_table, table_head, table_row, write_table
 from gong.checker.isolation import LEVELS
 from tests.support.predicates import SimulatedTable
 from tests.support.transactions import LISTS, REGISTERS, Database, Step
 from tests.support.transactions_agreement import compare
 
 SETTINGS: Final = ("serializable", "one-stale-read", "standby", "snapshot", "read-committed")
+
+COLUMNS: Final = ("Transactions", "History", "CPU time", "Peak memory", "Ruled out", "Proved")
+_COLUMNS_OF_THE_PAGE: Final = 4
+"""The lists of levels are too long for the manual."""
 
 PREDICATE_CASES: Final = {
     "ranges": ("serializable", "strict-serializable"),
@@ -102,51 +107,45 @@ def run(*command: str | Path) -> tuple[bytes, float]:
     return output, usage.ru_utime + usage.ru_stime
 
 
-def measure(path: Path, model: str, level: str = "strict-serializable") -> str:
+def measure(path: Path, model: str, level: str = "strict-serializable") -> list[str]:
     """Run `gong check`, and return the cells of its row."""
     options = "--model", model, "--consistency", level, "--json"
     output, seconds = run(sys.executable, "-m", "gong", "check", path, *options)
     result = json.loads(output)
-    return (
-        f"{seconds:.2f} | {result['peak_rss_mb']:.0f} | "
-        f"{', '.join(result['not']) or 'none'} | {', '.join(result['satisfies'])}"
-    )
+    return [
+        f"{seconds:.1f} s",
+        f"{result['peak_rss_mb']:.0f} MB",
+        ", ".join(result["not"]) or "none",
+        ", ".join(result["satisfies"]),
+    ]
 
 
-def speed(args: argparse.Namespace, directory: Path) -> None:
+def speed(args: argparse.Namespace, directory: Path) -> Iterator[list[str]]:
     has_lists = args.what == "lists"
     model, sizes = (LISTS, "100000,1000000") if has_lists else (REGISTERS, "3000,30000")
-    print("| transactions | database | file, MB | CPU, s | peak, MB | ruled out | proved |")
-    print("|---|---|---|---|---|---|---|")
     for size in map(int, (args.sizes or sizes).split(",")):
         for setting in args.settings.split(","):
             path = directory / f"{args.what}-{setting}-{size}.{args.format}"
             write_once(path, lines_of(steps_of(setting, size, has_lists=has_lists), args.format))
-            cells = f"{path.stat().st_size / 1e6:.0f} | {measure(path, model.name)}"
-            print(f"| {size} | {setting} | {cells} |", flush=True)
+            yield [f"{size:,}", f"`{setting}`", *measure(path, model.name)]
 
 
-def predicates(args: argparse.Namespace, directory: Path) -> None:
-    print("| transactions | history | file, MB | CPU, s | peak, MB | ruled out | proved |")
-    print("|---|---|---|---|---|---|---|")
+def predicates(args: argparse.Namespace, directory: Path) -> Iterator[list[str]]:
     for size in map(int, (args.sizes or "10000,100000").split(",")):
         for name, (isolation, level) in PREDICATE_CASES.items():
             path = directory / f"predicates-{name}-{size}.{args.format}"
             steps = SimulatedTable(isolation, is_whole_table=name == "whole-table").run(size)
             write_once(path, lines_of(steps, args.format))
-            cells = f"{path.stat().st_size / 1e6:.0f} | {measure(path, REGISTERS.name, level)}"
-            print(f"| {size} | {name} | {cells} |", flush=True)
+            yield [f"{size:,}", f"`{name}`", *measure(path, REGISTERS.name, level)]
 
 
-def levels(args: argparse.Namespace, directory: Path) -> None:
-    print("| history | CPU, s | peak, MB | ruled out | proved |")
-    print("|---|---|---|---|---|")
+def levels(args: argparse.Namespace, directory: Path) -> Iterator[list[str]]:
     for size in map(int, (args.sizes or "10000,100000").split(",")):
         for name, keys, writes in (("short-lived", 10, 32), ("fixed", 100, None)):
             database = Database(has_lists=False, clients=200, keys=keys, writes_per_key=writes)
             path = directory / f"{name}-{size}.{args.format}"
             write_once(path, lines_of(database.run(size), args.format))
-            print(f"| {size} on {keys} {name} keys | {measure(path, REGISTERS.name)} |", flush=True)
+            yield [f"{size:,}", f"{keys} {name} keys", *measure(path, REGISTERS.name)]
 
 
 def agreement(seeds: int) -> None:
@@ -171,13 +170,20 @@ def main() -> None:
         "--keep", type=Path, help="a directory in which to keep and reuse the files"
     )
     parser.add_argument("--seeds", type=int, default=20_000)
+    add_write_option(parser, COLUMNS[0])
     args = parser.parse_args()
     if args.what == "agreement":
         agreement(args.seeds)
         return
+    print(table_head(COLUMNS))
+    rows = []
     with tempfile.TemporaryDirectory(prefix="transactions-") as directory:
         benchmark = {"levels": levels, "predicates": predicates}.get(args.what, speed)
-        benchmark(args, args.keep or Path(directory))
+        for row in benchmark(args, args.keep or Path(directory)):
+            print(table_row(row), flush=True)
+            rows.append(row[:_COLUMNS_OF_THE_PAGE])
+    if args.write:
+        write_table(args.write, format_table(COLUMNS[:_COLUMNS_OF_THE_PAGE], rows))
 
 
 if __name__ == "__main__":

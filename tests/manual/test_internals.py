@@ -22,23 +22,6 @@ def test_the_toy_protocol_passes_and_its_bug_is_found(page):
     page.follow()
 
 
-@follows(
-    "measurements.md",
-    Step("--write valid", replace={"1000000": "1000"}),
-    Step("gong check", prints='"linearizable"'),
-)
-def test_the_benchmark_writes_a_linearizable_history(page):
-    page.follow()
-
-
-@follows(
-    "measurements.md",
-    Step("gong run", replace={"--rate 2000": "--rate 200"}, seconds=8, prints="each kill"),
-)
-def test_the_failover_command_reports_a_new_leader(page):
-    page.follow()
-
-
 def test_the_benchmarks_that_pages_cite_exist():
     text = "".join(page.read_text() for page in ROOT.glob("docs/**/*.md"))
     cited = set(re.findall(r"-m\s+benchmarks\.(\w+)", text))

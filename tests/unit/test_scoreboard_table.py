@@ -86,7 +86,9 @@ def test_the_cost_of_a_search_replaces_its_table(monkeypatch, tmp_path, capsys):
     monkeypatch.setattr(search_cost, "empty_run", lambda _: search_cost.Figure(1, "passed"))
     monkeypatch.setattr(sys, "argv", ["search_cost", "empty", f"--write={page}"])
     search_cost.main()
-    assert page.read_text() == f"{capsys.readouterr().out}\nText.\n"
+    table, machine, rest = page.read_text().split("\n\n")
+    assert (f"{table}\n", rest) == (capsys.readouterr().out, "Text.\n")
+    assert machine.startswith("Measured on ")
 
 
 def test_a_search_that_does_not_pass_gives_no_cost(monkeypatch, capsys):

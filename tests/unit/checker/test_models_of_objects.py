@@ -23,7 +23,6 @@ from gong.checker import (
     find_model,
 )
 from gong.checker.columnar import IS_NATIVE
-from gong.history import Operation
 from tests.support.generators import KINDS, legal_history
 from tests.support.strategies import operation, timeline
 
