@@ -4,6 +4,7 @@ While a slot is open, new commands wait for up to `batch_wait_ticks`, as small p
 algorithm (RFC 896). When a slot is chosen, its clients get their responses and most of them send
 another request. The next slot waits for those requests too, for as long as the driver sees more
 input arriving.
+Otherwise the clients would split into two groups that take turns.
 """
 
 from collections import deque
