@@ -110,6 +110,7 @@ def test_a_later_run_of_a_worker_is_identical_to_its_replay(monkeypatch):
     assert not Path(result.run, "report.html").exists()
     assert all(result.virtual_time.cpu_s[part] > 0 for part in ("system", "clients", "gong"))
     assert result.cpu_s == pytest.approx(sum(result.virtual_time.cpu_s.values()), abs=0.05)
+    assert result.cluster_size > 0  # a search needs it to estimate what a start costs
     assert supervisor.read_report(Path(result.run, "virtual-time/report.json")).marked_cpu_ns > 0
     replay = [sys.executable, "-m", "gong", "run", "--replay", result.run, "--json"]
     replayed = json.loads(subprocess.run(replay, capture_output=True, check=False).stdout)
