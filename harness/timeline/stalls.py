@@ -32,9 +32,8 @@ def stalls_of(history: History) -> list[Stall]:
     """Return the stalls that the ends of faults have recorded, in the order of their starts."""
     stalls: list[Stall] = []
     for event in history.annotations:
-        value = event.value
-        if event.f == "heal-stall-locks" and isinstance(value, Mapping) and "ends" in value:
-            stalls += msgspec.convert(value.get("stalls", []), list[Stall])
+        if str(event.f).startswith("heal-stall-locks") and isinstance(event.value, Mapping):
+            stalls += msgspec.convert(event.value.get("stalls", []), list[Stall])
     return sorted(stalls, key=lambda stall: stall.start)
 
 

@@ -1,5 +1,6 @@
 """What a run with `--vary` draws from its seed."""
 
+import platform
 import sys
 from collections import Counter
 from dataclasses import asdict
@@ -283,6 +284,8 @@ def test_a_wrong_declaration_is_refused(name, value):
 @pytest.mark.slow
 def test_a_search_injects_rare_faults_but_only_if_the_test_allows_them():
     rare = {"stall-threads", "starve-thread", "kill-for-minutes"}
+    if platform.machine() == "x86_64":
+        rare.add("stall-locks")
     prepared, _ = searched(Server, 80)
     assert rare <= kinds_of(prepared)
     assert not all(rare & {*run.kinds} for run in prepared)
