@@ -62,7 +62,8 @@ class LockRaces(Recipe):
 
     name = "lock races"
     after_runs = 1
-    profile = replace(Contention.heavy, rate=(200, 400), length_s=(4, 4))
+    profile = replace(Contention.heavy, rate=(60, 120), length_s=(8, 8))
+    """Requests cost CPU time and stalls do not, so only a few requests overtake each stalled thread."""
 
     def suits(self, situation: Situation) -> bool:
         """Require a fault that stalls threads at locks."""
@@ -70,7 +71,7 @@ class LockRaces(Recipe):
 
     def share(self, situation: Situation) -> Fixed:
         """Take more runs with transactions, as `Contention` does."""
-        return Fixed(0.25 if situation.has_transactions else 0.08)
+        return Fixed(0.5 if situation.has_transactions else 0.1)
 
     def draw(self, situation: Situation) -> Drawn:
         """Inject only that fault."""

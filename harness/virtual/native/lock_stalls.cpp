@@ -122,12 +122,20 @@ class Stalls {
     for (const Module& module : program_.modules) {
       for (const uint64_t in_file : node_.at_functions ? some_entries(module) : module.binary->atomic_instructions()) {
         const uint64_t address = in_file + module.shift;
-        if (address < module.start || address >= module.end) continue;
+        if (address < module.start || address >= module.end || is_left_out(module, in_file)) continue;
         Site& site = sites_[address];
         if (!site.is_planted) plant(address, site);
         site = {site.original, site.is_planted, node_.injection, module.is_c_library ? kCreditInCLibrary : kCredit};
       }
     }
+  }
+
+  // CPython switches threads only after it has taken a lock, and few races need a thread that stalls with the lock in
+  // hand. Most injections therefore save the hits and the stalls at its semaphores for the releases.
+  bool is_left_out(const Module& module, uint64_t address) const {
+    if (!program_.has_global_lock || !module.is_c_library || scramble(node_.injection) % 4 == 0) return false;
+    const std::string_view function = module.binary->name_at(address);
+    return function.starts_with("sem_") && function != "sem_post";
   }
 
   std::vector<uint64_t> some_entries(const Module& module) const {
