@@ -31,7 +31,8 @@ UNHANDLED_CALLS: Final = (
 _FILE_NAME: Final = "gong-clock"
 _FIELDS = _OFFSET_NS, _WAS_READ, _STALL_ONE_IN, _STALL_MAX_NS, _STALLS = range(5)
 """The file begins with these 64-bit integers. Only the supervisor reads those about stalls."""
-_LOCK_FIELDS = _INJECTION, _LONGEST_NS, _AT_FUNCTIONS, _QUIET_UNTIL, _LOCK_STALLS = range(5, 10)
+_LOCK_FIELDS = range(5, 11)
+_INJECTION, _LONGEST_NS, _LONGEST_GAP_NS, _AT_FUNCTIONS, _QUIET_UNTIL, _LOCK_STALLS = _LOCK_FIELDS
 """They are followed by these, and by a ring of the latest stalls at locks; see `LockStalls` in the
 supervisor's `thread.hpp`."""
 _RING_OFFSET: Final = 8 * (len(_FIELDS) + len(_LOCK_FIELDS))
@@ -127,8 +128,14 @@ class Clock:
         self._shared[_STALL_ONE_IN] = 0
         return self._shared[_STALLS]
 
-    def stall_at_locks(self, seed: int, longest_s: float, *, at_functions: bool = False) -> None:
-        """In virtual time, stall threads at a few locks, or functions, which a positive seed picks."""
+    def stall_at_locks(
+        self, seed: int, longest_s: float, *, longest_gap_s: float = 0.1, at_functions: bool = False
+    ) -> None:
+        """In virtual time, stall threads at a few locks, or functions, which a positive seed picks.
+
+        From the start of each stall, no other begins for a time of up to `longest_gap_s`.
+        """
+        self._shared[_LONGEST_GAP_NS] = round(longest_gap_s * 1e9)
         self._shared[_LONGEST_NS] = round(longest_s * 1e9)
         self._shared[_AT_FUNCTIONS] = at_functions
         self._shared[_LOCK_STALLS] = 0

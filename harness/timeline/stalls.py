@@ -10,7 +10,7 @@ from gong.harness.formatting.text import name_text, visible
 from gong.history import History, Operation
 from gong.history.analysis import NS_PER_S
 
-_LISTED_MAX: Final = 4
+_LISTED_MAX: Final = 5
 
 
 class Stall(msgspec.Struct, frozen=True):
@@ -40,13 +40,17 @@ def stalls_of(history: History) -> list[Stall]:
 def stalls_in_words(
     stalls: Sequence[Stall], operations: Sequence[Operation], *, until: float
 ) -> list[str]:
-    """Describe the stalls within the operations of a failure, or else the last ones before it."""
+    """Describe the stalls within the operations of a failure, and the last ones before it."""
     earlier = [stall for stall in stalls if stall.start <= until]
-    if within := [stall for stall in earlier if any(map(stall.is_within, operations))]:
-        return ["Threads stalled during these operations:", *_listed(within)]
-    if earlier:
-        return ["Threads had last stalled at these places:", *_listed(earlier)]
-    return []
+    within = [stall for stall in earlier if any(map(stall.is_within, operations))]
+    if not within:
+        return ["Threads had last stalled at these places:", *_listed(earlier)] if earlier else []
+    lines = ["Threads stalled during these operations:", *_listed(within)]
+    # A race can leave damage, such as a stale cache, that only a later operation shows.
+    named = {stall.place for stall in within}
+    if others := [stall for stall in earlier if stall.place not in named]:
+        lines += ["Until then, they had also stalled at these places:", *_listed(others)]
+    return lines
 
 
 def _listed(stalls: Sequence[Stall]) -> list[str]:

@@ -97,9 +97,7 @@ def test_a_race_is_found_and_named_and_its_correct_twin_passes(kind, tmp_path):
     assert "n1 exited unexpectedly with status 1: an update was lost" in texts
     (note,) = [text for text in texts if "had last stalled" in text]
     place = r"counter\.py:(13|18)" if kind == "python" else r"counter\+0x\w+"
-    # A thread can also stall on its way to the exit, where it enters functions but takes no lock.
-    latest = note if kind == "no lock" else note.splitlines()[1]
-    assert re.search(rf"(load|store)_counter \({place}\), called from", latest), note
+    assert re.search(rf"(load|store)_counter \({place}\), called from", note), note
 
     again = gong.run(racy, replay=failed.path, out=tmp_path)
     assert (again.outcome, again.result["virtual_time"]["replay"]) == ("failed", "identical")

@@ -12,9 +12,10 @@ from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Need, Needs, Placement, Role
 from gong.harness.timeline.stalls import Stall
 
-_LONGEST_AT_LOCKS_S: Final = (0.02, 0.02, 0.04, 0.1)
-"""A stall lasts at least half as long. CPython takes its global lock from a thread after 5 ms, and Go
-preempts a goroutine after 10 ms."""
+_LENGTHS_AND_GAPS_S: Final = ((0.02, 0.005), (0.02, 0.005), (0.04, 0.01), (0.1, 0.2))
+"""The longest stall at a lock, and the longest gap after its start. Short stalls overlap, because they
+cost no CPU time and a race may need many tries. Long ones mostly let the other threads run freely. A
+stall lasts at least half as long as the longest, and Go preempts a goroutine only after 10 ms."""
 _SHARE_AT_FUNCTIONS: Final = 0.25
 
 
@@ -64,11 +65,14 @@ class StallLocks(_OfThreads):
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:
         """Choose the places, which are the same on all nodes, and the length of the stalls."""
-        seed, longest_s = random.randrange(1, 2**63), random.choice(_LONGEST_AT_LOCKS_S)
+        seed = random.randrange(1, 2**63)
+        longest_s, gap_s = random.choice(_LENGTHS_AND_GAPS_S)
         has_no_locks = cluster.stats.effects.get(self.name) == 0
         at_functions = random.random() < _SHARE_AT_FUNCTIONS or has_no_locks
         for node in cluster.nodes:
-            cluster.clock(node).stall_at_locks(seed, longest_s, at_functions=at_functions)
+            cluster.clock(node).stall_at_locks(
+                seed, longest_s, longest_gap_s=gap_s, at_functions=at_functions
+            )
         details = {"at": "functions" if at_functions else "locks", "longest_s": longest_s}
         cluster.begin(*cluster.nodes, details=details)
 

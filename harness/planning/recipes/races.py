@@ -62,8 +62,8 @@ class LockRaces(Recipe):
 
     name = "lock races"
     after_runs = 1
-    profile = replace(Contention.heavy, rate=(60, 120), length_s=(8, 8))
-    """Requests cost CPU time and stalls do not, so only a few requests overtake each stalled thread."""
+    profile = replace(Contention.heavy, rate=(80, 160), length_s=(8, 8), clients_per_node=(3, 4, 8))
+    """Requests cost CPU time and stalls do not, so the run is long and its rate is moderate."""
 
     def suits(self, situation: Situation) -> bool:
         """Require a fault that stalls threads at locks."""

@@ -9,8 +9,11 @@
 // A hit costs about as much as a system call, so a site has a credit of hits, which grows with each new place. When
 // that is used up, the site loses its breakpoint. It gets it back after a rest only if it leads to a chosen place.
 //
-// One thread of a node stalls at a time, and the others run at full speed. A stall changes nothing but the time at
-// which a thread goes on, so any real scheduler can have the same effect.
+// A thread of CPython stalls twice. While it holds the global lock, it can only make another thread ask for that. It
+// then hands the lock over, and waits for a futex until the other has taken it. The second stall comes just before it
+// asks for the lock again, which it would otherwise get at the other's first system call.
+//
+// A stall changes nothing but the time at which a thread goes on, so any real scheduler can have the same effect.
 #include "lock_stalls.hpp"
 
 #include <linux/futex.h>
@@ -57,8 +60,9 @@ struct Breakpoints {
 
 namespace {
 
-constexpr size_t kChosenPlaces = 8;
-constexpr int kStallsPerPlace = 3;  // otherwise the busiest of those places would get nearly all stalls
+constexpr size_t kChosenPlaces = 4;
+// A thread of CPython asks for the global lock after it has waited for 5 ms, and its timer may be 2 ms late.
+constexpr Time kUntilHandOver = 8 * kMillisecond;
 // These limits trade CPU time for reach, and have not been tuned. A site in the C library serves all locks of its kind.
 constexpr int kCredit = 8, kCreditInCLibrary = 200, kCreditPerPlace = 8;
 constexpr int kHitsMax = 8000;  // of one process in one injection
@@ -89,6 +93,8 @@ class Stalls {
   void prepare_turn() {
     if (progress_.injection != node_.injection) begin_injection();
     end_rests();
+    if (thread_.hand_over != Thread::HandOver::kBegun || program_.mutex_lock == 0) return;
+    if (Site& site = sites_[program_.mutex_lock]; !site.is_planted) plant(program_.mutex_lock, site);
   }
 
   void on_hit(const Registers& registers, Site& site) {
@@ -97,6 +103,12 @@ class Stalls {
       lift(address, site);
       return stall(std::exchange(progress_.due, {})->place);
     }
+    if (address == program_.mutex_lock && thread_.hand_over == Thread::HandOver::kBegun) {
+      thread_.hand_over = Thread::HandOver::kNone;
+      lift(address, site);
+      thread_.ready_at = thread_.lock_stall->end = world_.now() + draw_length();
+      return;
+    }
     const bool is_current = site.injection == node_.injection && site.injection != 0 && progress_.hits < kHitsMax;
     if (!is_current) return lift(address, site);
     end_rests();
@@ -104,8 +116,9 @@ class Stalls {
     const std::optional<Place> place = place_of(program_, thread_, registers);
     if (!place) return pass(registers, site);
     const uint64_t rank = scramble(place->digest() ^ node_.injection);
-    const bool is_wanted = note(address, site, rank) && progress_.chosen.at(rank) < kStallsPerPlace;
-    if (is_wanted && world_.now() >= node_.quiet_until && !progress_.due && thread_.timing.one_in(2)) {
+    const bool may_stall = note(address, site, rank) && world_.now() >= node_.quiet_until && !progress_.due;
+    // The chance falls with each stall, because the busiest place would otherwise get nearly all of them.
+    if (may_stall && thread_.timing.one_in(2 + progress_.chosen.at(rank))) {
       ++progress_.chosen.at(rank);
       const std::string name = describe_place(program_, thread_, *place);
       if (thread_.timing.one_in(2) || !stall_after(address, name)) return stall(name);
@@ -221,15 +234,18 @@ class Stalls {
     return site.is_planted;
   }
 
+  Time draw_length() { return thread_.timing.between(node_.longest / 2, node_.longest); }
+
   void stall(const std::string& place) {
-    const Time length = thread_.timing.between(node_.longest / 2, node_.longest);
+    const Time length =
+        program_.has_global_lock ? kUntilHandOver + thread_.timing.between(0, node_.longest / 4) : draw_length();
     LockStall& record = node_.latest[node_.count++ % std::size(node_.latest)];
     record = {world_.now(), world_.now() + length, {}};
     place.copy(record.place, sizeof record.place - 1);
-    // The pause lets the node catch up, even if the thread has held a lock that all others need.
-    node_.quiet_until = record.end + thread_.timing.between(kMillisecond, length / 2 + kMillisecond);
+    node_.quiet_until = world_.now() + thread_.timing.between(kMillisecond, kMillisecond + node_.longest_gap);
     thread_.ready_at = record.end;
     thread_.lock_stall = &record;
+    thread_.hand_over = program_.has_global_lock ? Thread::HandOver::kExpected : Thread::HandOver::kNone;
   }
 
   World& world_;
@@ -274,22 +290,15 @@ bool hit_breakpoint(World& world, Thread& thread) {
   return true;
 }
 
-// In CPython, the first stall only makes another thread ask for the interpreter's lock. The thread then hands that over
-// and waits for a futex until the other has taken it. It must stay behind there, or it would get the lock back at the
-// other's first system call.
-Time continue_lock_stall(World& world, Thread& thread) {
-  const Call& call = thread.call;
-  const int command = call.type->number == SYS_futex ? call.integer(1) & FUTEX_CMD_MASK : -1;
-  if (thread.lock_stall == nullptr || command == FUTEX_WAKE) return 0;
-  LockStall& record = *std::exchange(thread.lock_stall, nullptr);
-  const Breakpoints* breakpoints = thread.process->breakpoints.get();
-  if (breakpoints == nullptr || !breakpoints->program.has_global_lock) return 0;
-  if (command != FUTEX_WAIT && command != FUTEX_WAIT_BITSET) return 0;
-  LockStalls& node = thread.process->clock->lock_stalls;
-  const Time length = thread.timing.between(node.longest / 2, node.longest);
-  record.end = world.now() + length;
-  node.quiet_until += length;
-  return length;
+void follow_lock_stall(Thread& thread) {
+  if (thread.lock_stall == nullptr) return;
+  if (thread.call.type->number == SYS_futex) {
+    const bool is_wait = (thread.call.integer(1) & FUTEX_CMD_MASK) != FUTEX_WAKE;
+    if (is_wait && thread.hand_over == Thread::HandOver::kExpected) thread.hand_over = Thread::HandOver::kBegun;
+  } else {
+    thread.lock_stall = nullptr;
+    thread.hand_over = Thread::HandOver::kNone;
+  }
 }
 
 Time end_of_lock_stall(const Process& process) {

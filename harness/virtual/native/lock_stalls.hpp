@@ -17,8 +17,8 @@ inline bool is_stalled_at_lock(const World& world, const Thread& thread) {
   return thread.lock_stall != nullptr && thread.lock_stall->end > world.now();
 }
 
-// Returns how long a thread that has stalled at a lock stalls again before its current call.
-Time continue_lock_stall(World& world, Thread& thread);
+// Must be called when a thread has arrived at a call that takes time.
+void follow_lock_stall(Thread& thread);
 // Returns when the latest stall at a lock ends on the node of a process.
 Time end_of_lock_stall(const Process& process);
 

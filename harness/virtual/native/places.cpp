@@ -155,6 +155,11 @@ Program read_program(World& world, const Thread& thread) {
     const bool is_c_library = starts_with_any(name, {"libc.so", "libc-2.", "libpthread", "ld-"});
     program.modules.push_back({start, end, start - *address, binary, name, is_c_library});
     program.has_global_lock |= binary->exported("PyEval_RestoreThread").has_value();
+    const std::optional<Symbol> lock = is_c_library ? binary->exported("pthread_mutex_lock") : std::nullopt;
+    // Before glibc 2.34, libc has a stub with this name, and libpthread has the function.
+    if (lock && (program.mutex_lock == 0 || name.starts_with("libpthread"))) {
+      program.mutex_lock = lock->start + program.modules.back().shift;
+    }
     if (!program.interpreter) program.interpreter = find_interpreter(program.modules.back());
   }
   return program;

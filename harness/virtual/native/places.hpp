@@ -26,6 +26,7 @@ struct Program {
   std::vector<Module> modules;
   std::optional<Interpreter> interpreter;
   bool has_global_lock = false;  // it includes some version of CPython
+  uint64_t mutex_lock = 0;       // the address of `pthread_mutex_lock`
 
   const Module* module_at(uint64_t address) const;
 };

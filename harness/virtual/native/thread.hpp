@@ -29,6 +29,7 @@ struct LockStall {
 struct LockStalls {
   uint64_t injection;     // the seed that chooses the places, or 0 while the fault is not in place
   Time longest;           // of the stalls
+  Time longest_gap;       // between the start of a stall and the time from which the next may begin
   int64_t at_functions;   // whether the sites are entries of functions instead of atomic instructions
   Time quiet_until;       // no stall begins before this time
   uint64_t count;         // how many have begun
@@ -165,6 +166,8 @@ constexpr uint64_t signal_bit(int signal) { return uint64_t{1} << (signal - 1); 
 struct Thread {
   // Where the thread has stopped. A thread that is not running is always in a ptrace stop, except `kInKernel`.
   enum class Place { kAtCall, kElsewhere, kInKernel, kGone };
+  // How far a thread of CPython that has stalled at a lock is with handing over the global lock.
+  enum class HandOver { kNone, kExpected, kBegun };
 
   pid_t id = 0;
   std::shared_ptr<Process> process;
@@ -178,9 +181,10 @@ struct Thread {
 
   // The thread runs again at `ready_at`. A blocked thread also runs after its deadline, or if a descriptor is ready.
   Time ready_at = 0;
-  Time stall = 0;                     // is added to `ready_at` for as long as a fault starves the node
-  bool must_stall = false;            // it has stopped at its call only in order to stall
-  LockStall* lock_stall = nullptr;    // its last one, unless it has made a call since
+  Time stall = 0;                   // is added to `ready_at` for as long as a fault starves the node
+  bool must_stall = false;          // it has stopped at its call only in order to stall
+  LockStall* lock_stall = nullptr;  // its last one, until its next call that is not `futex`
+  HandOver hand_over = HandOver::kNone;
   mutable uint64_t python_state = 0;  // where its PyThreadState was last found
   bool is_blocked = false;
   Time latency = 0;  // how long after its deadline it runs

@@ -228,7 +228,8 @@ class Turn {
     if (is_wake && thread_.process->id == world_.root) return true;
     const Time time = cost_of(thread_, cost);
     thread_.process->cpu_time += time;
-    thread_.ready_at = world_.now() + time + continue_lock_stall(world_, thread_);
+    thread_.ready_at = world_.now() + time;
+    follow_lock_stall(thread_);
     return false;
   }
 

@@ -46,7 +46,9 @@ def test_a_stall_within_an_operation_is_named_before_the_faults(tmp_path):
         (400, 420, "late"),
     ]
     assert (
-        "\nThreads stalled during these operations:\n  - on n1 for 30 ms in put (db.py:7)\nFaults"
+        "\nThreads stalled during these operations:\n  - on n1 for 30 ms in put (db.py:7)\n"
+        "Until then, they had also stalled at these places:\n"
+        "  - on n1 for 60 ms in other\n  - on n1 for 20 ms in early\nFaults"
     ) in explanation(tmp_path, *stalls)
 
 
