@@ -57,8 +57,8 @@ def _write_predicates(path: Path, size: int) -> None:
     write_once(path, lines_of(steps, "jsonl"))
 
 
-def _in_sessions(level: str, *sizes: int) -> Case:
-    return Case("sessions.txt", write_sessions, sizes, REGISTERS.name, f"strong-session-{level}")
+def _in_sessions(level: str) -> Case:
+    return Case("sessions.txt", write_sessions, (125_000,), REGISTERS.name, level)
 
 
 CASES: Final = {
@@ -68,9 +68,9 @@ CASES: Final = {
     "mvcc-kv-lost-write": _simulated("mvcc-kv", loses_write=True),
     "watch": _simulated("watch"),
     "predicates": Case("predicates.jsonl", _write_predicates, (20_000, 200_000), REGISTERS.name),
-    "read-atomic": _in_sessions("read-atomic", 125_000, 1_250_000),
-    "monotonic-atomic-view": _in_sessions("monotonic-atomic-view", 125_000),
-    "causal": Case("sessions.txt", write_sessions, (125_000,), REGISTERS.name, "causal"),
+    "read-atomic": _in_sessions("strong-session-read-atomic"),
+    "monotonic-atomic-view": _in_sessions("strong-session-monotonic-atomic-view"),
+    "causal": _in_sessions("causal"),
 }
 
 
