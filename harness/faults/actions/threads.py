@@ -12,11 +12,11 @@ from gong.harness.faults.control import ClusterControl
 from gong.harness.faults.fault import Fault, Need, Needs, Placement, Role
 from gong.harness.timeline.stalls import Stall
 
-_LENGTHS_AND_GAPS_S: Final = ((0.02, 0.005), (0.02, 0.005), (0.04, 0.01), (0.1, 0.2))
-"""The longest stall at a lock, and the longest gap after its start. Short stalls overlap, because they
-cost no CPU time and a race may need many tries. Long ones mostly let the other threads run freely. A
+_LENGTHS_AND_GAPS_S: Final = ((0.02, 0.005), (0.08, 0.005), (0.08, 0.005), (0.1, 0.2))
+"""The longest stall at a lock, and the longest gap after its start. Most stalls overlap, because they
+cost no CPU time and a race may need many tries. With a long gap, the other threads run freely. A
 stall lasts at least half as long as the longest, and Go preempts a goroutine only after 10 ms."""
-_SHARE_AT_FUNCTIONS: Final = 0.25
+_SHARE_AT_FUNCTIONS: Final = 0.125
 
 
 class _OfThreads(Fault):

@@ -62,7 +62,13 @@ class LockRaces(Recipe):
 
     name = "lock races"
     after_runs = 1
-    profile = replace(Contention.heavy, rate=(80, 160), length_s=(8, 8), clients_per_node=(3, 4, 8))
+    profile = Profile(
+        rate=(80, 160),
+        length_s=(10, 10),
+        clients_per_node=(4, 8, 8),
+        keys=(3, 5, 8),
+        writes_per_key=(None, None, 4),
+    )
     """Requests cost CPU time and stalls do not, so the run is long and its rate is moderate."""
 
     def suits(self, situation: Situation) -> bool:

@@ -60,7 +60,7 @@ struct Breakpoints {
 
 namespace {
 
-constexpr size_t kChosenPlaces = 4;
+constexpr size_t kChosenPlaces = 8;
 // A thread of CPython asks for the global lock after it has waited for 5 ms, and its timer may be 2 ms late.
 constexpr Time kUntilHandOver = 8 * kMillisecond;
 // These limits trade CPU time for reach, and have not been tuned. A site in the C library serves all locks of its kind.
@@ -238,7 +238,7 @@ class Stalls {
 
   void stall(const std::string& place) {
     const Time length =
-        program_.has_global_lock ? kUntilHandOver + thread_.timing.between(0, node_.longest / 4) : draw_length();
+        program_.has_global_lock ? kUntilHandOver + thread_.timing.between(0, node_.longest_gap / 8) : draw_length();
     LockStall& record = node_.latest[node_.count++ % std::size(node_.latest)];
     record = {world_.now(), world_.now() + length, {}};
     place.copy(record.place, sizeof record.place - 1);
