@@ -171,7 +171,10 @@ BUGS: Final = (
         "A race breaks snapshots.",
         Release("pypi", "ZODB", "5.5.1"),
         Release("pypi", "ZODB", "5.6.0"),
-        (r"^violation: .*(G-single|read skew|fractured)", _without("^faults: .*(disk|kill|crash|power)")),
+        (
+            r"^violation: .*(G-single|read skew|fractured)",
+            _without("^faults: .*(disk|kill|crash|power)"),
+        ),
     ),
     Bug(
         "pysyncobj-201",

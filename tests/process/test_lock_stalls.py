@@ -104,6 +104,29 @@ def test_a_race_is_found_and_named_and_its_correct_twin_passes(kind, tmp_path):
     assert gong.run(stalled([*program, "safe"]), out=tmp_path).outcome == "passed"
 
 
+BUSY = """
+import os, threading, time
+lock, latest = threading.Lock(), [time.monotonic()] * 8
+def work(number):
+    while True:
+        for _ in range(3):
+            with lock:
+                latest[number] = time.monotonic()
+        threading.Event().wait(0.01)
+for number in range(8):
+    threading.Thread(target=work, args=[number]).start()
+while time.monotonic() - min(latest) < 2:
+    time.sleep(0.1)
+os._exit(1)
+"""
+"""Eight threads wait with timeouts between their locks, and the program exits if one of them stops."""
+
+
+def test_each_stalled_thread_goes_on(tmp_path):
+    test = stalled([sys.executable, "-IS", "-c", BUSY])
+    assert gong.run(test, out=tmp_path, time_limit_s=5).outcome == "passed"
+
+
 def test_breakpoints_go_only_on_the_atomic_instructions_that_objdump_shows(tmp_path):
     """A breakpoint within an instruction, or in a table, would corrupt a correct program."""
     if not shutil.which("objdump"):

@@ -104,10 +104,8 @@ class Stalls {
       return stall(std::exchange(progress_.due, {})->place);
     }
     if (address == program_.mutex_lock && thread_.hand_over == Thread::HandOver::kBegun) {
-      thread_.hand_over = Thread::HandOver::kNone;
       lift(address, site);
-      thread_.ready_at = thread_.lock_stall->end = world_.now() + draw_length();
-      return;
+      return stall_again();
     }
     const bool is_current = site.injection == node_.injection && site.injection != 0 && progress_.hits < kHitsMax;
     if (!is_current) return lift(address, site);
@@ -244,8 +242,18 @@ class Stalls {
     place.copy(record.place, sizeof record.place - 1);
     node_.quiet_until = world_.now() + thread_.timing.between(kMillisecond, kMillisecond + node_.longest_gap);
     thread_.ready_at = record.end;
-    thread_.lock_stall = &record;
+    thread_.ends_turn = true;
+    thread_.stalled_at = record.start;
     thread_.hand_over = program_.has_global_lock ? Thread::HandOver::kExpected : Thread::HandOver::kNone;
+  }
+
+  void stall_again() {
+    thread_.hand_over = Thread::HandOver::kNone;
+    thread_.ready_at = world_.now() + draw_length();
+    thread_.ends_turn = true;
+    // A later stall may have taken over the record of the first.
+    const auto record = std::ranges::find(node_.latest, thread_.stalled_at, &LockStall::start);
+    if (record != std::end(node_.latest)) record->end = thread_.ready_at;
   }
 
   World& world_;
@@ -291,12 +299,10 @@ bool hit_breakpoint(World& world, Thread& thread) {
 }
 
 void follow_lock_stall(Thread& thread) {
-  if (thread.lock_stall == nullptr) return;
   if (thread.call.type->number == SYS_futex) {
     const bool is_wait = (thread.call.integer(1) & FUTEX_CMD_MASK) != FUTEX_WAKE;
     if (is_wait && thread.hand_over == Thread::HandOver::kExpected) thread.hand_over = Thread::HandOver::kBegun;
   } else {
-    thread.lock_stall = nullptr;
     thread.hand_over = Thread::HandOver::kNone;
   }
 }

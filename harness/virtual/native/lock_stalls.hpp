@@ -10,12 +10,8 @@ void prepare_breakpoints(World& world, Thread& thread);
 void inherit_breakpoints(const Process& parent, Process& child, bool shares_memory);
 // Must be called when a process has loaded a new program.
 void forget_breakpoints(Process& process);
-// Returns whether a thread has faulted at a breakpoint. It can then go on, unless it `is_stalled_at_lock`.
+// Returns whether a thread has faulted at a breakpoint. It can then go on, unless its `ends_turn` is set.
 bool hit_breakpoint(World& world, Thread& thread);
-
-inline bool is_stalled_at_lock(const World& world, const Thread& thread) {
-  return thread.lock_stall != nullptr && thread.lock_stall->end > world.now();
-}
 
 // Must be called when a thread has arrived at a call that takes time.
 void follow_lock_stall(Thread& thread);

@@ -181,9 +181,10 @@ struct Thread {
 
   // The thread runs again at `ready_at`. A blocked thread also runs after its deadline, or if a descriptor is ready.
   Time ready_at = 0;
-  Time stall = 0;                   // is added to `ready_at` for as long as a fault starves the node
-  bool must_stall = false;          // it has stopped at its call only in order to stall
-  LockStall* lock_stall = nullptr;  // its last one, until its next call that is not `futex`
+  Time stall = 0;           // is added to `ready_at` for as long as a fault starves the node
+  bool must_stall = false;  // it has stopped at its call only in order to stall
+  bool ends_turn = false;   // it has just begun to stall at a breakpoint
+  Time stalled_at = 0;      // the start of its last such stall
   HandOver hand_over = HandOver::kNone;
   mutable uint64_t python_state = 0;  // where its PyThreadState was last found
   bool is_blocked = false;

@@ -258,7 +258,7 @@ class Turn {
   }
 
   bool on_signal(int signal) {
-    if (signal == SIGSEGV && hide_fault(world_, thread_)) return !is_stalled_at_lock(world_, thread_);
+    if (signal == SIGSEGV && hide_fault(world_, thread_)) return !std::exchange(thread_.ends_turn, false);
     if (call_.is_restarting && thread_.has_handler(signal)) {
       const std::optional<long> result = call_.on_interruption ? call_.on_interruption() : std::nullopt;
       if (result) set_result(*result);
