@@ -105,7 +105,7 @@ def test_a_race_is_found_and_named_and_its_correct_twin_passes(kind, tmp_path):
 
 
 BUSY = """
-import os, threading, time
+import threading, time
 lock, latest = threading.Lock(), [time.monotonic()] * 8
 def work(number):
     while True:
@@ -115,16 +115,19 @@ def work(number):
         threading.Event().wait(0.01)
 for number in range(8):
     threading.Thread(target=work, args=[number]).start()
-while time.monotonic() - min(latest) < 2:
+began = time.monotonic()
+while True:
     time.sleep(0.1)
-os._exit(1)
+    print(min(latest) - began, flush=True)
 """
-"""Eight threads wait with timeouts between their locks, and the program exits if one of them stops."""
+"""Eight threads wait with timeouts between their locks. The log says how far all have come."""
 
 
 def test_each_stalled_thread_goes_on(tmp_path):
     test = stalled([sys.executable, "-IS", "-c", BUSY])
-    assert gong.run(test, out=tmp_path, time_limit_s=5).outcome == "passed"
+    run = gong.run(test, out=tmp_path, time_limit_s=5)
+    assert run.outcome == "passed"
+    assert float((run.path / "logs/n1.log").read_text().split()[-1]) > 4
 
 
 def test_breakpoints_go_only_on_the_atomic_instructions_that_objdump_shows(tmp_path):
