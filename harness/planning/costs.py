@@ -13,8 +13,8 @@ from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
 _ALLOWANCE_MIN_S: Final = 12.0
-"""The CPU time that the load and the faults of a run may always take. The usual runs of etcd stay
-below it, so that only costlier systems get smaller runs than their recipes ask for."""
+"""The CPU time that the load and the faults of a run may always take. It is about what a run of etcd
+with three nodes costs, and has not been tuned."""
 _ALLOWANCE_SHARE: Final = 0.05
 """A run may also take this share of the search so far, so that a long search has full-sized runs."""
 _FITTING_ROUNDS: Final = 10
