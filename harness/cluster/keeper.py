@@ -11,8 +11,9 @@ because gong has exited or was killed, all descendants get SIGKILL.
 
 A byte on the standard input is the number of a signal. SIGKILL goes to the server's main process
 alone. Any other signal goes to each child of the keeper, including those that it inherits later,
-and through `sh -c` to its command. With `TO_ALL`, it goes to all present descendants. The keeper
-then stays until all descendants have ended.
+and through `sh -c` to its command. The later commands of a pipeline are spared, because they end
+with their input, and the server may still write to them. With `TO_ALL`, the signal goes to all
+present descendants. The keeper then stays until all descendants have ended.
 
 The keeper is a standalone program that imports nothing from gong, so that it starts quickly, even
 in a network namespace. If gong was built with a compiler, `native/keeper.cpp` replaces it.
@@ -167,16 +168,29 @@ def _wait_server(server: int, wakeups: int) -> int | None:
 
 def _signal_new_children(number: int, signalled: set[int]) -> None:
     """Signal each child once, and the command of one that is `sh -c`, which passes no signal on."""
-    below, parents = _children_by_parent(), [os.getpid()]
+    below, parents, due = _children_by_parent(), [os.getpid()], []
+    outputs = {_target_of(process, 1) for children in below.values() for process, _ in children}
+    pipes = {target for target in outputs if target.startswith("pipe:")}
     while parents:
         for child, _ in below.get(parents.pop(), ()):
             with suppress(FileNotFoundError, ProcessLookupError):
                 program, _, arguments = _read(f"/proc/{child}/cmdline").partition(b"\0")
                 if program.endswith(b"sh") and arguments.startswith(b"-c"):
                     parents.append(child)
-                if child not in signalled:
-                    signalled.add(child)
-                    os.kill(child, number)
+                if child not in signalled and _target_of(child, 0) not in pipes:
+                    due.append(child)
+                signalled.add(child)
+    for child in due:
+        with suppress(ProcessLookupError):
+            os.kill(child, number)
+
+
+def _target_of(process: int, descriptor: int) -> str:
+    """Return what a descriptor refers to, such as `pipe:[4711]`, or nothing if that is unknown."""
+    try:
+        return os.readlink(f"/proc/{process}/fd/{descriptor}")  # noqa: PTH115 - see above
+    except OSError:
+        return ""
 
 
 def _become(libc: ctypes.CDLL, streams: list[int], log: int, command: tuple[str, ...]) -> None:

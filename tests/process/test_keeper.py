@@ -88,6 +88,8 @@ async def test_a_daemon_outlives_the_main_process_but_not_gong(tmp_path, each_ke
     [
         (["sh", "-c", "$POOL; true"], signal.SIGTERM, "none"),
         (["sh", "-c", "$POOL; true"], signal.SIGINT, "none"),
+        (["sh", "-c", "$POOL | /bin/cat"], signal.SIGTERM, "none"),
+        (["sh", "-c", "true | $POOL"], signal.SIGTERM, "none"),
         (["sh", "start.sh"], signal.SIGTERM, "none"),
         (["sh", "start.sh"], signal.SIGTERM | TO_ALL, "a signal"),
     ],

@@ -97,17 +97,41 @@ void signal_descendants(int signal) {
   });
 }
 
-// Signals the children, and the commands of those that are wrappers. Each gets the signal only once, because many
-// servers take a second one as the order to stop immediately.
-void signal_new_children(int signal) {
-  static std::bitset<kProcessIdsMax> signalled;
+// Returns the number of the pipe to which a descriptor of a process refers, or 0.
+unsigned long pipe_of(pid_t process, int descriptor) {
+  char path[64], target[64] = "";
+  std::snprintf(path, sizeof path, "/proc/%d/fd/%d", process, descriptor);
+  unsigned long number = 0;
+  if (readlink(path, target, sizeof target - 1) > 0) std::sscanf(target, "pipe:[%lu]", &number);
+  return number;
+}
+
+// Returns whether a process reads the output of another that still runs, as `tee` does in `server | tee log`.
+bool is_later_in_pipeline(pid_t process) {
+  const unsigned long input = pipe_of(process, STDIN_FILENO);
+  if (input == 0) return false;
+  bool has_writer = false;
+  for_each_process([&](pid_t other) { has_writer = has_writer || pipe_of(other, STDOUT_FILENO) == input; });
+  return has_writer;
+}
+
+bool is_child_or_wrapped(pid_t process) {
   const pid_t self = getpid();
+  pid_t parent = parent_of(process);
+  while (parent > 1 && parent != self && is_wrapper(parent)) parent = parent_of(parent);
+  return parent == self;
+}
+
+// Signals the children, and the commands of those that are wrappers. Each gets the signal only once, because many
+// servers take a second one as the order to stop immediately. The later commands of a pipeline end with their input.
+void signal_new_children(int signal) {
+  static std::bitset<kProcessIdsMax> is_done;
   for_each_process([&](pid_t process) {
-    if (signalled[process]) return;
-    pid_t parent = parent_of(process);
-    while (parent > 1 && parent != self && is_wrapper(parent)) parent = parent_of(parent);
-    if (parent != self) return;
-    signalled[process] = true;
+    if (!is_done[process] && is_child_or_wrapped(process)) is_done[process] = is_later_in_pipeline(process);
+  });
+  for_each_process([&](pid_t process) {
+    if (is_done[process] || !is_child_or_wrapped(process)) return;
+    is_done[process] = true;
     kill(process, signal);
   });
 }
