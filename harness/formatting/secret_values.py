@@ -5,6 +5,7 @@ A value that is masked by mistake makes logs and calls harder to read. The less 
 says, the more its value must therefore look like a secret.
 """
 
+import html
 import json
 import re
 from base64 import b64encode
@@ -70,7 +71,7 @@ class Secrets:
         self.values: Final = _longest_first(values)
         spellings = _longest_first(each for value in self.values for each in _spellings(value))
         self.spellings: Final = [each.encode(errors="surrogateescape") for each in spellings]
-        """The values as they are, and as URLs, JSON and base64 encode them."""
+        """The values as they are, and as URLs, JSON, literals, HTML and base64 encode them."""
 
     def masked(self, data: bytes) -> bytes:
         """Replace each byte of a secret with an asterisk."""
@@ -151,7 +152,11 @@ def _secrets_in(name: str, value: str) -> Iterator[str]:
 def _spellings(secret: str) -> Iterator[str]:
     data = secret.encode(errors="surrogateescape")
     yield from (secret, quote(data), quote(data, safe=""), quote_plus(data))
-    yield json.dumps(secret)[1:-1]
+    yield from (json.dumps(secret, ensure_ascii=is_ascii)[1:-1] for is_ascii in (True, False))
+    # A literal escapes an apostrophe only if the whole text has both kinds of quote.
+    for literal in repr(secret)[1:-1], repr(data)[2:-1]:
+        yield from (literal, re.sub(r"\\?'", r"\\'", literal))
+    yield html.escape(secret)
     yield b64encode(data).decode()
     # Within a longer text, such as `user:password`, the characters at both ends also depend on the
     # neighbouring bytes. Each character stands for six bits.

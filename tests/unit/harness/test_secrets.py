@@ -87,6 +87,14 @@ def test_an_encoded_secret_is_masked(user):
         assert masked.count("*") >= len(secret)
 
 
+@pytest.mark.parametrize("secret", ['back\\slash"é12', "it's\\mine"])
+@pytest.mark.parametrize("around", ["{}", "'{}\""])
+def test_a_secret_is_masked_in_the_literals_that_programs_log(secret, around):
+    text = around.format(secret)
+    for logged in repr(text), repr(text.encode()), json.dumps(text, ensure_ascii=False):
+        assert not any(map(str.isalnum, Secrets([secret]).masked_text(logged.removeprefix("b"))))
+
+
 def test_the_files_of_a_run_are_masked_and_stay_readable(tmp_path):
     run, own = tmp_path / "run", tmp_path / ".env"
     (run / "logs").mkdir(parents=True)
