@@ -33,6 +33,7 @@ _INFIX: Final = ".sdk-output-"
 _ASSERTION: Final = "antithesis_assert"
 _SETUP: Final = re.compile(rb'"antithesis_setup"\s*:(.*"status"\s*:)?\s*"complete"')
 """The SDK for JavaScript sends the status itself, and the others send an object."""
+_EVENT: Final = re.compile(r'\{\s*"antithesis_')
 _GUIDANCE: Final = b'{"antithesis_guidance"'
 _BATCH_S: Final = 0.1
 """The least time between two reads, because the logs in the same directory may change all the time."""
@@ -200,18 +201,24 @@ class _Collector:
 
 
 def _parse(line: bytes, source: Assertion) -> Iterator[Assertion]:
-    """Yield the assertions of a line. Two threads may both write before either ends its line."""
+    """Yield the assertions of a line.
+
+    Two threads may both write before either ends its line, and a process that was killed may have
+    left the first part of an event, to which another appends its own.
+    """
     text = line.decode(errors="replace").strip()
     decoder = json.JSONDecoder(strict=False)  # unlike msgspec, it accepts NaN, which Python writes
-    try:
-        while text:
+    while text:
+        try:
             event, end = decoder.raw_decode(text)
             if _ASSERTION in msgspec.convert(event, dict[str, Any]):
                 yield _convert(msgspec.convert(event[_ASSERTION], _Reported), source)
-            text = text[end:].lstrip()
-    except (ValueError, RecursionError, msgspec.ValidationError):
-        if line.endswith(b"\n"):  # otherwise the server is still writing, or was killed
-            yield replace(source, details=text[:_DETAILS_MAX])
+        except (ValueError, RecursionError, msgspec.ValidationError):
+            following = _EVENT.search(text, 1)
+            end = following.start() if following else len(text)
+            if line.endswith(b"\n"):  # otherwise the server is still writing, or was killed
+                yield replace(source, details=text[: min(end, _DETAILS_MAX)])
+        text = text[end:].lstrip()
 
 
 def _convert(reported: _Reported, source: Assertion) -> Assertion:

@@ -111,6 +111,12 @@ def test_a_damaged_line_is_a_warning_and_hides_no_other(run, text):
     assert "may have missed assertions of n1" in result.warnings[0]
 
 
+@pytest.mark.parametrize("size", [1, 22, 50])
+def test_a_torn_event_hides_no_other_on_its_line(run, size):
+    result = judged(run, line("Reachable", "a", True)[:size] + line("Always", "b", False))
+    assert result.outcome == "failed"
+
+
 def test_threads_may_share_a_line_and_a_kill_may_tear_the_last(run):
     both = line("Reachable", "a", True).rstrip() + line("Reachable", "b", True) + "\n"
     result = judged(run, both + line("Always", "c", False)[:50])
