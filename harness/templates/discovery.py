@@ -38,6 +38,9 @@ def discover(containers: Mapping[str, Container], nodes: Mapping[str, Sequence[s
     for role, names in nodes.items():
         for path in _files_of_templates(containers[role]):
             template, file = path.parts[-2:]
+            if path.parent == DIRECTORY:
+                mistakes[f"{path} in {role} belongs in a template, such as {DIRECTORY}/main"] = None
+                continue
             start, mode = _start_and_mode(containers[role], path)
             kind = kind_of(file)
             if kind is None and not mode & _EXECUTABLE:
@@ -72,7 +75,10 @@ def _why_no_command(kind: Kind | None, start: bytes, mode: int) -> str:
 
 
 def _files_of_templates(container: Container) -> Iterator[PurePosixPath]:
+    """Yield the files in templates, and those beside them that are named like commands."""
     for template in _entries(container, DIRECTORY):
+        if kind_of(template.name) and _start_and_mode(container, template)[0]:
+            yield template
         for path in _entries(container, template):
             source = _source_of(container, path)
             if not (isinstance(source, Path) and source.is_dir()):

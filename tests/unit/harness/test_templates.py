@@ -141,6 +141,7 @@ def test_commands_come_from_images_links_and_mounts(load, tmp_path):
         (entry(f"{V1}/t/anytime_a", "true", mode=0o755), "is not a program; begin a script"),
         (entry(f"{V1}/t/anytime_a", "#!/bin/sh\r\n"), "has Windows line ends"),
         (symlink(f"{V1}/t/anytime_a", "/nowhere"), "link to a file that does not exist"),
+        (entry(f"{V1}/anytime_a", SCRIPT), "anytime_a in client belongs in a template"),
         (entry(f"{V1}/t/first_a", SCRIPT), "the template t needs a driver"),
     ],
 )
