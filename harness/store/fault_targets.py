@@ -33,7 +33,6 @@ class Replicas:
         self.nodes = cluster.replicas
         self.start, self.log_of = cluster.start, cluster.log_of
         self.is_up, self.processes = cluster.is_up, cluster.processes
-        self.has_finished = cluster.has_finished
         self.check_alive, self.allow_exit = cluster.check_alive, cluster.allow_exit
         self.pause, self.resume, self.use_clock = cluster.pause, cluster.resume, cluster.use_clock
         self.network = network
@@ -43,6 +42,10 @@ class Replicas:
     def named(self, node: int) -> Mapping[str, object]:
         """Return the fields that identify the node in annotations."""
         return {"replica": node}
+
+    def has_finished(self, node: int) -> bool:
+        """Return False, because a replica serves until it is stopped."""
+        return False
 
     def kill(self, node: int) -> None:
         """Send SIGKILL to the node's process."""

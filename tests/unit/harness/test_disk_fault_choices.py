@@ -9,7 +9,9 @@ from gong.harness.faults.kinds import KINDS
 
 
 def cluster_with(disk):
-    cluster = MagicMock(kill=AsyncMock(), start=AsyncMock(), sleep=AsyncMock())
+    cluster = MagicMock(
+        kill=AsyncMock(), cut_power=AsyncMock(), start=AsyncMock(), sleep=AsyncMock()
+    )
     cluster.running.return_value, cluster.disks.return_value = [1], [disk]
     return cluster
 
