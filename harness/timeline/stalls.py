@@ -11,6 +11,8 @@ from gong.history import History, Operation
 from gong.history.analysis import NS_PER_S
 
 _LISTED_MAX: Final = 5
+_LISTED_WITHIN_MAX: Final = 8
+"""The fault stalls threads at so many places at a time."""
 
 
 class Stall(msgspec.Struct, frozen=True):
@@ -41,11 +43,13 @@ def stalls_in_words(
     stalls: Sequence[Stall], operations: Sequence[Operation], *, until: float
 ) -> list[str]:
     """Describe the stalls within the operations of a failure, and the last ones before it."""
-    earlier = [stall for stall in stalls if stall.start <= until]
+    earlier = [stall for stall in reversed(stalls) if stall.start <= until]
     within = [stall for stall in earlier if any(map(stall.is_within, operations))]
     if not within:
         return ["Threads had last stalled at these places:", *_listed(earlier)] if earlier else []
-    lines = ["Threads stalled during these operations:", *_listed(within)]
+    # The longer a thread has stalled, the more likely it is that another one has overtaken it.
+    within.sort(key=lambda stall: stall.end - stall.start, reverse=True)
+    lines = ["Threads stalled during these operations:", *_listed(within, _LISTED_WITHIN_MAX)]
     # A race can leave damage, such as a stale cache, that only a later operation shows.
     named = {stall.place for stall in within}
     if others := [stall for stall in earlier if stall.place not in named]:
@@ -53,16 +57,16 @@ def stalls_in_words(
     return lines
 
 
-def _listed(stalls: Sequence[Stall]) -> list[str]:
-    """Return a line for each of the last places, with the latest stall there."""
-    latest: dict[tuple[str, str], Stall] = {}
-    for stall in reversed(stalls):
-        latest.setdefault((stall.node, stall.place), stall)
+def _listed(stalls: Sequence[Stall], limit: int = _LISTED_MAX) -> list[str]:
+    """Return a line for each of the first places, with the first stall there."""
+    first: dict[tuple[str, str], Stall] = {}
+    for stall in stalls:
+        first.setdefault((stall.node, stall.place), stall)
     lines = [
         f"  - on {name_text(stall.node)} for {duration((stall.end - stall.start) / NS_PER_S)} "
         f"in {visible(stall.place)}"
-        for stall in latest.values()
+        for stall in first.values()
     ]
-    if len(lines) > _LISTED_MAX:
-        lines[_LISTED_MAX:] = ["  - at other places before; `gong shrink` finds those that matter"]
+    if len(lines) > limit:
+        lines[limit:] = ["  - at other places; `gong shrink` finds those that matter"]
     return lines
