@@ -306,6 +306,8 @@ class RunOptions(Options):
     """The special order or timing of a varied run's faults, if its recipe has one."""
     writes_per_key: int | None = None
     """After about so many writes, a varied run replaces a key. By default, the workload decides."""
+    read_all_share: float | None = None
+    """The share of a varied run's transactions that read all live keys and write nothing."""
     maintenance: tuple[str, ...] = ()
     """The methods from the adapter's `varied_maintenance` that a varied run calls."""
     maintenance_interval_s: float | None = None
@@ -394,6 +396,7 @@ class PartialOptions(TypedDict, total=False):
     drawn_faults: tuple[str, ...]
     fault_order: FaultOrder | None
     writes_per_key: int | None
+    read_all_share: float | None
     maintenance: tuple[str, ...]
     maintenance_interval_s: float | None
     choices: tuple[tuple[str, bool], ...]

@@ -42,6 +42,7 @@ class Drawn:
     keys: int | None = None
     write_once_keys: int | None = None
     writes_per_key: int | None = None
+    read_all_share: float | None = None
     maintenance: tuple[str, ...] | None = None
     maintenance_interval_s: float | None = None
 

@@ -32,7 +32,7 @@ intermediate reads need transactions that use one key twice, which independent d
 WRITES_PER_KEY: Final = 32
 """The number of writes after which a new key replaces a key. Each read of a list returns all its
 elements, so the size of a history is quadratic in this number."""
-KEYS_PER_FINAL_READ: Final = 8
+KEYS_PER_READ_ALL: Final = 8
 _RANGE_MAX: Final = 100
 
 WRITERS_MIN: Final = 20
@@ -59,6 +59,8 @@ class TransactionsLoad(Load):
     """Loads that differ in this number write different values."""
     skew_share: float = 0.0
     """The share of transactions that read a few keys and write one, as in write skew."""
+    read_all_share: float = 0.0
+    """The share of transactions that read all live keys, or many of them, and write nothing."""
 
     def next(self, context: Context) -> Step:
         """Return a transaction for any free client."""
@@ -82,6 +84,10 @@ class TransactionsLoad(Load):
     def _accesses(self, context: Context) -> Iterator[tuple[int, bool]]:
         """Yield the key index of each step, and whether the step is a read."""
         random, place = context.random, self.keys.draw(context)
+        if self.read_all_share and random.random() < self.read_all_share:
+            reads = min(self.keys.count, KEYS_PER_READ_ALL)
+            yield from ((each, True) for each in random.sample(range(self.keys.count), reads))
+            return
         if self.skew_share and random.random() < self.skew_share:
             reads = min(self.keys.count, random.randint(1, self.steps_max - 1))
             steps = [(each, True) for each in random.sample(range(self.keys.count), reads)]
@@ -98,8 +104,8 @@ class TransactionsLoad(Load):
 def read_all(keys: Iterable[Any]) -> Load:
     """Return a load that reads every key once, in read-only transactions."""
     reads = [["r", key, None] for key in keys]
-    starts = range(0, len(reads), KEYS_PER_FINAL_READ)
-    return all_ok(*(Request(TXN, None, reads[at : at + KEYS_PER_FINAL_READ]) for at in starts))
+    starts = range(0, len(reads), KEYS_PER_READ_ALL)
+    return all_ok(*(Request(TXN, None, reads[at : at + KEYS_PER_READ_ALL]) for at in starts))
 
 
 def too_little_contention(operations: Sequence[Operation]) -> str | None:

@@ -10,7 +10,10 @@ from pathlib import Path
 import pytest
 
 import gong
+from gong.harness.run.launch import perform
+from gong.harness.run.preparation import prepare
 from gong.harness.virtual.supervisor import why_not
+from gong.history import load
 from tests.support.needed import is_missing
 
 pytestmark = [
@@ -28,6 +31,7 @@ COMPILERS = {
     "rust": "rustc -O counter.rs",
     "go": "go build -ldflags=-s counter.go",
 }
+PACKAGES = {"go": "golang-go"}
 
 
 @pytest.fixture(autouse=True)
@@ -41,7 +45,7 @@ def program_of(kind, directory):
         return [sys.executable, "-IS", str(SOURCES / "counter.py")]
     compiler, *options, source = COMPILERS[kind].split()
     if not shutil.which(compiler):
-        pytest.skip(f"this machine has no {compiler}")
+        is_missing(f"{compiler} is missing: install the package {PACKAGES.get(compiler, compiler)}")
     program = directory / "counter"
     subprocess.run([compiler, *options, "-o", program, SOURCES / source], check=True)
     return [str(program)]
@@ -50,6 +54,15 @@ def program_of(kind, directory):
 class Memory(dict):
     def put(self, key, value):
         self[key] = value
+
+    def txn(self, steps):
+        for step in steps:
+            function, key, value = step
+            if function == "r":
+                step[2] = list(self.get(("list", key), []))
+            else:
+                self.setdefault(("list", key), []).append(value)
+        return steps
 
 
 STORE = Memory()
@@ -102,6 +115,45 @@ def test_a_race_is_found_and_named_and_its_correct_twin_passes(kind, tmp_path):
     again = gong.run(racy, replay=failed.path, out=tmp_path)
     assert (again.outcome, again.result["virtual_time"]["replay"]) == ("failed", "identical")
     assert gong.run(stalled([*program, "safe"]), out=tmp_path).outcome == "passed"
+
+
+class Shop(gong.StackClient):
+    def order(self, number):
+        self.api.post(f"/{number}")
+
+    def charges(self):
+        return self.api.get("/").json()
+
+
+def order_thrice(context):
+    return gong.Request("order", value=context.serial // 3)
+
+
+def stalled_shop(variant):
+    words = [sys.executable, "-IS", str(SOURCES / "orders.py"), variant, "{data}", "{host}"]
+    stack = gong.Stack(api=gong.Service(words, port=True), client=Shop, settle_s=0.5)
+    orders = gong.Workload(order_thrice, invariants=gong.exactly_once("order", "charges"))
+    return gong.Test(
+        stack, orders, ["stall-locks"], rate=50, time_limit_s=10, seed=1, virtual_time=True
+    )
+
+
+def test_a_race_in_a_service_of_a_stack_is_found_and_its_correct_twin_passes(tmp_path):
+    failed = gong.run(stalled_shop("racy"), out=tmp_path)
+    assert failed.outcome == "failed"
+    assert "Duplicate effect" in str(failed.result)
+    assert "in is_charged (orders.py:" in str(failed.result)
+    assert gong.run(stalled_shop("safe"), out=tmp_path).outcome == "passed"
+
+
+def test_a_run_can_have_transactions_that_read_all_keys(tmp_path):
+    test = gong.Test(Counting(["sleep", "100"]), "txn-list-append", [], clients=1, keys=6, rate=100)
+    options = {"out": tmp_path, "time_limit_s": 2, "virtual_time": False, "seed": 1}
+    directory, _ = perform(prepare(options | {"read_all_share": 0.5}, test=test))
+    steps = [operation.value for operation in load(directory.path / "history.jsonl").operations]
+    wide = [each for each in steps if len({key for _, key, _ in each}) == 6]
+    assert 2 < len(wide) < len(steps)  # up to two of them may be final reads
+    assert {function for each in wide for function, _, _ in each} == {"r"}
 
 
 BUSY = """

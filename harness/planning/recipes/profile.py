@@ -39,6 +39,8 @@ class Profile:
     """A burst of requests needs a free client for each."""
     keys: tuple[int, ...] = (2, 4, 10)
     writes_per_key: tuple[int | None, ...] = (None,)
+    read_all_share: float | None = None
+    """The share of transactions that read all live keys and write nothing."""
     adapts_to_transactions: bool = False
     """Whether transactions get a higher rate, because too few would overlap for a verdict."""
     has_main_workload: bool = False
@@ -94,6 +96,8 @@ class Profile:
         may_replace_keys = keys is not None or has_transactions
         if may_replace_keys and draft.declared and not draft.system.test.own_workload:
             drawn = replace(drawn, writes_per_key=random.choice(self.writes_per_key))
+            if has_transactions:
+                drawn = replace(drawn, read_all_share=self.read_all_share)
         return drawn
 
     def _with_maintenance(self, drawn: Drawn, situation: Situation) -> Drawn:

@@ -68,8 +68,13 @@ class LockRaces(Recipe):
         clients_per_node=(4, 8, 8),
         keys=(3, 5, 8),
         writes_per_key=(None, None, 4),
+        read_all_share=0.6,
     )
-    """Requests cost CPU time and stalls do not, so the run is long and its rate is moderate."""
+    """Requests cost CPU time and stalls do not, so the run is long and its rate is moderate.
+
+    A race often leaves only a stale entry in a cache, which the next write of its key repairs. Short
+    transactions seldom read that entry in time, and together with a key that proves it stale.
+    """
 
     def suits(self, situation: Situation) -> bool:
         """Require a fault that stalls threads at locks."""

@@ -39,6 +39,7 @@ from gong.harness.workloads.custom import fitted
 from gong.harness.workloads.effects import record_initial
 from gong.harness.workloads.key_turnover import with_turnover
 from gong.harness.workloads.per_client import STANDBYS_PER_NODE, seeded, with_standbys
+from gong.harness.workloads.transactions import TransactionsLoad
 from gong.harness.workloads.write_once import VALUE_BYTES
 from gong.history import Event, Ok, Recorder, Response
 
@@ -231,6 +232,8 @@ class AdapterRun(Loading):
         if options.writes_per_key:
             has_new_keys = (options.write_once_keys or 0) > 1 and self._value_bytes_max is not None
             load = with_turnover(load, options.writes_per_key, has_new_keys=has_new_keys)
+        if options.read_all_share and isinstance(load, TransactionsLoad):
+            load = replace(load, read_all_share=options.read_all_share)
         if workload.any_client:
             load = seeded(load, seed=options.seed, clients=count)
         load = self._with_write_once_keys(workload, load)

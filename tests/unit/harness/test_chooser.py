@@ -1,5 +1,7 @@
 """How a search spends its time: its first runs, the turns of its recipes and the sizes of its runs."""
 
+import platform
+
 import pytest
 from msgspec.structs import replace
 
@@ -101,6 +103,14 @@ def test_an_embedded_store_gets_no_fault_of_the_connection_to_gong(given):
     assert not [need for run in runs for need in needs(run) if isinstance(need, Ability)]
     assert not [name for run in runs for name, _ in run.options.choices if name == "fault: break"]
     assert "break" in search(Library, 1, nemesis=("break",))[0].kinds
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(platform.machine() != "x86_64", reason="only x86-64 has breakpoints")
+def test_runs_with_stalls_at_locks_have_transactions_that_read_all_keys():
+    runs = search(Declaring, 6, workload="txn-list-append")
+    reading_all = [run for run in runs if run.options.read_all_share]
+    assert {kind for run in reading_all for kind in run.kinds} == {"stall-locks"}
 
 
 def test_costly_operations_make_later_runs_smaller():
