@@ -173,7 +173,10 @@ def _unheard(
             why = silent.get(replica, "its address is not known")
             found[replica] = str(why)
             if hears and not isinstance(why, Distrust):
-                found[replica] += f"; replica {hears[0]} can reach it, so check its client_address"
+                found[replica] += (
+                    f"; replica {hears[0]} is connected to it, so either its process is frozen or "
+                    "its client_address is wrong"
+                )
             continue
         reasons: dict[str, list[ReplicaId]] = {}
         for other, reply in replies.items():
