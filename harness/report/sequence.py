@@ -19,7 +19,7 @@ from gong.harness.report.logs import timed_lines
 from gong.harness.report.story import origin_of
 from gong.harness.report.surplus import suspect_for
 from gong.harness.timeline.faults import Fault, faults_of
-from gong.history import History, Operation
+from gong.history import History, Operation, Outcome
 from gong.history.analysis import NS_PER_S
 
 _ROWS_MAX, _LINES_MAX = 40, 9
@@ -189,7 +189,8 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
         return None
     ids += attribution.ids_of(subjects, load)
     tags = {o.index: chr(ord("A") + n) * (len(subjects) > 1) for n, o in enumerate(subjects)}
-    origin, everything = origin_of(history), faults_of(history)
+    origin, wrong_at = origin_of(history), _time_of_wrong_response(cited)
+    everything = [fault for fault in faults_of(history) if fault.start <= wrong_at]
     if not stored.is_complete:
         end_s = (max((each.start for each in stored.calls), default=origin) - origin) / NS_PER_S
         remarks.append(
@@ -204,7 +205,7 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
         c: tags.get(causes[c][0].index, "") if len(causes.get(c, ())) == 1 else "" for c in calls
     }
     duplicate = _duplicate(calls, ids, cited) if len(subjects) == 1 else ()
-    faults = _likeliest_first([*_faults_at(calls, everything, history)], duplicate)
+    faults = _likeliest_first([*_faults_at(calls, everything, history)], calls, duplicate)
     blamed = [fault for fault, _ in faults]
     if not faults:  # a fault elsewhere may have kept a call from being made
         end = max(each.end or each.start for each in calls) + _SOON
@@ -228,6 +229,17 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
         moments=[each.start for each in (*blamed[:1], *(duplicate or calls[-1:]))],
         uncited=subjects if suspect else (),
     )
+
+
+def _time_of_wrong_response(cited: Sequence[Operation]) -> float:
+    """Return when a client saw the violation, which no later fault can have caused.
+
+    The time is infinite if the evidence ends with a mere acknowledgement, whose work may fail later.
+    """
+    last = max(cited, key=end_of, default=None)
+    if last is None or last.outcome is Outcome.UNKNOWN:
+        return inf
+    return inf if last.outcome is Outcome.OK and last.output is None else end_of(last)
 
 
 def _title(subjects: Sequence[Operation], tags: Mapping[int, str]) -> str:
@@ -298,22 +310,27 @@ def _relevant_part(result: str, ids: Sequence[str]) -> str:
 
 
 def _likeliest_first(
-    faults: Sequence[tuple[Fault, _Rank]], duplicate: Sequence[Exchange]
+    faults: Sequence[tuple[Fault, _Rank]], calls: Sequence[Exchange], duplicate: Sequence[Exchange]
 ) -> list[tuple[Fault, _Rank]]:
-    """Order the faults that have hit a request. It has probably survived all but the last one.
+    """Order the faults that have hit a request.
 
-    Work is repeated because of what happens to one of its two callers between the two calls.
+    The request has survived a fault that further calls follow, and what its last call has stored is
+    most exposed to the next crash. Work is repeated because of what happens to one of its two
+    callers between the two calls.
     """
+    last_call = max(each.start for each in calls)
+    is_data_lost = any(fault.has_lost_data for fault, _ in faults)
 
     def explains_duplicate(fault: Fault) -> bool:
         first, second = duplicate
         is_between = fault.start <= second.start and first.start <= fault.end
         return is_between and (_touches(fault, first) or _touches(fault, second))
 
-    def order(hit: tuple[Fault, _Rank]) -> tuple[bool, bool, _Rank, float]:
+    def order(hit: tuple[Fault, _Rank]) -> tuple[float, ...]:
         fault, rank = hit
         if not duplicate:
-            return False, False, rank, -fault.start
+            is_harmless = is_data_lost and fault.has_lost_data is False
+            return rank, is_harmless, fault.start < last_call, abs(fault.start - last_call)
         return not _holds(fault, duplicate[0]), not explains_duplicate(fault), rank, -fault.start
 
     return sorted(faults, key=order)

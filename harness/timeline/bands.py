@@ -66,6 +66,8 @@ class Band:
     """The time of a general heal during a crash. It ends the band unless a restart follows."""
     value: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
     """The value of the annotation that opened the band, if it is a mapping."""
+    results: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
+    """The value of the annotation with which gong ended it."""
 
     @property
     def fault(self) -> str:
@@ -153,6 +155,8 @@ class _Reader:
                 shard = detail_text(value.get("shard"))
                 self._add_leader(Leader(name=target, time=time, detail=detail, shard=shard))
         elif "ends" in value and (ended := _with_id(value["ends"], target, opened)):
+            for each in ended:
+                each.results = value
             self._close(ended, role, time=time, spares_crashes=False)
         elif "ends" not in value and (ended := _closed_by(f, target, opened)):
             self._close(ended, role, time=time, spares_crashes=target is None)

@@ -18,6 +18,7 @@ from gong.history import Event, History, Invocation
 CLIENTS: Final = "clients"
 """The end of a link at which the clients are."""
 _LINK: Final = re.compile(r"(.+)→(.+)")
+_LOSSES: Final = ("files_with_lost_data", "lost_names")
 _NUMBERED: Final = re.compile(r"(?:n|node |replica[ -])(\d+)")
 
 
@@ -44,6 +45,8 @@ class Fault:
     """What the fault did to a call between services, if its name does not say."""
     cut: tuple[tuple[str, str], ...] | None = None
     """The links that a partition has cut. Each end is `CLIENTS` or a `node_number`."""
+    has_lost_data: bool | None = None
+    """Whether a power cut has discarded anything on disk. It is None for other faults."""
 
     @property
     def node_numbers(self) -> frozenset[str]:
@@ -97,6 +100,7 @@ def _fault_of(bands: Sequence[Band], size: int, confirmed: Mapping[int | None, i
     """Join the bands of one injection into a cluster of `size` nodes."""
     first = bands[0]
     points = [band.value.get("crash_point") for band in bands]
+    losses = [band.results[name] for band in bands for name in _LOSSES if name in band.results]
     return Fault(
         name=name_text(first.fault),
         nodes=_nodes(bands, size),
@@ -109,6 +113,7 @@ def _fault_of(bands: Sequence[Band], size: int, confirmed: Mapping[int | None, i
         event=visible(max(str(band.value.get("event", "")) for band in bands)),
         action=_action(first),
         cut=_cut(first),
+        has_lost_data=any(losses) if losses else None,
         crash_points=tuple(visible(str(point)) for point in points if point),
     )
 

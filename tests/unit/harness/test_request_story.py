@@ -22,13 +22,16 @@ STARTUP = b"\0\0\0\x10\0\x03\0\0user\0a\0\0"
 def history_of(run, operations, kills=()):
     """Each operation is a name, a value and two times. Healing is at 900 ms.
 
-    Each kill is a node and a time.
+    Each kill is a node and a time. A power cut also has the number of files that it has damaged.
     """
     events = [{"process": "nemesis", "type": "info", "f": "heal", "time": 900 * MS}]
-    for node, time in kills:
+    for number, (node, time, *lost) in enumerate(kills):
         for f, at in ("kill", time), ("restart", time + 1):
             events.append({"process": "nemesis", "type": "info", "f": f, "time": at * MS})
             events[-1]["value"] = {"node": node}
+        if lost:
+            events[-2]["value"] |= {"starts": number}
+            events[-1]["value"] |= {"ends": number, "files_with_lost_data": lost[0]}
     for process, (f, value, *times) in enumerate(operations):
         for kind, time in zip(("invoke", "ok"), times, strict=True):
             events.append(
@@ -280,6 +283,21 @@ def test_the_fault_between_two_effects_is_the_cause_of_a_duplicate(tmp_path):
     rows = [row for row in story.outline()[1] if row.target]
     assert [row.mark for row in rows] == ["", "", "first time", "again"]
     assert rows[1].reply.text == "(50) …"
+
+
+@pytest.mark.parametrize(
+    ("kills", "cited", "blamed_ms"),
+    [
+        ([("db", 200), ("db", 300)], [0, 4], [200, 300]),
+        ([("db", 200, 1), ("db", 300, 0)], [0, 4], [200, 300]),
+        ([("db", 200, 0), ("db", 300, 1)], [0, 4], [300, 200]),
+        ([("db", 105), ("db", 111)], [0], [105]),
+    ],
+)
+def test_the_first_crash_that_can_have_done_the_damage_is_blamed(tmp_path, kills, cited, blamed_ms):
+    calls = [call("client db", 101, 109, "INSERT 50")]
+    story = told(tmp_path, ORDERS, calls, cited, kills=kills)
+    assert [fault.start // MS for fault in story.blamed] == blamed_ms
 
 
 @pytest.mark.parametrize(
