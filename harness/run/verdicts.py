@@ -148,7 +148,7 @@ def _with_cause(result: RunResult, run: EndedRun) -> RunResult:
 
 def _conclusion(verdict: Verdict, found: list[Finding], observed: Observed) -> RunResult:
     """Return the part of the result that the findings determine."""
-    found = sorted(found, key=lambda finding: finding.level)
+    found = sorted(found, key=lambda finding: (finding.level, not finding.comes_first))
     worst = found[0] if found else Finding(Level.NOTE, "")
     outcome = worst.level.outcome
     reason = None if outcome == "passed" else worst.reason or worst.text or None

@@ -3,21 +3,25 @@
 The assertions have the same check as in any other run. This module only says where they came from.
 """
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
+from itertools import islice
 from textwrap import indent
 from typing import Final
 
 from gong.harness.cluster.assertions import DELAY_MAX_S, Assertion
-from gong.harness.formatting.plurals import count_of
-from gong.harness.run.checks.findings import IF_FAILED, UNLESS_FAILED, EndedRun, Finding, Level
-from gong.harness.run.result import FindingKind
-from gong.harness.templates.commands import Command, Kind, of_kind
-from gong.harness.templates.running import ending_of, launch_of
+from gong.harness.formatting.plurals import count_of, times
+from gong.harness.formatting.text import visible
+from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level
+from gong.harness.run.result import FindingKind, Found
+from gong.harness.templates.commands import Command, drivers_among
+from gong.harness.templates.running import ending_of, launch_of, remedy_for
 from gong.harness.workloads.effects import Violation
 from gong.history import History, Operation, Outcome
 from gong.history.analysis import NS_PER_S
 
 _QUOTED_LINES: Final = 8
+_QUOTED_COMMANDS: Final = 2
 
 
 def commands_succeed(history: History) -> Iterator[Violation]:
@@ -45,29 +49,48 @@ def _output_of(command: Operation) -> str:
     )
 
 
-def reporter_of(assertion: Assertion, operations: Sequence[Operation]) -> Operation | None:
-    """Return the command that has reported an assertion, if gong can tell."""
-    for each in operations:
-        if launch_of(each.call_time) == assertion.launch:
-            return each
+def suspects_for(assertion: Assertion, operations: Sequence[Operation]) -> list[Operation]:
+    """Return the command that has reported an assertion, or else all that may have."""
+    if assertion.launch != "shared":
+        return [each for each in operations if launch_of(each.call_time) == assertion.launch]
     # A script writes to the container's own file, so only the time shows which command it was.
-    running = [
+    return [
         each
         for each in operations
         if each.node == assertion.node
+        and each.outcome is not Outcome.FAILED
         and each.call_time <= assertion.time
         and assertion.time <= (each.return_time or assertion.time) + DELAY_MAX_S * NS_PER_S
     ]
-    return running[0] if assertion.launch == "shared" and len(running) == 1 else None
 
 
-def reporters_in(run: EndedRun) -> dict[str, Operation]:
-    """Return the first command that has broken each assertion."""
-    found: dict[str, Operation] = {}
+def reporters_of_failures(run: EndedRun, findings: Sequence[Found]) -> Iterator[str]:
+    """Yield lines that name the commands behind each assertion that has failed the run."""
+    failed = {
+        (each.subject, each.time) for each in findings if each.kind == FindingKind.BROKEN_ASSERTION
+    }
     for each in run.assertions:
-        if each.result == "broken" and (command := reporter_of(each, run.history.operations)):
-            found.setdefault(each.message, command)
-    return found
+        if each.result == "broken" and (key := (each.message, int(each.time))) in failed:
+            failed.remove(key)
+            if suspects := suspects_for(each, run.history.operations):
+                yield from map(visible, describe_suspects(each.message, suspects).split("\n"))
+
+
+def describe_suspects(message: str, commands: Sequence[Operation]) -> str:
+    """Name the commands of one container that may have broken an assertion, with their output."""
+    first, counts = commands[0], Counter(each.f for each in commands)
+    if len(commands) == 1:
+        return f'{first.f} on {first.node} has broken "{message}". {_output_of(first)}'
+    names = (f if count == 1 else f"{f} ({times(count)})" for f, count in counts.items())
+    heading = (
+        f'These commands were running on {first.node} when "{message}" was broken: '
+        f"{', '.join(names)}. Their output is in logs/{first.node}.commands.log."
+    )
+    ended = (each for each in commands if each.outcome is Outcome.OK)
+    quotes = dict.fromkeys(
+        f"{each.f}: {_output_of(each)}" for each in ended if each.output["output"]
+    )
+    return "\n".join((heading, *islice(quotes, _QUOTED_COMMANDS)))
 
 
 def check_commands(run: EndedRun, commands: Sequence[Command]) -> Iterator[Finding]:
@@ -76,22 +99,19 @@ def check_commands(run: EndedRun, commands: Sequence[Command]) -> Iterator[Findi
     drawn = [each for each in commands if each.name in run.options.commands]
     finished = {each.f for each in operations if each.outcome is Outcome.OK}
     errors = {each.f: str(each.error) for each in operations if each.outcome is not Outcome.OK}
-    for message, command in reporters_in(run).items():
-        text = f'{command.f} on {command.node} has broken "{message}". {_output_of(command)}'
-        yield Finding(Level.NOTE, text.replace("\n", "\n  "), IF_FAILED)
 
     def why_unfinished(command: Command) -> str:
         return f"{command.name} ({errors.get(command.name, 'it was never started')})"
 
-    needed = of_kind(drawn, Kind.PARALLEL, Kind.SERIAL, Kind.SINGLETON) or of_kind(
-        drawn, Kind.ANYTIME
-    )
+    needed = drivers_among(drawn)
     if run.observed.problem is None and finished.isdisjoint(each.name for each in needed):
+        remedies = dict.fromkeys(remedy_for(errors.get(each.name)) for each in needed)
         yield Finding(
             Level.INCONCLUSIVE,
-            f"no driver ran to its end: {', '.join(map(why_unfinished, needed))}. Keep its "
-            "container running, as with `sleep infinity`, or raise --time-limit",
+            f"no driver ran to its end: {', '.join(map(why_unfinished, needed))}. "
+            + ". ".join(remedies),
             kind=FindingKind.NO_SUCCESS,
+            comes_first=True,
         )
     else:
         for each in drawn:

@@ -60,6 +60,12 @@ def of_kind(commands: Iterable[Command], *kinds: Kind) -> list[Command]:
     return [command for command in commands if command.kind in kinds]
 
 
+def drivers_among(commands: Sequence[Command]) -> list[Command]:
+    """Return the commands that make up the load. Without drivers, the anytime_ commands do."""
+    drivers = of_kind(commands, Kind.PARALLEL, Kind.SERIAL, Kind.SINGLETON)
+    return drivers or of_kind(commands, Kind.ANYTIME)
+
+
 def select(
     commands: Sequence[Command], names: Sequence[str], random: Random, *, varies: bool
 ) -> list[Command]:

@@ -1,5 +1,7 @@
 """Find the commands of test templates among the files of containers that have not started yet."""
 
+import os
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePosixPath
@@ -31,8 +33,15 @@ class Found:
     """The files that are neither commands nor helpers, and that cannot be executed."""
 
 
-def discover(containers: Mapping[str, Container], nodes: Mapping[str, Sequence[str]]) -> Found:
-    """Return the commands of the roles in `nodes`. One InputError describes all mistakes."""
+def discover(
+    containers: Mapping[str, Container],
+    nodes: Mapping[str, Sequence[str]],
+    search_paths: Mapping[str, str],
+) -> Found:
+    """Return the commands of the roles in `nodes`. One InputError describes all mistakes.
+
+    `search_paths` has the value of PATH for each role, which is empty if it is unknown.
+    """
     commands: dict[tuple[str, str], Command] = {}
     ignored, mistakes = dict[str, None](), dict[str, None]()
     for role, names in nodes.items():
@@ -47,6 +56,11 @@ def discover(containers: Mapping[str, Container], nodes: Mapping[str, Sequence[s
                 ignored[f"{template}/{file}"] = None
             elif problem := _why_no_command(kind, start, mode):
                 mistakes[f"{path} in {role} {problem}"] = None
+            elif program := _missing_interpreter(containers[role], start, search_paths[role]):
+                mistakes[
+                    f"{path} in {role} needs the interpreter {program}, which the container does "
+                    "not have; add it to the image, or change the script's first line"
+                ] = None
             elif kind is not None:
                 known = commands.get((template, file), Command(template, file, kind, ()))
                 commands[template, file] = replace(known, nodes=(*known.nodes, *names))
@@ -72,6 +86,32 @@ def _why_no_command(kind: Kind | None, start: bytes, mode: int) -> str:
     if start.startswith(b"#!") and start.partition(b"\n")[0].endswith(b"\r"):
         return "has Windows line ends, so Linux cannot find its interpreter; convert them to LF"
     return ""
+
+
+def _missing_interpreter(container: Container, start: bytes, search_path: str) -> str | None:
+    """Return the program that a script's first line names, if the container cannot have it."""
+    if container.image is None or not start.startswith(b"#!"):
+        return None
+    match os.fsdecode(start[2:].partition(b"\n")[0]).split():
+        case [program, *_] if not _may_exist(container, program):
+            return program
+        case [env, "-S", program, *_] | [env, program] if env.endswith("/env") and search_path:
+            if re.fullmatch(r"\w[\w.+-]*", program) and not any(
+                _may_exist(container, f"{each}/{program}") for each in search_path.split(":")
+            ):
+                return program
+    return None
+
+
+def _may_exist(container: Container, file: str) -> bool:
+    """Return whether a container has a file, or has a volume in which it may create that file."""
+    assert container.image is not None
+    path = PurePosixPath(container.directory, file)
+    source = container.image.resolve(str(path))
+    resolved = PurePosixPath("/", source.relative_to(container.image.root))
+    return source.exists() or any(
+        each.is_relative_to(mount.target) for mount in container.mounts for each in (path, resolved)
+    )
 
 
 def _files_of_templates(container: Container) -> Iterator[PurePosixPath]:

@@ -28,7 +28,7 @@ from gong.harness.run.phases.stack import StackRun
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.topology import Topology
 from gong.harness.streams import stream
-from gong.harness.templates.commands import Command, Kind, of_kind
+from gong.harness.templates.commands import Command, Kind, drivers_among, of_kind
 from gong.harness.templates.load import Pace, load_of, request_for
 from gong.harness.templates.stack import TemplateStack, quiet_requests
 from gong.harness.workloads import Request
@@ -37,6 +37,7 @@ from gong.history import Invocation, Ok, Response
 from gong.node.runtime.nursery import bare_errors
 
 KILLED_BY_FAULT: Final = "killed with its container"
+KILLED_BY_GONG: Final = "gong killed it"
 _OUTPUT_MAX: Final = 2000
 """The history has so many characters of a command's output, and the log has all."""
 _SETUP_POLL_S: Final = 0.5
@@ -77,6 +78,7 @@ class TemplateRun(StackRun):
         self._pace = Pace(stream(context.options.seed, "cues"), self._gate.steering)
         self.cues = self._pace
         self._is_prepared = self._have_all_completed = True
+        self._has_driver_finished = False
 
     @property
     def barrier(self) -> ClientBarrier:
@@ -126,10 +128,14 @@ class TemplateRun(StackRun):
             await self._stop.wait()
 
     def stop_loading(self) -> None:
-        """Kill the running commands if the run ends with an eventually_ command alone."""
+        """Kill the running commands if the run ends with an eventually_ command alone.
+
+        They may go on if no driver has finished yet, because the run would then be undecided.
+        """
         super().stop_loading()
         endings = [each.kind for each in of_kind(self._commands, Kind.EVENTUALLY, Kind.FINALLY)]
-        wait_s = 0 if endings == [Kind.EVENTUALLY] else self._stack.operation_timeout_s
+        is_abrupt = endings == [Kind.EVENTUALLY] and self._has_driver_finished
+        wait_s = 0 if is_abrupt else self._stack.operation_timeout_s
         for scope in self._running.values():
             scope.relative_deadline = wait_s
 
@@ -150,7 +156,7 @@ class TemplateRun(StackRun):
         response = await self._counted(partial(self._perform, 0, limit_s=limit_s))(request)
         if not isinstance(response, Ok):
             self._context.observed.add_problems(
-                [f"{command.name} did not finish: {response.error}"]
+                [f"{command.name} did not finish: {response.error}. {remedy_for(response.error)}"]
             )
             return False
         return isinstance(response.value, dict) and response.value["status"] == 0
@@ -168,10 +174,11 @@ class TemplateRun(StackRun):
         finally:
             scope = self._running.pop(client)
         if scope.cancelled_caught:
-            problem = f"gong killed it after {trio.current_time() - began:.0f} s"
+            problem = f"{KILLED_BY_GONG} after {trio.current_time() - began:.0f} s"
         elif completed.was_interrupted or not self.cluster.is_up(self._numbers[node]):
             problem = KILLED_BY_FAULT  # after `terminate`, it may also have exited with an error
         else:
+            self._has_driver_finished |= command in drivers_among(self._commands)
             self._pace.durations_s.append(trio.current_time() - began)
             output = completed.output.decode(errors="replace")[-_OUTPUT_MAX:]
             return recorder.ok(call, {"status": completed.status, "output": output})
@@ -219,6 +226,21 @@ class TemplateRun(StackRun):
                 granting.start_soon(grant)
                 yield
                 granting.cancel_scope.cancel()
+
+
+def remedy_for(error: object) -> str:
+    """Say what lets a command finish that has ended with this error, or with None never began."""
+    if error is None:
+        return "Raise --time-limit"
+    if str(error).startswith(KILLED_BY_GONG):
+        return (
+            "A command must exit by itself; its output is in the run's logs. If it needs longer, "
+            "raise `operation_timeout_s` in gong.template_test"
+        )
+    return (
+        "Leave out the faults that kill its container, and keep the container running, as with "
+        "`sleep infinity`"
+    )
 
 
 def ending_of(status: int | None) -> str:

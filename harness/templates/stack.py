@@ -9,7 +9,9 @@ from gong.harness.cluster import assertions
 from gong.harness.cluster.interface import Node
 from gong.harness.containers.container import Bind, File, Mount
 from gong.harness.containers.instance import Instance
+from gong.harness.stack.service import Service
 from gong.harness.stack.stack import Stack
+from gong.harness.templates.commands import Command, Kind
 from gong.harness.templates.discovery import discover
 from gong.harness.virtual.supervisor import MOUNT_POINT
 from gong.native_parts import path_of, why_missing
@@ -63,15 +65,29 @@ class TemplateStack(Stack):
             for role, numbers in layout.roles.items()
             if role in containers
         }
-        found = discover(containers, nodes)
-        self.commands, self.ignored = found.commands, found.ignored
-        commanding = {node for command in self.commands for node in command.nodes}
+        found = discover(containers, nodes, {role: self._path_of(role) for role in nodes})
+        commanding = {node for command in found.commands for node in command.nodes}
         self.targets = [
             role
             for role in layout.roles
             if role in serving or not commanding.issuperset(nodes.get(role, [role]))
         ] or [*layout.roles]
         """The roles at which gong aims its faults. One that only runs commands is not under test."""
+        self.commands = [self._placed(command) for command in found.commands]
+        self.ignored = found.ignored
+
+    def _path_of(self, role: str) -> str:
+        part = self._parts[role]
+        own = part.env if isinstance(part, Service) else {}
+        return str({**self._shared, **own}.get("PATH", ""))
+
+    def _placed(self, command: Command) -> Command:
+        """Give a singleton one container, so that faults can spare it and still kill the others."""
+        if command.kind is not Kind.SINGLETON:
+            return command
+        layout = self.layout
+        tested = [layout.names[node - 1] for role in self.targets for node in layout.roles[role]]
+        return replace(command, nodes=(min(command.nodes, key=lambda name: name in tested),))
 
     def _may_serve(self, role: str) -> bool:
         container = self.deployment.containers.get(role)

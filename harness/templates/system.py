@@ -5,18 +5,21 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from msgspec import structs
+
 from gong.harness.faults.aimed import aimed
-from gong.harness.faults.fault import Kind, Need, Placement, variant
+from gong.harness.faults.fault import Kind, Need, Placement, is_built_in, variant
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.options import PartialOptions, RunOptions
 from gong.harness.planning.recipes.repertoires import FOR_STACKS
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.factories.stack import Stacked
 from gong.harness.run.phases.application import Application
+from gong.harness.run.result import RunResult
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.streams import stream
-from gong.harness.templates.checks import check_commands
-from gong.harness.templates.commands import select
+from gong.harness.templates.checks import check_commands, reporters_of_failures
+from gong.harness.templates.commands import Kind as CommandKind, of_kind, select
 from gong.harness.templates.running import TemplateRun
 from gong.harness.templates.stack import TemplateStack
 
@@ -48,7 +51,34 @@ class _Peers(Application):
         bases = _AT_PROCESSES + _AT_LINKS if len(layout.names) > 1 else _AT_PROCESSES
         for name in (f"{base}:{role}" for base in bases for role in self._stack.targets):
             registry[name] = aimed(name, layout, registry, in_all=True)
-        return registry
+        return registry | self._sparing_drivers(registry, options)
+
+    def _sparing_drivers(self, registry: dict[str, Kind], options: RunOptions) -> dict[str, Kind]:
+        """Return variants of the kills that let the drivers finish, unless the user has named them.
+
+        They spare the containers that only run commands, and that of a singleton, whose death would
+        end the whole load. Antithesis also kills no container unless it is asked to.
+        """
+        stack, layout = self._stack, self._stack.layout
+        drawn = [each for each in stack.commands if each.name in options.commands]
+        singletons = {name for each in of_kind(drawn, CommandKind.SINGLETON) for name in each.nodes}
+        spared = tuple(
+            node
+            for node, name in enumerate(layout.names, start=1)
+            if name in singletons or layout.role_of(node) not in stack.targets
+        )
+        named = {*options.named_faults} - {*options.drawn_faults}
+        variants = {}
+        for name, kind in registry.items():
+            if not (spared and kind.in_all and is_built_in(kind)) or name in named:
+                continue
+            if Need.CALLS in kind.needs:
+                variants[name] = variant(kind, never_killed=spared)
+            elif Need.KILL in kind.needs:
+                nodes = kind.among or range(1, len(layout.names) + 1)
+                among = tuple(node for node in nodes if node not in spared)
+                variants[name] = variant(kind, among=among or kind.among, in_all=bool(among))
+        return variants
 
 
 class Templated(Stacked):
@@ -84,6 +114,11 @@ class Templated(Stacked):
         random = stream(options.seed, "template")
         commands = select(self._commands, options.commands, random, varies=False)
         return replace(options, commands=tuple(each.name for each in commands))
+
+    def complete(self, run: EndedRun, result: RunResult) -> RunResult:
+        """Add the commands behind the broken assertions to the explanation."""
+        summary = [*reporters_of_failures(run, result.findings), *result.summary]
+        return structs.replace(super().complete(run, result), summary=summary)
 
     def _remark_on_ignored(self, _run: EndedRun) -> Iterator[Finding]:
         if self._ignored:

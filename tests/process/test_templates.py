@@ -88,8 +88,14 @@ def test_a_broken_assertion_survives_other_processes_and_names_its_command(run):
     result, history = run("--faults=none", singleton_driver_a=script)
     assert result["outcome"] == "failed"
     assert '"sums" was false on client' in result["reason"]
-    assert any("main/singleton_driver_a" in note and "checking" in note for note in result["notes"])
+    assert result["summary"][0].startswith('main/singleton_driver_a on client has broken "sums"')
+    assert result["summary"][1] == "  checking"
     assert len(history.operations) == 1
+
+
+def test_a_driver_that_outlasts_the_load_may_finish(run):
+    result, _ = run("--faults=none", singleton_driver_a="sleep 40", eventually_a="true")
+    assert result["outcome"] == "passed", result["reason"]
 
 
 def test_no_fault_is_active_in_a_quiet_period(run):
@@ -112,6 +118,6 @@ def test_no_fault_is_active_in_a_quiet_period(run):
     ],
 )
 def test_a_template_that_did_not_run_is_undecided(run, entry, driver, reason):
-    result, _ = run("--faults=none", entry=entry, parallel_driver_a=driver, eventually_a="true")
+    result, _ = run("--faults=none", entry=entry, parallel_driver_a=driver)
     assert result["outcome"] == "undecided"
     assert reason in result["reason"]

@@ -94,6 +94,8 @@ class AtCall(Strategy):
     affects = "calls"
     pattern = ""
     """If this regular expression is set, the fault takes all calls that it matches, and no other."""
+    never_killed: tuple[int, ...] = ()
+    """The callers that it does not kill."""
 
     @property
     def actions(self) -> Actions:
@@ -155,6 +157,8 @@ class AtCall(Strategy):
             source != CLIENTS or isinstance(self, _OneAction)
         )
         excluded = (*(_OF_CALLERS if is_spared else ()), *(() if has_statuses else _OF_HTTP))
+        if source in self.never_killed:
+            excluded += ("kill-caller",)
         return [each for each in self.choices if each not in excluded]
 
     def _actions_at(self, event: Event) -> tuple[Call, Sequence[Action]]:

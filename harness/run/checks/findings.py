@@ -88,6 +88,8 @@ class Finding:
     untested: str = ""
     time: int | None = None
     """See `Found` for both."""
+    comes_first: bool = False
+    """Whether it explains the other findings of its level, and so precedes them."""
 
     def __post_init__(self) -> None:
         is_remark = self.kind is FindingKind.REMARK

@@ -2,14 +2,19 @@
 
 from collections import Counter
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 import trio
 
 import gong
+from gong.harness.faults.kinds import KINDS
+from gong.harness.planning.options import RunOptions
 from gong.harness.run.preparation import prepare
+from gong.harness.templates.checks import describe_suspects
 from gong.harness.templates.commands import Command, Kind, kind_of, select
 from gong.harness.templates.load import Pace, load_of
+from gong.harness.templates.system import _Peers
 from gong.harness.virtual.supervisor import why_no_sandbox
 from gong.harness.workloads import Gate, play
 from gong.history import Ok
@@ -104,6 +109,7 @@ async def test_each_fault_meets_a_driver_however_low_the_rate_is(autojump_clock)
 @pytest.fixture
 def load(tmp_path, image_cache):
     def with_entries(*entries, services="client: {image: app}"):
+        entries = (*entries, entry("usr/bin/sh", "\x7fELF"), entry("usr/bin/env", "\x7fELF"))
         write_image(tmp_path / "images", "app", programs=(), entries=entries, Cmd=["sleep"])
         (tmp_path / "compose.yaml").write_text(f"services: {{{services}}}")
         return gong.template_test(tmp_path / "compose.yaml", images=tmp_path / "images")
@@ -117,7 +123,7 @@ def test_commands_come_from_images_links_and_mounts(load, tmp_path):
     (mounted / "anytime_c").chmod(0o755)
     stack = load(
         entry(f"{V1}/main/first_a", SCRIPT),
-        entry("scripts/b", SCRIPT),
+        entry("scripts/b", "#!/usr/bin/env sh\n"),
         symlink(f"{V1}/main/serial_driver_b", "/scripts/b"),
         entry(f"{V1}/main/helper_x", SCRIPT),
         entry(f"{V1}/main/data/y", SCRIPT),
@@ -140,6 +146,8 @@ def test_commands_come_from_images_links_and_mounts(load, tmp_path):
         (entry(f"{V1}/t/driver_a", SCRIPT), "driver_a in client has an unknown prefix; expected"),
         (entry(f"{V1}/t/anytime_a", "true", mode=0o755), "is not a program; begin a script"),
         (entry(f"{V1}/t/anytime_a", "#!/bin/sh\r\n"), "has Windows line ends"),
+        (entry(f"{V1}/t/anytime_a", "#!/bin/bash -e\n"), "needs the interpreter /bin/bash, which"),
+        (entry(f"{V1}/t/anytime_a", "#!/usr/bin/env node\n"), "needs the interpreter node, which"),
         (symlink(f"{V1}/t/anytime_a", "/nowhere"), "link to a file that does not exist"),
         (entry(f"{V1}/anytime_a", SCRIPT), "anytime_a in client belongs in a template"),
         (entry(f"{V1}/t/first_a", SCRIPT), "the template t needs a driver"),
@@ -159,6 +167,40 @@ def test_a_file_without_templates_gets_a_test_that_loads(load, tmp_path, monkeyp
     names = {"__name__": "app_test"}
     exec(starter, names)
     assert [*names["test"].system.layout.roles] == ["worker", "web-api"]
+
+
+def test_default_kills_spare_the_container_of_a_singleton(load):
+    stack = load(
+        entry(f"{V1}/t/singleton_driver_a", SCRIPT),
+        entry(f"{V1}/t/parallel_driver_a", SCRIPT),
+        services="a: {image: app, expose: [80]}, b: {image: app, expose: [80]}",
+    ).system
+
+    def kinds(command, *named, drawn=()):
+        options = RunOptions(commands=(command,), nemesis=("all", *named), drawn_faults=drawn)
+        return _Peers(stack).kinds(dict(KINDS), options)
+
+    [host] = stack.commands[1].nodes
+    number = stack.layout.names.index(host) + 1
+    spared = kinds("t/singleton_driver_a")
+    assert not spared[f"kill:{host}"].in_all
+    assert spared["kill-all"].among == (3 - number,)
+    assert spared["calls"].never_killed == (number,)
+    assert not kinds("t/singleton_driver_a", "kill-all")["kill-all"].among
+    assert kinds("t/singleton_driver_a", "kill-all", drawn=("kill-all",))["kill-all"].among
+    assert kinds("t/parallel_driver_a")[f"kill:{host}"].in_all
+
+
+def test_all_commands_that_may_have_broken_an_assertion_are_named():
+    running = [
+        SimpleNamespace(
+            f=f"t/anytime_{f}", node="box", outcome=gong.Outcome.OK, output={"output": said}
+        )
+        for f, said in (("a", ""), ("b", "3 rows"), ("a", ""))
+    ]
+    text = describe_suspects("sums", running)
+    assert text.endswith("t/anytime_b: Its output ends with:\n  3 rows")
+    assert '"sums" was broken: t/anytime_a (2 times), t/anytime_b.' in text
 
 
 def test_only_templates_take_commands():
