@@ -49,7 +49,7 @@ _COUNTS: Final = ("Requests of ", "Invariants checked: ")
 _ROUTINE: Final = ("Invariants checked: ", "gong waited ")
 """These lines are much the same in every pass."""
 _UNTESTED: Final = "not tested"
-_PROSE: Final = ("system", "faults", _UNTESTED)
+_PROSE: Final = ("system", "differences", "faults", _UNTESTED)
 """The labels of the rows that may be broken between words. Paths and commands stay whole."""
 
 
@@ -258,6 +258,8 @@ def _ending(result: RunResult, detail: _Detail) -> Iterator[tuple[str, str]]:
     search, is_verbose = result.search, detail.is_verbose
     if result.tested and (is_verbose or result.outcome == "passed"):
         yield "system", visible(result.tested)
+    if result.differences and result.outcome == "passed":
+        yield "differences", visible("; ".join(result.differences))
     # After a search, the story takes the place of the figures of its run.
     has_figures = is_verbose or (detail.has_figures and not (search and _shows_fault(result)))
     if has_figures and (result.run is not None or not search):

@@ -228,6 +228,8 @@ class RunResult(Struct, frozen=True, kw_only=True):
     """The run directory, or None if the run broke before it had a result of its own."""
     tested: str | None = None
     """A description of the system under test."""
+    differences: list[str] = []
+    """How the system differed from its Compose file, in a few words each."""
     program: str | None = None
     """The server's program, if it is known."""
     images: dict[str, str] = {}

@@ -276,6 +276,7 @@ class Tally:
             consistency=passed.consistency,
             reason=self.problem,
             tested=passed.tested,
+            differences=passed.differences,
             program=passed.program,
             images=passed.images,
             operations=self._sums["operations"],

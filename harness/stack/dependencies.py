@@ -69,15 +69,24 @@ class _Database(Dependency):
         super().__init__(**options)
 
     def provision(self, node: Node) -> Sequence[Service]:
-        """Return the commands that execute the files of `init`."""
+        """Return the commands that execute the files of `init`, and make their changes durable.
+
+        An image shuts its server down after these files, so their changes survive a later crash
+        even with settings that delay commits.
+        """
         client, variables = self._client(node)
-        env = {name: FromFile(value) for name, value in {**self._env, **variables}.items()}
-        scripts = (
+        env = {
+            name: value if isinstance(value, FromFile) else FromFile(value)
+            for name, value in {**self._env, **variables}.items()
+        }
+        scripts = [
             f"bash {shlex.quote(file)}"
             if file.endswith(".sh")
             else f"gzip -cdf {shlex.quote(file)} | {shlex.join(client)}"
             for file in self.init
-        )
+        ]
+        if scripts and (statement := self._flush_statement()):
+            scripts.append(f"echo {shlex.quote(statement)} | {shlex.join(client)}")
         words = (["bash", "-o", "pipefail", "-c", FromFile(script)] for script in scripts)
         return [Service(each, env=env) for each in words]
 
@@ -94,6 +103,10 @@ class _Database(Dependency):
     @abstractmethod
     def _client(self, node: Node) -> tuple[list[str], dict[str, object]]:
         """Return the command that executes its input as SQL, and its environment."""
+
+    def _flush_statement(self) -> str | None:
+        """Return the SQL that writes all changes to disk, if that client may execute it."""
+        return None
 
 
 class _PostgresHandle(_DatabaseHandle):
@@ -141,6 +154,7 @@ class Postgres(_Database):
         user, database = (self._account[name].replace('"', '""') for name in ("user", "database"))
         with closing(Session(node.address(), _USER)) as session:
             if user != _USER:
+                session.run("SET synchronous_commit = on")
                 session.run(f'CREATE ROLE "{user}" LOGIN SUPERUSER')
             if database != self._default_account["database"]:
                 session.run(f'CREATE DATABASE "{database}" OWNER "{user}"')
@@ -157,6 +171,9 @@ class Postgres(_Database):
             **dict.fromkeys(("PGDATABASE", "POSTGRES_DB"), self._account["database"]),
             "PGPORT": node.port(),
         }
+
+    def _flush_statement(self) -> str:
+        return "CHECKPOINT"
 
     def _adapter(self) -> Configurable:
         return _PostgresServer()
@@ -236,6 +253,9 @@ class MariaDB(_Database):
             "MYSQL_TCP_PORT": node.port(),
             "MYSQL_PWD": password,
         }
+
+    def _flush_statement(self) -> str | None:
+        return "FLUSH LOCAL TABLES; FLUSH LOCAL ENGINE LOGS" if self._root else None
 
     def _adapter(self) -> Configurable:
         server, database = _MariaDBServer(), self._account["database"].replace("`", "``")

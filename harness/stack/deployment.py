@@ -80,6 +80,10 @@ class Deployment:
     """The image that each role replaces."""
     remarks: list[str] = field(default_factory=list)
     """Further differences from the file."""
+    ignored: list[str] = field(default_factory=list)
+    """The keys, settings and mounts that those remarks name as having no effect."""
+    left_out: list[str] = field(default_factory=list)
+    """The services that Compose would start, and that gong has left out by itself."""
     missing: list[str] = field(default_factory=list)
     """What the services need on this machine."""
 
@@ -93,6 +97,24 @@ class Deployment:
         """The files and directories of this machine that the containers of jobs and servers get."""
         names = (*(job.container for job in self.jobs), *self.like)
         return [path for name in names for path in self.containers[name].sources]
+
+    def differences(self) -> list[str]:
+        """Say in a few words how a run differs from the file. `substitutions` has the details."""
+        found, from_source = [], []
+        for role, image in self.images.items():
+            if isinstance(part := self.roles[role], Dependency):
+                found.append(f"{part.version()} instead of {image or f'the image of {role}'}")
+            else:
+                from_source.append(role)
+        groups = {
+            "ran from source": from_source,
+            "ignored": self.ignored,
+            "left out": self.left_out,
+        }
+        found += (
+            f"{what}: {', '.join(dict.fromkeys(names))}" for what, names in groups.items() if names
+        )
+        return [*dict.fromkeys(found)]
 
     def substitutions(self) -> str:
         """Say what runs in the place of each image, and what else differs from the file."""

@@ -20,12 +20,27 @@ _PLACEHOLDER: Final = re.compile(r"(?<!\$)\{(\w[\w-]*)(?:\.(\w+))?\}")
 
 
 class FromFile(str):
-    """A value from the application's own `.env` or Compose file, which was not written for gong.
+    """A value from the application's own `.env` file, which was not written for gong.
 
     Only a valid reference to a role is replaced. `{name}` is more likely a part of a log format.
     """
 
     __slots__ = ()
+
+
+class Verbatim(FromFile):
+    """A text of a Compose file or of an image, in which nothing is a placeholder."""
+
+    __slots__ = ()
+
+
+def from_compose(text: str, given: Iterable[str]) -> FromFile:
+    """Mark a text of a Compose file. `given` are the values with which the test fills `${NAME}`.
+
+    Those are written for gong, so their references still count.
+    """
+    has_reference = any(each in text and _PLACEHOLDER.search(each) for each in given)
+    return FromFile(text) if has_reference else Verbatim(text)
 
 
 def as_text(value: object) -> str:
@@ -38,6 +53,8 @@ def referenced(texts: Iterable[str], fields: Mapping[str, Collection[str]]) -> l
     found = []
     for text, match in ((t, m) for t in texts for m in _PLACEHOLDER.finditer(t)):
         role, field = match.groups()
+        if isinstance(text, Verbatim):
+            continue
         if isinstance(text, FromFile) and field not in fields.get(role, ()):
             continue
         if role not in fields:
@@ -55,6 +72,8 @@ def referenced(texts: Iterable[str], fields: Mapping[str, Collection[str]]) -> l
 
 def filled(text: str, value_of: ValueOf) -> str:
     """Replace each placeholder for which `value_of(name, field)` returns a value."""
+    if isinstance(text, Verbatim):
+        return str(text)
 
     def replacement(match: re.Match[str]) -> str:
         is_kept = isinstance(text, FromFile) and match[2] is None

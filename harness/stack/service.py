@@ -11,7 +11,7 @@ from typing import Final
 from gong.harness.cluster.interface import MAIN
 from gong.harness.cluster.shutdown import Shutdown
 from gong.harness.errors import InputError
-from gong.harness.stack.references import as_text
+from gong.harness.stack.references import Verbatim, as_text
 
 _PORT: Final = re.compile(r"\{port\}|\$\{?PORT\b")
 COUNT_MAX: Final = 10
@@ -68,7 +68,8 @@ class Service:
             raise InputError(f"stop_grace_s is {self.stop_grace_s!r}; expected a number of seconds")
         names_in(self.hosts, "hosts")
         names = names_in([*self.ports] if isinstance(self.ports, Mapping) else self.ports, "ports")
-        for name in re.findall(r"\{port\.(\w+)\}", " ".join(text for text, _ in self.texts)):
+        own = (text for text, _ in self.texts if not isinstance(text, Verbatim))
+        for name in re.findall(r"\{port\.(\w+)\}", " ".join(own)):
             if name not in names:
                 raise InputError(f'{{port.{name}}} names no port; pass ports=["{name}"]')
 

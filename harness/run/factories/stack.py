@@ -4,6 +4,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
 
+from msgspec.structs import replace
+
 from gong.harness.cluster.network.opening import Kind
 from gong.harness.containers.images import are_chosen
 from gong.harness.errors import InputError, StartError, as_input_error
@@ -21,7 +23,7 @@ from gong.harness.run.checks.application import (
 from gong.harness.run.checks.findings import EndedRun, Finding, Level
 from gong.harness.run.factories.adapter import Adapted
 from gong.harness.run.phases.stack import StackRun
-from gong.harness.run.result import FindingKind
+from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.references import PYTEST, UNNAMED
 from gong.harness.stack.given_values import variables_of
@@ -87,6 +89,11 @@ class Stacked(Adapted):
         deployment = self.stack.deployment
         if deployment.roles and (differences := deployment.substitutions()):
             yield Finding(Level.NOTE, differences)
+
+    def complete(self, run: EndedRun, result: RunResult) -> RunResult:
+        """Add the differences from the Compose file."""
+        differences = self.stack.deployment.differences()
+        return replace(super().complete(run, result), differences=differences)
 
     def lacks(self, options: RunOptions, wanted: Kind | None, needs: Collection[object]) -> Lacks:
         """Return what a stack does not have, and what its network cannot do."""

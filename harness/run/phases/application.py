@@ -8,6 +8,8 @@ from gong.harness.cluster.clients import Client
 from gong.harness.cluster.interface import Node
 from gong.harness.cluster.lifetimes import Suspect
 from gong.harness.cluster.log_excerpt import excerpt
+from gong.harness.cluster.network.proxies import Proxies
+from gong.harness.cluster.network.socket_tables import receivers_of
 from gong.harness.cluster.roles import Layout, WithRoles, stated_settle_s
 from gong.harness.cluster.terms import terms_of
 from gong.harness.faults.aimed import kinds_of_stack
@@ -94,7 +96,7 @@ class ApplicationRun(AdapterRun):
             role, lifetimes = layout.role_of(node), cluster.lifetimes_of(node)
             should_call = (role in callers or layout.learns_links) and not layout.has_port(node)
             is_idle = cluster.has_connected(node) is False and not cluster.has_finished(node)
-            is_silent = should_call and is_idle
+            is_silent = should_call and is_idle and not self._may_serve(node)
             if is_silent or lifetimes.exits:
                 words = excerpt(cluster.log_of(node))
                 self._context.observed.suspects.append(
@@ -106,6 +108,13 @@ class ApplicationRun(AdapterRun):
                         last_words=words,
                     )
                 )
+
+    def _may_serve(self, node: int) -> bool:
+        """Return whether a node has accepted a connection, or uses UDP, which gong does not count."""
+        network = self.cluster.network
+        if isinstance(network, Proxies) and any(target == node for _, target in network.connected):
+            return True
+        return any(any(receivers_of([each], "udp")) for each in self.cluster.processes(node))
 
     def _standbys(self) -> int:
         return 0

@@ -11,10 +11,11 @@ _BRACED: Final = re.compile(r"([A-Za-z_]\w*)(?:(:?)([-+?])(.*))?", re.ASCII | re
 
 
 class Interpolation:
-    """Collects the names of the variables that have no value."""
+    """Collects the names of the variables that are used, and of those that have no value."""
 
     def __init__(self, variables: Mapping[str, str]) -> None:
         self.variables = variables
+        self.used: list[str] = []
         self.unset: list[str] = []
         self.required: list[str] = []
 
@@ -38,10 +39,11 @@ class Interpolation:
     def using(self, text: str, variables: Mapping[str, str]) -> str:
         """Like a call, but with other variables."""
         other = Interpolation(variables)
-        other.unset, other.required = self.unset, self.required
+        other.used, other.unset, other.required = self.used, self.unset, self.required
         return other(text)
 
     def _value(self, name: str, colon: str = "", operator: str = "", rest: str = "") -> str:
+        self.used.append(name)
         value = self.variables.get(name)
         if value is not None and (value or not colon):
             return self(rest) if operator == "+" else value

@@ -51,8 +51,8 @@ def ignored_keys(name: str, project: Project, *, has_image: bool) -> list[str]:
     return [*dict.fromkeys(ignored)]
 
 
-def remarks_on_sections(project: Project) -> Iterator[str]:
-    """Name the ignored keys of each network and each volume."""
+def ignored_in_sections(project: Project) -> Iterator[tuple[str, list[str]]]:
+    """Yield a description of each network and each volume that has ignored keys, and those keys."""
     for section, entries in ("networks", project.networks), ("volumes", project.volumes):
         for name, given in entries.items():
             ignored = [key for key, _ in _with_effect(given) if key not in _OF_SECTIONS[section]]
@@ -60,8 +60,8 @@ def remarks_on_sections(project: Project) -> Iterator[str]:
                 ignored.append("enable_ipv4")
             if section == "networks":
                 ignored += _of_ipam(given.get("ipam") or {})
-            if keys := ", ".join(dict.fromkeys(ignored)):
-                yield f"gong cannot honour {keys} of the {section.removesuffix('s')} {name}."
+            if ignored:
+                yield f"the {section.removesuffix('s')} {name}", [*dict.fromkeys(ignored)]
 
 
 def _with_effect(given: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:

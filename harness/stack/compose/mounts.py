@@ -153,6 +153,7 @@ class Mounting:
         elif mount.type != "bind" or is_of_the_system(source):
             remark = f"gong does not mount {mount.source} in {service.name}."
             self._deployment.remarks.append(remark)
+            self._deployment.ignored.append(f"the mount {mount.source}")
         elif self._is_only_storage(service, source, is_data=is_data):
             yield Volume(target=target, name=mount.source, read_only=mount.read_only)
         else:

@@ -33,13 +33,13 @@ from gong.harness.stack.compose.images import (
     kind_of,
     starts_server,
 )
-from gong.harness.stack.compose.keys import ignored_keys, remarks_on_sections
+from gong.harness.stack.compose.keys import ignored_in_sections, ignored_keys
 from gong.harness.stack.compose.model import duration_s
 from gong.harness.stack.compose.mounts import Mounting
 from gong.harness.stack.compose.networks import attachment_of, subnets_of
 from gong.harness.stack.dependency import Dependency
 from gong.harness.stack.deployment import Deployment, Job, Part
-from gong.harness.stack.references import FromFile
+from gong.harness.stack.references import FromFile, from_compose
 from gong.harness.stack.service import Server, Service
 from gong.harness.stack.stand_ins.mail import Mail
 from gong.harness.stack.wiring import MIGRATE, RESERVED
@@ -81,7 +81,9 @@ class Translation:
         self._containers, self._env, self._file = project.containers, env, files.merged[0]
         self._files, self._directory, self._images = files.merged, directory, images
         self.deployment = Deployment(variables=project.variables, subnets=subnets_of(project))
-        self.deployment.remarks += remarks_on_sections(project)
+        for owner, keys in ignored_in_sections(project):
+            self.deployment.ignored += keys
+            self.deployment.remarks.append(f"gong cannot honour {', '.join(keys)} of {owner}.")
         self._resolved: dict[str, Resolved] = {}
         self._mounting = Mounting(project, self.deployment, self._resolved, env)
         self._mounting.protect([project.directory])
@@ -194,9 +196,9 @@ class Translation:
             self._needs.append(f"choose `profiles` among {', '.join(known)}")
         return active
 
-    def _translate(self, names: Sequence[str]) -> None:
+    def _translate(self, active: Sequence[str]) -> None:
         names = [
-            name for name in names if not self._is_unneeded(name, self._containers[name].image)
+            name for name in active if not self._is_unneeded(name, self._containers[name].image)
         ]
         images = self._find_images(names)
         for name in names:
@@ -210,6 +212,7 @@ class Translation:
         for name, part in self._given.items():
             if part and name not in self._containers:
                 self._add_further(name, part)
+        self.deployment.left_out = [name for name in active if name not in self._resolved]
         if left_out := [name for name in self._containers if name not in self._resolved]:
             self.deployment.remarks.append(f"These services are left out: {', '.join(left_out)}.")
 
@@ -306,7 +309,9 @@ class Translation:
         if not isinstance(part, Dependency):
             self._needs += resolved.needs
         if part is None and kind and not is_client and not resolved.image:
-            part, ignored = dependency_for(kind, resolved.stage, resolved.env_with_secrets())
+            env = {key: self._as_written(each) for key, each in resolved.env_with_secrets().items()}
+            part, ignored = dependency_for(kind, resolved.stage, env)
+            deployment.ignored += ignored
             if ignored:
                 deployment.remarks.append(f"gong ignores {', '.join(ignored)} of {name}.")
         elif isinstance(part, Service | None):
@@ -367,7 +372,7 @@ class Translation:
     def _in_image(self, name: str, port: int | None, kind: type[Dependency] | None) -> Service:
         """Return the command of a service with an image. A well-known server is trusted."""
         resolved = self._resolved[name]
-        own, words = resolved.container, [*map(FromFile, resolved.words)]
+        own, words = resolved.container, [*map(self._as_written, resolved.words)]
         if not words:
             raise InputError("neither the file nor the image has a command")
         replaced = own.command if own.entrypoint is None else words
@@ -407,7 +412,7 @@ class Translation:
                 f"{_keyword(name)}=gong.Service(COMMAND)"
             )
         checked, health = resolved.health()
-        command = [*map(FromFile, words)]
+        command = [*map(self._as_written, words)]
         return Service(command, port=port or False, health=health if checked == port else None)
 
     def _with_settings(
@@ -434,8 +439,16 @@ class Translation:
 
     def _variables(self, resolved: Resolved, given: Service) -> dict[str, object]:
         overridden = () if isinstance(given, Server) else self._env  # a server does not get `env`
-        own = {key: FromFile(value) for key, value in resolved.env.items() if key not in overridden}
+        own = {
+            key: self._as_written(value)
+            for key, value in resolved.env.items()
+            if key not in overridden
+        }
         return {**own, **given.env}
+
+    def _as_written(self, text: str) -> FromFile:
+        used = self._project.interpolation.used
+        return from_compose(text, (value for name, value in self._env.items() if name in used))
 
     def _container(self, resolved: Resolved, command: Service, *, is_own: bool) -> Container:
         name, deployment = resolved.name, self.deployment
@@ -443,6 +456,7 @@ class Translation:
         check = resolved.container.healthcheck
         if check.test and not (check.disable or resolved.image or resolved.health()[0]):
             ignored.append("healthcheck")
+        deployment.ignored += ignored
         if ignored:
             deployment.remarks.append(f"gong cannot honour {', '.join(ignored)} of {name}.")
         if resolved.image:

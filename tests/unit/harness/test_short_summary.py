@@ -59,6 +59,11 @@ def test_a_pass_names_its_system_and_says_in_one_line_what_it_did_not_test():
         assert text in summary(result, is_verbose=True)
 
 
+def test_a_pass_names_the_differences_from_its_compose_file():
+    result = RunResult(outcome="passed", run="runs/x", differences=["A instead of a", "ignored: b"])
+    assert "  differences  A instead of a; ignored: b" in summary(result).splitlines()
+
+
 def test_a_pass_with_named_faults_mentions_the_others():
     text = summary(RunResult(outcome="passed", run="runs/x", faults={"kill": 1}))
     assert "not tested   other kinds of fault" in text

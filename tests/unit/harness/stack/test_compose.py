@@ -3,11 +3,14 @@
 import re
 from dataclasses import replace
 from signal import SIGINT, SIGQUIT
+from types import SimpleNamespace
 
 import pytest
 
 import gong
 from gong.harness.stack.compose.interpolation import Interpolation
+from gong.harness.stack.dependencies import _Database
+from gong.harness.stack.references import filled
 from tests.support.images import write_archive
 
 API = "services:\n  api: {image: python, command: sh, %s}\n"
@@ -148,6 +151,30 @@ def test_what_gong_cannot_honour_is_named(read):
     said = stack.deployment.substitutions()
     assert "cannot honour privileged, user, deploy.resources of api" in said
     assert "docker.sock in api" in said
+    from_source, ignored = stack.deployment.differences()
+    assert from_source == "ran from source: api"
+    assert ignored.startswith("ignored: privileged, user, deploy.resources, the mount /")
+
+
+def test_only_the_values_of_the_test_have_placeholders(read):
+    variables = "environment: {OWN: '{api.url} {port.x}', GIVEN: '${URL}'}, ports: [80]"
+    env = (
+        read(API % variables, env={"URL": "{api.host}", "X": "{api.url}"})
+        .deployment.roles["api"]
+        .env
+    )
+    assert filled(env["OWN"], lambda *_: "filled") == "{api.url} {port.x}"
+    assert filled(env["GIVEN"], lambda *_: "filled") == "filled"
+
+
+@pytest.mark.parametrize(("image", "flush"), [("postgres", "CHECKPOINT"), ("mysql", "ENGINE LOGS")])
+def test_a_substitute_makes_its_initial_data_durable(read, image, flush):
+    db = f"  db: {{image: {image}, volumes: ['./a.sql:/docker-entrypoint-initdb.d/a.sql']}}"
+    server = read(API % "" + db, {"a.sql": ""}).deployment.roles["db"]
+    node = SimpleNamespace(host="localhost", port=lambda: 1)
+    load, last = _Database.provision(server, node)
+    assert "a.sql" in load.script
+    assert flush in last.script
 
 
 @pytest.mark.parametrize(
