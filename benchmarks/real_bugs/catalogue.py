@@ -172,7 +172,7 @@ BUGS: Final = (
         Release("pypi", "ZODB", "5.5.1"),
         Release("pypi", "ZODB", "5.6.0"),
         (
-            r"^violation: .*(G-single|read skew|fractured)",
+            r"^violation: .*(G-single|G-nonadjacent|read skew|fractured)",
             _without("^faults: .*(disk|kill|crash|power)"),
         ),
     ),
