@@ -172,7 +172,7 @@ BUGS: Final = (
         Release("pypi", "ZODB", "5.5.1"),
         Release("pypi", "ZODB", "5.6.0"),
         (
-            r"^violation: .*(G-single|G-nonadjacent|read skew|fractured)",
+            r"^violation: .*(G-single|G-nonadjacent|read skew|fractured|non-monotonic-read)",
             _without("^faults: .*(disk|kill|crash|power)"),
         ),
     ),
