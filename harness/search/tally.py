@@ -16,6 +16,7 @@ from gong.harness.formatting.plurals import count_of, times
 from gong.harness.planning.costs import Usage, costs_of
 from gong.harness.planning.memory import Experience, untried_note, with_injected
 from gong.harness.run.checks.application import untried_calls
+from gong.harness.run.checks.coverage import SPECIAL_FAULTS
 from gong.harness.run.result import FindingKind, Found, RunResult, Searched, Signature, same_failure
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.supervised.child import read_progress
@@ -172,11 +173,11 @@ class Tally:
     def add(self, seed: int, result: RunResult, retry: Retry | None = None) -> list[RunResult]:
         """Count a run. Return the runs whose directories are no longer needed."""
         self.outcomes[result.outcome] += 1
-        if retry is None:
-            self._votes[result.outcome] += 1
-        else:
+        if retry is not None:
             retry.add(result)
             result = _as_retried(result, retry)
+        elif not _lacked_only_a_target(result):
+            self._votes[result.outcome] += 1
         self.faults.update(result.faults)
         self.virtual_s += result.virtual_time.seconds if result.virtual_time else 0.0
         made = [name for name, was_made in result.choices.items() if was_made]
@@ -322,6 +323,17 @@ class Tally:
 
 def _of_limit(used_s: float, limit_s: float) -> str:
     return f"{used_s:.0f} of {limit_s:g}" if used_s <= limit_s < inf else f"{used_s:.0f}"
+
+
+def _lacked_only_a_target(result: RunResult) -> bool:
+    """Return whether a run is undecided only because its special faults found nothing to hit.
+
+    That says nothing about the test: a program without threads has no races between them.
+    """
+    reasons = [each for each in result.findings if each.level not in {"warning", "note"}]
+    return bool(reasons) and all(
+        (each.kind, each.subject) == (FindingKind.TOO_QUIET, SPECIAL_FAULTS) for each in reasons
+    )
 
 
 def _is_unconfirmed(result: RunResult) -> bool:

@@ -10,7 +10,8 @@ from gong.harness.cluster.clocks import UNHANDLED_CALLS
 from gong.harness.cluster.roles import CLIENTS_ROLE
 from gong.harness.faults.control import CROWD_MIN
 from gong.harness.faults.interface import FaultStats
-from gong.harness.faults.traits import Need, Traits, separates_nodes
+from gong.harness.faults.kinds import KINDS
+from gong.harness.faults.traits import Need, Placement, Traits, separates_nodes
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.planning.options import RunOptions
 from gong.harness.run.checks.findings import UNLESS_FAILED, EndedRun, Finding, Level, findings
@@ -22,6 +23,8 @@ from gong.harness.workloads.transactions import too_little_contention
 from gong.harness.workloads.validity import too_few_successes, too_slow_before
 from gong.history import History, Outcome
 
+SPECIAL_FAULTS: Final = "special faults"
+"""The subject of a run that is too quiet, and has only faults for which many systems offer no target."""
 _BYPASS: Final = (
     "the nodes' traffic bypasses gong's proxies; allow network namespaces "
     "(see docs/running/ci.md), or give each node the addresses from `node.way_to`"
@@ -55,8 +58,9 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     for at, text in stats.missed.items():
         yield Finding(Level.WARNING, text, UNLESS_FAILED, kind=FindingKind.NOT_REACHED, subject=at)
     level = Level.INCONCLUSIVE if run.requires_stress else Level.WARNING
-    if run.observed.problem is None:  # a run that was cut short had no chance
-        yield from findings(level, [too_light], UNLESS_FAILED, kind=FindingKind.TOO_QUIET)
+    if too_light and run.observed.problem is None:  # a run that was cut short had no chance
+        subject = SPECIAL_FAULTS if _has_only_special_faults(options) else ""
+        yield Finding(level, too_light, UNLESS_FAILED, kind=FindingKind.TOO_QUIET, subject=subject)
     if run.requires_stress and not (options.nemesis or run.timeline.coverage or options.vary):
         yield Finding(
             Level.WARNING,
@@ -70,6 +74,19 @@ def check_coverage(run: EndedRun) -> Iterator[Finding]:
     moved_clocks = any(Need.CLOCK in traits.needs for traits in stats.traits.values())
     if run.is_violated and moved_clocks and not options.virtual_time:
         yield Finding(Level.NOTE, UNHANDLED_CALLS)
+
+
+def _has_only_special_faults(options: RunOptions) -> bool:
+    """Return whether a search has given the run only faults such as those at locks or responses."""
+    kinds = [KINDS.get(name.partition(":")[0]) for name in options.drawn_faults]
+    return (
+        bool(kinds)
+        and not options.named_faults
+        and all(
+            kind and (Placement.OWN_RUNS in kind.placement or Need.VIRTUAL_TIME in kind.needs)
+            for kind in kinds
+        )
+    )
 
 
 def why_faults_proved_nothing(options: RunOptions, stats: FaultStats) -> str | None:

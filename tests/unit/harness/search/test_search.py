@@ -132,6 +132,15 @@ def test_most_runs_must_be_decided(runs, gong, undecided, code):
     assert "too quiet" in done.out
 
 
+def test_runs_whose_special_faults_had_no_target_do_not_decide_the_search(runs, gong):
+    found = [{"level": "inconclusive", "kind": "too quiet", "subject": "special faults"}]
+    quiet = {"outcome": "undecided", "reason": "too quiet", "findings": found}
+    runs.fields = lambda seed: quiet if seed <= 3 else {}
+    done = gong(*SEARCH, "--search=0.05")
+    assert done.code == 0
+    assert "no verdict for 3 runs" in done.out
+
+
 @pytest.mark.parametrize(
     ("reason", "ok"), [("n1 did not start", 0), ("too quiet: no put succeeded, of 9 attempted", 6)]
 )

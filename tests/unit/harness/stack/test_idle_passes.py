@@ -1,6 +1,9 @@
 """A run does not pass in silence if a service never worked, or requests hung without a fault."""
 
+import socket
+import subprocess
 from math import inf
+from types import SimpleNamespace
 
 import pytest
 
@@ -8,6 +11,7 @@ from gong.harness.cluster.lifetimes import Lifetimes, OwnExit, Suspect
 from gong.harness.run.checks.application import why_suspect
 from gong.harness.run.checks.findings import Level
 from gong.harness.run.checks.hangs import hung_requests
+from gong.harness.run.phases.application import ApplicationRun
 from gong.harness.timeline.faults import Fault
 from gong.history import Operation, Outcome
 
@@ -75,3 +79,16 @@ def request(start_s, seconds, error=None):
 def test_a_timeout_needs_a_fault_that_explains_it(operation, faults, has_hung):
     served = [request(10, 1), request(70, 1)]
     assert bool(hung_requests([*served, operation], faults)) == has_hung
+
+
+def test_a_service_with_a_udp_socket_is_not_called_idle():
+    def may_serve(*sockets):
+        descriptors = [each.fileno() for each in sockets]
+        with subprocess.Popen(["cat"], stdin=subprocess.PIPE, pass_fds=descriptors) as process:
+            cluster = SimpleNamespace(network=None, processes=lambda _: [process.pid])
+            return ApplicationRun._may_serve(SimpleNamespace(cluster=cluster), 1)
+
+    with socket.socket(type=socket.SOCK_DGRAM) as server:
+        server.bind(("127.0.0.1", 0))
+        assert may_serve(server)
+        assert not may_serve()
