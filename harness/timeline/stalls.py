@@ -68,5 +68,5 @@ def _listed(stalls: Sequence[Stall], limit: int = _LISTED_MAX) -> list[str]:
         for stall in first.values()
     ]
     if len(lines) > limit:
-        lines[limit:] = ["  - at other places; `gong shrink` finds those that matter"]
+        lines[limit:] = ["  - and at other places, which the history lists"]
     return lines

@@ -56,7 +56,7 @@ def test_a_long_stall_is_not_hidden_by_many_later_short_ones(tmp_path):
     short = [(150 + number, 151 + number, f"short {number}") for number in range(20)]
     text = explanation(tmp_path, (110, 140, "long"), *short)
     assert "during these operations:\n  - on n1 for 30 ms in long\n" in text
-    assert "\n  - at other places; `gong shrink`" in text
+    assert "\n  - and at other places" in text
 
 
 def test_otherwise_the_last_stalls_before_the_violation_are_named(tmp_path):
