@@ -2,7 +2,8 @@
 
 A search has three stages. It opens with a few short runs in a fixed order. Then two of three runs go
 to recipes that it has not tried, because the first run of a recipe finds more than any later one. All
-other runs go to the tried recipes, by their shares.
+other runs go to the tried recipes, by their shares. These are shares of CPU time, so a costly run
+uses up several turns of its recipe, and a cheap one, as on a single node, only a part of one.
 
 Independent draws would let the shares drift. A strict rotation would give the same recipe to all jobs
 that start together, because they know the same earlier runs. The choice is therefore random, but a
@@ -12,7 +13,7 @@ divide the rest become much less likely while they are ahead of each other.
 
 from collections.abc import Mapping, Sequence
 
-from gong.harness.planning.memory import RECIPE, Memory
+from gong.harness.planning.memory import RECIPE, Memory, in_rotation
 from gong.harness.planning.recipe import Fixed, OfTheRest, Recipe, Repertoire
 from gong.harness.planning.situation import Situation
 
@@ -47,7 +48,7 @@ def _draw(suitable: Sequence[Recipe], situation: Situation) -> Recipe:
 
 
 def _fractions(shares: Mapping[str, Fixed | OfTheRest]) -> dict[str, float]:
-    """Return the fraction of all runs that each recipe should get.
+    """Return the fraction of the search that each recipe should get.
 
     Many small fixed shares must not starve the recipes that find most bugs. Those therefore get at
     least half of what the largest fixed share leaves, and the fixed shares shrink to make room.
@@ -85,11 +86,12 @@ def _by_share(
     fixed = {name: fractions[name] for name, share in shares.items() if isinstance(share, Fixed)}
     parts = {name: share.weight for name, share in shares.items() if isinstance(share, OfTheRest)}
 
-    owed = {name: fraction * memory.runs - tries[name] for name, fraction in fixed.items()}
+    turns = memory.turns_of_recipes()
+    owed = {name: fraction * memory.runs - turns[name] for name, fraction in fixed.items()}
     if overdue := {name: runs for name, runs in owed.items() if runs >= 1}:
         return overdue
 
     not_ahead = {name: fraction for name, fraction in fixed.items() if owed[name] + fraction > 0}
     rest = max(0.0, 1 - sum(not_ahead.values()))
-    turns = memory.in_rotation(RECIPE, parts)
-    return not_ahead | {name: rest * weight / sum(turns.values()) for name, weight in turns.items()}
+    due = in_rotation(parts, turns)
+    return not_ahead | {name: rest * weight / sum(due.values()) for name, weight in due.items()}

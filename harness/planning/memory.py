@@ -36,6 +36,8 @@ class Experience:
     number: int
     """How many new runs the search has started before this one."""
     costs: Costs
+    cpu_s_of_recipes: Mapping[str, float] = field(default_factory=dict)
+    """The mean CPU time of the finished runs of each recipe."""
 
 
 class Memory:
@@ -47,6 +49,7 @@ class Memory:
         self.number = experience.number if experience else None
         """The place of this run in its search, from 0, or None for a single varied run."""
         self.costs = experience.costs if experience else None
+        self._cpu_s_of_recipes = experience.cpu_s_of_recipes if experience else {}
         self._tries = defaultdict[str, Counter[str]](Counter)
         for choice, runs in Counter(already_tried).items():
             subject, _, value = choice.partition(": ")
@@ -55,6 +58,16 @@ class Memory:
     def tries(self, subject: str) -> Counter[str]:
         """Return the number of runs with each value of a subject, such as `fault` or `workload`."""
         return self._tries[subject]
+
+    def turns_of_recipes(self) -> Mapping[str, float]:
+        """Return how much each recipe has had of the search, in runs of average cost."""
+        tries, cpu_s = self.tries(RECIPE), self._cpu_s_of_recipes
+        turns = defaultdict[str, float](float, tries)
+        spent_s = {name: runs * cpu_s[name] for name, runs in tries.items() if cpu_s.get(name)}
+        if spent_s:
+            average_s = sum(spent_s.values()) / sum(tries[name] for name in spent_s)
+            turns |= {name: seconds / average_s for name, seconds in spent_s.items()}
+        return turns
 
     @property
     def runs(self) -> int:
@@ -77,15 +90,15 @@ class Memory:
         links = self.tries(_LINKS)
         return links["idle"] > 1 and not links["used"]
 
-    def in_rotation(self, subject: str, weights: Mapping[str, float]) -> dict[str, float]:
-        """Lower the weights of the values that have had more than their shares of the runs."""
-        tries = self.tries(subject)
-        rounds = {value: tries[value] / weight for value, weight in weights.items()}
-        least = min(rounds.values())
-        return {
-            value: weight * _FATIGUE ** min(rounds[value] - least, _ROUNDS_MAX)
-            for value, weight in weights.items()
-        }
+
+def in_rotation(weights: Mapping[str, float], turns: Mapping[str, float]) -> dict[str, float]:
+    """Lower the weights of the values that have had more than their shares of the turns."""
+    rounds = {value: turns[value] / weight for value, weight in weights.items()}
+    least = min(rounds.values())
+    return {
+        value: weight * _FATIGUE ** min(rounds[value] - least, _ROUNDS_MAX)
+        for value, weight in weights.items()
+    }
 
 
 @dataclass(slots=True)
@@ -108,7 +121,7 @@ class Choices:
         """
         tries = self.memory.tries(subject)
         untried = [value for value in values if not tries[value]]
-        weights = self.memory.in_rotation(subject, Counter(untried or values))
+        weights = in_rotation(Counter(untried or values), tries)
         (chosen,) = self.random.choices(list(weights), list(weights.values()))
         self.note(subject, values, chosen)
         return chosen
@@ -133,6 +146,12 @@ def with_injected(
     if nodes_talk is not None:
         learned.append(f"{_LINKS}: {'used' if nodes_talk else 'idle'}")
     return {**made, **dict.fromkeys(learned, True)}
+
+
+def recipe_of(made: Mapping[str, bool]) -> str | None:
+    """Return the name of a run's recipe, if it had one."""
+    chosen = (choice.partition(": ") for choice, was_made in made.items() if was_made)
+    return next((value for subject, _, value in chosen if subject == RECIPE), None)
 
 
 def untried_values(made: Mapping[str, bool]) -> dict[str, list[str]]:

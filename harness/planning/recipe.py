@@ -13,14 +13,14 @@ from gong.harness.planning.situation import Situation
 
 @dataclass(frozen=True, slots=True)
 class Fixed:
-    """A fraction of all runs, which does not depend on the other recipes."""
+    """A fraction of a search's CPU time, which does not depend on the other recipes."""
 
     fraction: float
 
 
 @dataclass(frozen=True, slots=True)
 class OfTheRest:
-    """A part of the runs that the fixed shares leave over."""
+    """A part of the CPU time that the fixed shares leave over."""
 
     weight: float
 

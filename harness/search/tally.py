@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from itertools import count
 from math import inf
 from pathlib import Path
+from statistics import fmean
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -14,7 +15,7 @@ from msgspec.structs import replace
 from gong.harness.cluster.log_excerpt import LastWords
 from gong.harness.formatting.plurals import count_of, times
 from gong.harness.planning.costs import Usage, costs_of
-from gong.harness.planning.memory import Experience, untried_note, with_injected
+from gong.harness.planning.memory import Experience, recipe_of, untried_note, with_injected
 from gong.harness.run.checks.application import untried_calls
 from gong.harness.run.checks.coverage import SPECIAL_FAULTS
 from gong.harness.run.result import FindingKind, Found, RunResult, Searched, Signature, same_failure
@@ -99,6 +100,9 @@ class Tally:
     """The directory of the runs that are in progress."""
     _cpu_s: defaultdict[str, float] = field(default_factory=lambda: defaultdict(float))
     _usages: deque[Usage] = field(default_factory=lambda: deque(maxlen=_MEASURED_MAX))
+    _cpu_s_of_recipes: defaultdict[str, deque[float]] = field(
+        default_factory=lambda: defaultdict(lambda: deque(maxlen=_MEASURED_MAX))
+    )
     _new_runs: Iterator[int] = field(default_factory=count)
     _sums: Counter[str] = field(default_factory=Counter)
     _empty_runs: int = 0
@@ -152,6 +156,8 @@ class Tally:
                 seconds=result.seconds + result.healing_s,
             )
         )
+        if recipe := recipe_of(result.choices):
+            self._cpu_s_of_recipes[recipe].append(result.cpu_s)
         if result.virtual_time is not None:
             for part, seconds in result.virtual_time.cpu_s.items():
                 self._cpu_s[part] += seconds
@@ -160,7 +166,11 @@ class Tally:
 
     def start_new_run(self) -> Experience:
         """Count a run that draws its own options, and return what it should know."""
-        return Experience(number=next(self._new_runs), costs=costs_of(self._usages))
+        return Experience(
+            number=next(self._new_runs),
+            costs=costs_of(self._usages),
+            cpu_s_of_recipes={name: fmean(each) for name, each in self._cpu_s_of_recipes.items()},
+        )
 
     def _cpu_parts(self) -> dict[str, float]:
         """Divide the CPU time of the whole search."""

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from gong.harness.faults.fault import Kind, Need, Placement, Role
-from gong.harness.planning.memory import DRAWN, Choices
+from gong.harness.planning.memory import DRAWN, Choices, in_rotation
 from gong.harness.planning.recipe import Drawn, OfTheRest, Recipe
 from gong.harness.planning.recipes.profile import Profile, share_of_methods
 from gong.harness.planning.situation import Situation
@@ -193,7 +193,7 @@ def _a_few(kinds: Sequence[Kind], choices: Choices, *, most: int) -> list[str]:
     random, tries = choices.random, choices.memory.tries(DRAWN)
     frequent = [kind.name for kind in kinds if Placement.EVERY_ROUND in kind.placement]
     turns = {kind.name: _FREQUENT_TURNS if kind.name in frequent else 1 for kind in kinds}
-    weights = choices.memory.in_rotation(DRAWN, turns)
+    weights = in_rotation(turns, tries)
     # Sorting by exponential variates is a weighted draw without replacement.
     ranked = sorted(weights, key=lambda name: random.expovariate(weights[name]))
     if tries:  # a short search must not miss the frequent kinds

@@ -62,6 +62,21 @@ def test_the_first_run_of_the_own_store_kills_the_leader_and_cuts_it_off(seed):
     assert run.options.replicas == 3
 
 
+def test_a_recipe_whose_runs_cost_more_gets_fewer_of_them():
+    def elections(cpu_s):
+        tally, count = Tally(first_seed=0, limit_s=1), 0
+        for seed in range(40):
+            options = {"vary": True, "already_tried": tuple(tally.tried), "seed": seed}
+            run = prepare_job(Job(options=options, experience=tally.start_new_run()), gong.Test())
+            count += (is_costly := "focus: elections" in recipes(run))
+            result = replace(result_of(run, 0), cpu_s=cpu_s if is_costly else 1)
+            tally.add_cost(result)
+            tally.add(seed, result)
+        return count
+
+    assert 0 < 2 * elections(10) < elections(1)
+
+
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_a_search_opens_with_the_basic_faults_and_a_burst(jobs):
     first, second = search(Server, 2, jobs=jobs)
