@@ -223,10 +223,11 @@ class System(adapters.System):
 
     def is_healthy(self, node: Node) -> bool:
         """Return whether the server is a connected replica, or the master its sentinel names."""
-        role = _role(node)
+        # The sentinel of a replica must respond too, because it may start later than its server.
+        role, master = _role(node), find_master([node.address(_SENTINEL)])
         if role[0] != "master":
             return bool(role[3] == "connected")
-        return find_master([node.address(_SENTINEL)]) in (node.address(), None)
+        return master in (node.address(), None)
 
     def leads(self, node: Node) -> bool:
         """Return whether the server believes that it is the master."""

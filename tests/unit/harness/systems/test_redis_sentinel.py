@@ -1,6 +1,7 @@
 """The client of Redis: RESP, and whom it takes for the master."""
 
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -97,3 +98,13 @@ def test_after_a_lost_connection_the_sentinels_are_asked_again_and_a_replica_is_
 def test_a_sentinel_that_knows_no_master_is_skipped(monkeypatch: pytest.MonkeyPatch) -> None:
     with answered(monkeypatch, connection, b"*-1\r\n", MASTER):
         assert redis_sentinel.find_master(["server:1", "server:1"]) == "server:1"
+
+
+def test_a_replica_is_not_healthy_before_its_sentinel_listens(monkeypatch):
+    def refuse(_):
+        raise Unreachable("connection refused")
+
+    monkeypatch.setattr(redis_sentinel, "_role", lambda _: ["slave", "host", 1, "connected"])
+    monkeypatch.setattr(redis_sentinel, "find_master", refuse)
+    with pytest.raises(Unreachable):
+        redis_sentinel.System().is_healthy(Mock())
