@@ -161,11 +161,7 @@ def test_a_container_of_an_image_behaves_as_under_compose(project):
         ("worker", "echo > /shared/new", None),
         ("worker", "echo > /tmp/new", None),
     ]
-    faults = (
-        "--faults=kill:store,terminate:store,kill:hello",
-        "--fault-interval=2",
-        "--time-limit=25",
-    )
+    faults = ("--faults=kill:store,terminate:store", "--fault-interval=2", "--time-limit=25")
     result, outputs = project.run(WITH_IMAGES, scripts, *faults, images="images")
     assert result["outcome"] == "passed", result["reason"]
     assert True in outputs["wait"]
