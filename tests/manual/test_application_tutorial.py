@@ -15,7 +15,7 @@ NOT_RUN = {(PAGE, part): "It prepares the installation." for part in ("venv", "c
 
 BRIEF = Step(
     "--search",
-    prints=r"failures/shop_test-\S+json",
+    prints="gong tried 1 stored failure again",
     replace={"--search 120": "--search 1"},
     add="--jobs 1",
     seconds=6,
