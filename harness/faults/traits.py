@@ -96,6 +96,10 @@ class Placement(Enum):
     """It lasts beyond the time limit, so a search gives it runs of its own."""
     OWN_RUNS = auto()
     """A search of a stack gives it runs without other faults, even if `all` does not include it."""
+    BEFORE_SECOND_CRASH = auto()
+    """A run with second crashes begins with it, if it has the kind of which this is a variant."""
+    AFTER_CATCHING_UP = auto()
+    """In a run with staggered outages, it makes the node that has just caught up the leader."""
 
 
 class Traits:

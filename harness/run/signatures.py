@@ -12,7 +12,6 @@ from gong.harness.cluster.network.call_journal import CLIENT
 from gong.harness.faults.plan import LOSING
 from gong.harness.report.sequence import RequestStory, Row
 from gong.harness.run.result import Signature
-from gong.harness.timeline.declared import family_of
 from gong.harness.timeline.faults import Fault
 from gong.harness.workloads.effects import LOST, Effects
 from gong.harness.workloads.workload import Invariant
@@ -51,7 +50,7 @@ def _suspects(
     fault: Fault, calls: Sequence[Row], roles: Mapping[str, str], *, is_lost: bool
 ) -> Iterator[str]:
     """Describe what a fault has done to the request. Any disturbance may cause a repetition."""
-    is_crash = fault.is_crash or family_of(fault.action) == "crash"
+    is_crash = fault.kills
     for call in calls:
         caller, callee = (roles.get(node, node) for node in (call.source, call.target))
         hits_caller, hits_callee = (

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from gong.harness.formatting.text import name_text, visible
 from gong.harness.timeline.bands import CLUSTER, Band, read_faults
-from gong.harness.timeline.declared import Declared, declared_by, is_crash, is_pause
+from gong.harness.timeline.declared import Declared, declared_by, family_of, is_crash, is_pause
 from gong.history import Event, History, Invocation
 
 CLIENTS: Final = "clients"
@@ -57,6 +57,11 @@ class Fault:
     def declared(self) -> Declared:
         """What the fault says about itself."""
         return declared_by(self.name, self.value)
+
+    @property
+    def kills(self) -> bool:
+        """Whether it has killed a node, either at its start or at a call."""
+        return self.is_crash or family_of(self.action) == "crash"
 
     @property
     def moment(self) -> str:

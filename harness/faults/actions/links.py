@@ -197,6 +197,7 @@ class PartitionStar(Partition):
     """Leaves only the links of one node, and isolates the leader, so that this node is elected."""
 
     nodes_min, splits_replicas = 3, True
+    placement = (Placement.AFTER_CATCHING_UP,)
     in_all = is_confined = tests_failover = False
 
     async def inject(self, cluster: ClusterControl, random: Random) -> None:

@@ -2,8 +2,6 @@
 
 from dataclasses import replace
 
-from gong.harness.faults.actions.disk import TornWrite
-from gong.harness.faults.actions.links import PartitionStar
 from gong.harness.faults.fault import Kind, Placement, Role
 from gong.harness.planning.episodes.sequences import damages_disk, is_crash
 from gong.harness.planning.recipe import Drawn, Fixed, Recipe
@@ -37,9 +35,10 @@ class SecondCrashes(Recipe):
         """Inject all kinds of damage, so that one run suffices if the nodes restart quickly."""
         kinds = situation.in_mix(lambda kind: damages_disk(kind) or is_crash(kind))
         situation.choices.random.shuffle(kinds)
-        if any(kind.name == TornWrite.variant_of for kind in kinds):
-            kinds = [*_unless_left_out(TornWrite, situation), *kinds]  # the others seldom tear
-        drawn = self.profile.draw([kind.name for kind in kinds], situation)
+        names = [kind.name for kind in kinds]
+        special = _placed(Placement.BEFORE_SECOND_CRASH, situation)
+        first = [kind.name for kind in special if kind.variant_of in names]
+        drawn = self.profile.draw([*first, *names], situation)
         return replace(drawn, fault_order="second crashes")
 
 
@@ -80,10 +79,16 @@ def _lets_a_follower_lag(kind: Kind) -> bool:
 def _elections(situation: Situation) -> list[Kind]:
     """Return the kinds that cause an election. A star comes first, because it also picks the winner."""
     of_leaders = situation.in_mix(lambda kind: kind.role is Role.LEADER)
-    has_splits = situation.in_mix(lambda kind: kind.role is Role.SPLIT)
-    return [*_unless_left_out(PartitionStar, situation), *of_leaders] if has_splits else of_leaders
+    if situation.in_mix(lambda kind: kind.role is Role.SPLIT):
+        return [*_placed(Placement.AFTER_CATCHING_UP, situation), *of_leaders]
+    return of_leaders
 
 
-def _unless_left_out(kind: Kind, situation: Situation) -> list[Kind]:
-    """Return a kind that no mix has, if the test and the machine allow it."""
-    return [] if f"-{kind.name}" in situation.options.nemesis else situation.available([kind])
+def _placed(placement: Placement, situation: Situation) -> list[Kind]:
+    """Return the kinds with a placement that the test and the machine allow, even if no mix has them."""
+    kinds = [
+        kind
+        for kind in situation.registry.values()
+        if placement in kind.placement and f"-{kind.name}" not in situation.options.nemesis
+    ]
+    return situation.available(kinds)

@@ -174,9 +174,15 @@ def test_faults_with_the_same_attributes_get_the_same_plan(mix, nodes):
     )
 
 
-@pytest.mark.parametrize(
-    "placement", [each for each in Placement if each not in {Placement.CONTINUOUS, Placement.LAST}]
-)
+ONLY_IN_RECIPES = {
+    Placement.CONTINUOUS,
+    Placement.LAST,
+    Placement.BEFORE_SECOND_CRASH,
+    Placement.AFTER_CATCHING_UP,
+}
+
+
+@pytest.mark.parametrize("placement", [each for each in Placement if each not in ONLY_IN_RECIPES])
 def test_a_fault_shares_its_placement_with_the_built_in_ones(placement):
     kind = next(kind for kind in KINDS.values() if placement in kind.placement)
     registry = {**KINDS, "mine": copy_of(kind, "mine")}
