@@ -301,7 +301,7 @@ class Tally:
             satisfied=sorted(name for name, held in self._assertions.items() if held),
             unsatisfied=sorted(name for name, held in self._assertions.items() if not held),
             warnings=[
-                *["no run injected a fault"] * bool(self.runs and not self.faults),
+                *(["no run injected a fault"] if self.runs and not self.faults else []),
                 *self._undecided.most_common("no verdict for"),
                 *self._warnings.most_common("in"),
                 *(each.text for each in gaps if each.kind == FindingKind.UNTRIED_CALLS),
@@ -314,15 +314,16 @@ class Tally:
 
     def progress_line(self, elapsed_s: float) -> str:
         """Describe how far the search has come."""
-        changes = self._sums["leader_changes"]
-        parts = [
-            f"{self.outcomes['passed']:,} passed",
-            *([f"{self.outcomes['failed']:,} failed"] if self.failures else []),
-            *[f"{self.outcomes['undecided']:,} undecided"] * bool(self.outcomes["undecided"]),
-            *[f"{self.virtual_s:,.0f} virtual seconds"] * bool(self.virtual_s),
-            count_of(self.faults.total(), "fault"),
-            *[f"the leader changed {times(changes)}"] * bool(changes),
-        ]
+        parts = [f"{self.outcomes['passed']:,} passed"]
+        if self.failures:
+            parts.append(f"{self.outcomes['failed']:,} failed")
+        if undecided := self.outcomes["undecided"]:
+            parts.append(f"{undecided:,} undecided")
+        if self.virtual_s:
+            parts.append(f"{self.virtual_s:,.0f} virtual seconds")
+        parts.append(count_of(self.faults.total(), "fault"))
+        if changes := self._sums["leader_changes"]:
+            parts.append(f"the leader changed {times(changes)}")
         if not self.runs:
             parts = [_first_run(self.folder)]
         used = f"{_of_limit(elapsed_s, self.limit_s)} s"
