@@ -36,7 +36,7 @@ TESTS: Final = {
     "dramatiq": [f"{_APPLICATIONS}/jobs_test.py:dramatiq"],
     "huey": [f"{_APPLICATIONS}/jobs_test.py:huey"],
     "rq": [f"{_APPLICATIONS}/jobs_test.py:rq"],
-    "pgstore": ["--system=postgres"],
+    "pgstore": ["--system=postgres", "--nodes=1"],  # its replicas need PostgreSQL 12
 }
 
 
