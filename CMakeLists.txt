@@ -29,6 +29,8 @@ function(gong_options target)
   endif()
   if(GONG_SANITIZE)
     target_compile_options(${target} PRIVATE -fsanitize=address,undefined -fno-omit-frame-pointer -g1 -O1)
+    # With sanitizers, GCC wrongly warns that the contents of an empty std::optional are read.
+    target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
     target_link_options(${target} PRIVATE -fsanitize=address,undefined)
   endif()
 endfunction()
