@@ -8,8 +8,9 @@ Measured times never enter a run. They only decide its rate and its length, whic
 options, so a replay is exact on a faster or a slower machine.
 """
 
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
 _ALLOWANCE_MIN_S: Final = 12.0
@@ -49,6 +50,8 @@ class Costs:
     """How often the nodes restart in a run that kills them."""
     spent_s: float = 0.0
     """The CPU time of the finished runs."""
+    shares_of_sizes: Mapping[int, float] = field(default_factory=dict)
+    """For each number of nodes, the fraction of that time which its runs have taken."""
 
     def fit(self, wanted: Load, *, least: Load, nodes: int, has_restarts: bool) -> Load:
         """Return as much of the `wanted` load as a run can afford, but no less than `least`.
@@ -81,7 +84,11 @@ def costs_of(runs: Sequence[Usage]) -> Costs:
     runs = [run for run in runs if run.cpu_s and run.operations and run.nodes and run.seconds]
     if not runs:
         return Costs()
-    costs = Costs(spent_s=sum(run.cpu_s for run in runs))
+    spent_s = sum(run.cpu_s for run in runs)
+    shares = defaultdict[int, float](float)
+    for run in runs:
+        shares[run.nodes] += run.cpu_s / spent_s
+    costs = Costs(spent_s=spent_s, shares_of_sizes=dict(shares))
     for _ in range(_FITTING_ROUNDS):
         costs = _refined(costs, runs)
     if killing := [run for run in runs if run.restarts]:

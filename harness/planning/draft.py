@@ -65,13 +65,25 @@ Step: TypeAlias = Callable[[Draft], PartialOptions]
 
 
 def draw_size(draft: Draft) -> PartialOptions:
-    """Draw the number of nodes, if the system has several sizes and the hosts do not decide it."""
-    sizes = draft.system.cluster_sizes
+    """Draw the number of nodes, if the system has several sizes and the hosts do not decide it.
+
+    Most bugs show in the smallest cluster that replicates, and a run with five nodes can cost as much
+    as three runs with three. A larger size therefore waits while its share of the CPU time exceeds
+    its share of the declared sizes.
+    """
+    sizes, memory = draft.system.cluster_sizes, draft.choices.memory
     if not sizes or draft.given.get("hosts"):
         return {}
-    if draft.choices.memory.is_opening:  # the cheapest cluster that replicates
-        return draft.unless_chosen(replicas=min((size for size in sizes if size > 1), default=1))
-    return draft.unless_chosen(replicas=draft.choices.random.choice(sizes))
+    usual = min((size for size in sizes if size > 1), default=1)
+    if memory.is_opening:
+        return draft.unless_chosen(replicas=usual)
+    spent = memory.costs.shares_of_sizes if memory.costs else {}
+    affordable = [
+        size
+        for size in sizes
+        if size <= usual or spent.get(size, 0) <= sizes.count(size) / len(sizes)
+    ]
+    return draft.unless_chosen(replicas=draft.choices.random.choice(affordable))
 
 
 def draw_mix(draft: Draft) -> PartialOptions:

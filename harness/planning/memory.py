@@ -24,8 +24,6 @@ _FATIGUE: Final = 1 / 30
 would give the same value to all runs that start at the same time."""
 _ROUNDS_MAX: Final = 10
 """A value that is further ahead loses no more weight, so that no weight underflows to zero."""
-
-
 _OPENING_RUNS: Final = 2
 
 
@@ -121,10 +119,16 @@ class Choices:
         """
         tries = self.memory.tries(subject)
         untried = [value for value in values if not tries[value]]
-        weights = in_rotation(Counter(untried or values), tries)
+        turns = tries - self.memory.tries(_out_of_turn(subject))
+        weights = in_rotation(Counter(untried or values), turns)
         (chosen,) = self.random.choices(list(weights), list(weights.values()))
         self.note(subject, values, chosen)
         return chosen
+
+    def overrule(self, subject: str, values: Sequence[str], value: str) -> None:
+        """Replace the value that `pick` has chosen. Neither of the two uses up a turn."""
+        self.note(subject, values, value)
+        self.note(_out_of_turn(subject), [value], value)
 
     def some(self, subject: str, groups: Iterable[Sequence[str]], share: float) -> list[str]:
         """Choose one value from each of about this share of the groups."""
@@ -134,6 +138,10 @@ class Choices:
             if self.random.random() < share:
                 chosen.append(self.pick(subject, values))
         return chosen
+
+
+def _out_of_turn(subject: str) -> str:
+    return f"{subject} out of turn"
 
 
 def with_injected(

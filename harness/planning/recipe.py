@@ -64,7 +64,7 @@ class Recipe(ABC):
 
     @abstractmethod
     def share(self, situation: Situation) -> Fixed | OfTheRest:
-        """Return how many of a search's runs the recipe should get."""
+        """Return how much of a search's CPU time the recipe should get."""
 
     @abstractmethod
     def draw(self, situation: Situation) -> Drawn:

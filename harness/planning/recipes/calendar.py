@@ -35,7 +35,7 @@ class PeriodicJobs(Recipe):
         return situation.options.virtual_time
 
     def share(self, situation: Situation) -> Fixed:
-        """Take a good part of the runs, which still test the requests too."""
+        """Take a good part of the time, because these runs test the requests too."""
         return Fixed(0.15)
 
     def draw(self, situation: Situation) -> Drawn:
@@ -77,7 +77,7 @@ class DailyMaintenance(Recipe):
         return not situation.has_transactions and bool(situation.in_mix(_is_simple))
 
     def share(self, situation: Situation) -> Fixed:
-        """Take few runs, because most servers ignore the calendar."""
+        """Take little time, because most servers ignore the calendar."""
         return Fixed(0.03)
 
     def draw(self, situation: Situation) -> Drawn:

@@ -24,7 +24,7 @@ class LongOutage(Recipe):
         return situation.is_open and has_peers and bool(situation.first_allowed(outlasts_the_load))
 
     def share(self, situation: Situation) -> Fixed:
-        """Take few runs, because each simulates minutes."""
+        """Take little time, because few bugs need such an outage."""
         return Fixed(0.04)
 
     def draw(self, situation: Situation) -> Drawn:
@@ -47,7 +47,7 @@ class KillsDuringStalls(Recipe):
         return situation.is_open and bool(stalls and _kill_of_all_nodes(situation))
 
     def share(self, situation: Situation) -> Fixed:
-        """Take fewer runs with transactions, most of which go to contention."""
+        """Take less time with transactions, where most of it goes to contention."""
         return Fixed(0.036 if situation.has_transactions else 0.11)
 
     def draw(self, situation: Situation) -> Drawn:
@@ -80,7 +80,7 @@ class KillsAfterMaintenance(Recipe):
         return situation.is_open and bool(kills and _kill_of_all_nodes(situation))
 
     def share(self, situation: Situation) -> Fixed:
-        """Take fewer runs with transactions, most of which go to contention."""
+        """Take less time with transactions, where most of it goes to contention."""
         return Fixed(0.036 if situation.has_transactions else 0.11)
 
     def draw(self, situation: Situation) -> Drawn:

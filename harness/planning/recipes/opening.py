@@ -35,7 +35,7 @@ class Basics(Recipe):
         return attempts < 2 and not situation.named and bool(_missed_basics(situation))
 
     def share(self, situation: Situation) -> Fixed:
-        """Take one of the next runs."""
+        """Claim all of the time, so that one of the next runs injects the missed faults."""
         return Fixed(1.0)
 
     def draw(self, situation: Situation) -> Drawn:
@@ -65,7 +65,7 @@ class Burst(Recipe):
         return situation.is_open and situation.options.rate is None
 
     def share(self, situation: Situation) -> Fixed:
-        """Take no later run."""
+        """Take no time after the opening."""
         return Fixed(0.0)
 
     def draw(self, situation: Situation) -> Drawn:

@@ -1,5 +1,6 @@
 """The load, the settings and the maintenance of a recipe, as ranges from which a run draws."""
 
+from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from random import Random
@@ -61,10 +62,11 @@ class Profile:
 
     def _with_workload(self, drawn: Drawn, situation: Situation) -> Drawn:
         draft = situation.draft
-        if self.has_main_workload and draft.workloads:
+        listed = Counter(draft.workloads)
+        if self.has_main_workload and len(set(listed.values())) > 1:
             # Among equally frequent workloads, the run keeps the one whose turn it is.
-            main = max((situation.options.workload, *draft.workloads), key=draft.workloads.count)
-            draft.choices.note("workload", draft.workloads, main)
+            main = max((situation.options.workload, *listed), key=listed.__getitem__)
+            draft.choices.overrule("workload", draft.workloads, main)
             drawn = replace(drawn, workload=main)
         if self.has_all_settings:
             drawn = replace(drawn, settings=draft.settings_with(1.0))

@@ -42,7 +42,7 @@ class Contention(Recipe):
         return situation.is_open and situation.options.rate is None
 
     def share(self, situation: Situation) -> Fixed:
-        """Take most runs with transactions, because few of their anomalies need a fault."""
+        """Take most of the time with transactions, because few of their anomalies need a fault."""
         return Fixed(0.7 if situation.has_transactions else 0.08)
 
     def draw(self, situation: Situation) -> Drawn:
@@ -81,7 +81,7 @@ class LockRaces(Recipe):
         return situation.is_open and bool(situation.first_allowed(_stalls_at_locks))
 
     def share(self, situation: Situation) -> Fixed:
-        """Take more runs with transactions, as `Contention` does."""
+        """Take more time with transactions, as `Contention` does."""
         return Fixed(0.5 if situation.has_transactions else 0.1)
 
     def draw(self, situation: Situation) -> Drawn:
@@ -95,7 +95,7 @@ class LockRacesInStack(LockRaces):
     after_runs = 2
 
     def share(self, situation: Situation) -> Fixed:
-        """Take few runs."""
+        """Take little time."""
         return Fixed(0.15)
 
     def draw(self, situation: Situation) -> Drawn:
@@ -117,7 +117,7 @@ class Starvation(Recipe):
         return situation.is_open and bool(situation.first_allowed(_starves_a_thread))
 
     def share(self, situation: Situation) -> Fixed:
-        """Take few runs."""
+        """Take little time."""
         return Fixed(0.05)
 
     def draw(self, situation: Situation) -> Drawn:

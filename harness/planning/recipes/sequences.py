@@ -28,7 +28,7 @@ class SecondCrashes(Recipe):
         return situation.is_open and bool(has_faults)
 
     def share(self, situation: Situation) -> Fixed:
-        """Take fewer runs with transactions, most of which go to contention."""
+        """Take less time with transactions, where most of it goes to contention."""
         return Fixed(0.03 if situation.has_transactions else 0.1)
 
     def draw(self, situation: Situation) -> Drawn:
@@ -62,7 +62,7 @@ class StaggeredOutages(Recipe):
         return situation.is_open and situation.options.replicas >= 5 and bool(has_faults)
 
     def share(self, situation: Situation) -> Fixed:
-        """Take few runs in all, which is a good part of those that have drawn five nodes."""
+        """Take little time in all, which is a good part of the time for five nodes."""
         return Fixed(0.02 if situation.has_transactions else 0.08)
 
     def draw(self, situation: Situation) -> Drawn:

@@ -32,7 +32,7 @@ class AllFaults(Recipe):
         return True
 
     def share(self, situation: Situation) -> OfTheRest:
-        """Take more runs than any other recipe, because each tries new calls."""
+        """Take more time than any other recipe, because each run tries new calls."""
         return OfTheRest(1.5)
 
     def draw(self, situation: Situation) -> Drawn:
@@ -51,7 +51,7 @@ class DependencyOutage(Recipe):
         return situation.is_open and bool(self._outages(situation))
 
     def share(self, situation: Situation) -> Fixed:
-        """Take enough runs for a few dependencies."""
+        """Take enough time for a few dependencies."""
         return Fixed(0.15)
 
     def draw(self, situation: Situation) -> Drawn:

@@ -1,6 +1,7 @@
-"""The recipes that get most runs. Each injects a few kinds from one group of faults, densely.
+"""The recipes that divide the time which the fixed shares leave over.
 
-If the user has named all faults, exactly one of these recipes suits, and it adds a fitting load.
+Each injects a few kinds from one group of faults, densely. If the user has named all faults, exactly
+one of these recipes suits, and it adds a fitting load.
 """
 
 from collections.abc import Sequence
@@ -27,7 +28,7 @@ class Elections(Recipe):
         return bool(situation.in_mix(_hits_elections)) or _names_elections(situation)
 
     def share(self, situation: Situation) -> OfTheRest:
-        """Take half of the runs, but fewer if the system may have no elections at all."""
+        """Take the largest part, but less if the system may have no elections at all."""
         if not situation.in_mix(_hits_disks):
             return OfTheRest(3)
         return OfTheRest(2 if _knows_leader(situation) else 1)
@@ -52,7 +53,7 @@ class Storage(Recipe):
         return bool(situation.in_mix(_hits_disks)) or _names_disks(situation)
 
     def share(self, situation: Situation) -> OfTheRest:
-        """Take more runs the less there is to test about elections."""
+        """Take a larger part the less there is to test about elections."""
         if not situation.in_mix(_hits_elections):
             return OfTheRest(3)
         return OfTheRest(1 if _knows_leader(situation) else 2)

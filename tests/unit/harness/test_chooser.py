@@ -1,9 +1,10 @@
 """How a search spends its time: its first runs, the turns of its recipes and the sizes of its runs."""
 
 import platform
+from collections import Counter
+from functools import partial
 
 import pytest
-from msgspec.structs import replace
 
 import gong
 from gong.harness.cluster.network.interface import Ability
@@ -14,14 +15,26 @@ from gong.harness.run.preparation import prepare, prepare_job
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.replay import restated
 from gong.harness.search.tally import Tally
-from tests.unit.harness.test_variation import Declaring, Server, capable_machine, needs
+from tests.unit.harness.test_variation import (
+    Declaring,
+    Server,
+    capable_machine,
+    is_aimed_at_elections,
+    needs,
+)
 
 __all__ = ["capable_machine"]
 
 USUAL = Costs()
 
 
-def search(system, count, *, first_seed=0, jobs=1, operation_s=USUAL.operation_s, **given):
+def usual_cpu_s(run, operation_s=USUAL.operation_s):
+    options = run.options
+    idle_s = options.replicas * (USUAL.start_s + options.time_limit_s * USUAL.node_second_s)
+    return idle_s + options.rate * options.time_limit_s * operation_s
+
+
+def search(system, count, *, first_seed=0, jobs=1, cpu_s=usual_cpu_s, **given):
     """Return the runs of a search in which `jobs` runs overlap. No server is started."""
     tally, runs, results = Tally(first_seed=first_seed, limit_s=1), [], []
     test = gong.Test() if system is None else gong.Test(system)
@@ -29,24 +42,23 @@ def search(system, count, *, first_seed=0, jobs=1, operation_s=USUAL.operation_s
         options = {"vary": True, "virtual_time": True, "already_tried": tuple(tally.tried)}
         job = Job(options=options | given | {"seed": seed}, experience=tally.start_new_run())
         runs.append(run := prepare_job(job, test))
-        results.append(result_of(run, operation_s))
+        results.append(result_of(run, cpu_s(run)))
         if len(results) == jobs:
             tally.add_cost(results[0])
             tally.add(seed, results.pop(0))
     return runs
 
 
-def result_of(run, operation_s):
+def result_of(run, cpu_s):
     options = run.options
-    result = RunResult(
+    return RunResult(
         outcome="passed",
         choices=with_injected(dict(options.choices), run.kinds),
         operations=round(options.rate * options.time_limit_s),
         seconds=options.time_limit_s,
         cluster_size=options.replicas,
+        cpu_s=cpu_s,
     )
-    idle_s = options.replicas * (USUAL.start_s + result.seconds * USUAL.node_second_s)
-    return replace(result, cpu_s=idle_s + result.operations * operation_s)
 
 
 def recipes(run, *, chosen=(True,)):
@@ -62,17 +74,10 @@ def test_the_first_run_of_the_own_store_kills_the_leader_and_cuts_it_off(seed):
     assert run.options.replicas == 3
 
 
-def test_a_recipe_whose_runs_cost_more_gets_fewer_of_them():
-    def elections(cpu_s):
-        tally, count = Tally(first_seed=0, limit_s=1), 0
-        for seed in range(40):
-            options = {"vary": True, "already_tried": tuple(tally.tried), "seed": seed}
-            run = prepare_job(Job(options=options, experience=tally.start_new_run()), gong.Test())
-            count += (is_costly := "focus: elections" in recipes(run))
-            result = replace(result_of(run, 0), cpu_s=cpu_s if is_costly else 1)
-            tally.add_cost(result)
-            tally.add(seed, result)
-        return count
+def test_a_kind_of_run_that_costs_more_becomes_rarer():
+    def elections(cost_s):
+        runs = search(None, 40, cpu_s=lambda run: cost_s if is_aimed_at_elections(run) else 1)
+        return sum(map(is_aimed_at_elections, runs))
 
     assert 0 < 2 * elections(10) < elections(1)
 
@@ -82,7 +87,8 @@ def test_a_search_opens_with_the_basic_faults_and_a_burst(jobs):
     first, second = search(Server, 2, jobs=jobs)
     assert set(first.kinds) == {"kill-leader", "partition-leader"}
     assert second.options.clients > first.options.clients
-    assert second.options.rate * second.options.time_limit_s < 300
+    assert second.options.rate > first.options.rate
+    assert second.options.time_limit_s < first.options.time_limit_s
 
 
 def test_the_opening_respects_the_faults_of_the_test():
@@ -128,11 +134,36 @@ def test_runs_with_stalls_at_locks_have_transactions_that_read_all_keys():
     assert {kind for run in reading_all for kind in run.kinds} == {"stall-locks"}
 
 
+def test_large_clusters_get_no_more_than_their_share_of_the_cpu_time():
+    class Scalable(Server):
+        cluster_sizes = (3, 5)
+
+    def cpu_s(run):
+        return 10 if run.options.replicas == 5 else 1
+
+    runs = search(Scalable, 40, cpu_s=cpu_s)
+    large = [run for run in runs if run.options.replicas == 5]
+    assert sum(map(cpu_s, large)) / sum(map(cpu_s, runs)) == pytest.approx(1 / 2, abs=0.1)
+
+
+def test_runs_that_need_the_main_workload_do_not_take_it_away_from_the_others():
+    class Weighted(Declaring):
+        varied_workloads = ("kv", "set", "set", "counter")
+
+    def is_usual(run):
+        return is_aimed_at_elections(run) or set(run.kinds) == {"crash-points"}
+
+    runs = search(Weighted, 60, replicas=3, cpu_s=lambda run: 1)
+    workloads = Counter(run.options.workload for run in runs if is_usual(run))
+    assert workloads["set"] > max(workloads["kv"], workloads["counter"])
+
+
 def test_costly_operations_make_later_runs_smaller():
     def operations(runs):
         return sum(run.options.rate * run.options.time_limit_s for run in runs[2:])
 
-    assert operations(search(Server, 8, operation_s=0.1)) < operations(search(Server, 8)) / 2
+    costly = search(Server, 8, cpu_s=partial(usual_cpu_s, operation_s=0.1))
+    assert operations(costly) < operations(search(Server, 8)) / 2
 
 
 def test_a_replay_keeps_the_size_that_the_costs_have_decided():
@@ -144,7 +175,8 @@ def test_a_replay_keeps_the_size_that_the_costs_have_decided():
 
 
 def test_the_rate_and_the_length_of_the_test_are_kept_at_any_cost():
-    for run in search(Server, 4, operation_s=1, rate=50.0, time_limit_s=40.0):
+    costly = partial(usual_cpu_s, operation_s=1)
+    for run in search(Server, 4, cpu_s=costly, rate=50.0, time_limit_s=40.0):
         assert (run.options.rate, run.options.time_limit_s) == (50, 40)
 
 

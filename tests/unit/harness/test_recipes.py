@@ -100,7 +100,8 @@ def test_the_main_recipe_gets_a_second_run_before_all_others_have_had_their_firs
     recipes = [Made("main", OfTheRest(3)), *(Made(name, OfTheRest(1)) for name in "abcde")]
     for seed in range(20):
         names = search(recipes, 8, seed=seed, opening=[Made(name, Fixed(0)) for name in "xy"])
-        assert names[2:6] == ["main", "main", "a", "b"]
+        assert names[2] == "main"
+        assert names[: names.index("c")].count("main") > 1
 
 
 def test_a_new_recipe_needs_only_its_class_and_an_entry_in_a_list():

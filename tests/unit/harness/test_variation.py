@@ -11,7 +11,7 @@ import gong
 from gong.harness.adapters.settings import Configurable
 from gong.harness.cli import maelstrom
 from gong.harness.errors import InputError
-from gong.harness.faults.fault import Need
+from gong.harness.faults.fault import Need, Placement
 from gong.harness.faults.interface import FaultStats
 from gong.harness.faults.kinds import KINDS
 from gong.harness.planning import faults
@@ -19,7 +19,8 @@ from gong.harness.planning.memory import with_injected
 from gong.harness.planning.options import RunOptions
 from gong.harness.run import preparation
 from gong.harness.run.checks.coverage import do_nodes_talk
-from gong.harness.run.preparation import prepare
+from gong.harness.run.job import Job
+from gong.harness.run.preparation import prepare, prepare_job
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.replay import restated
 from gong.harness.search.tally import Tally
@@ -68,8 +69,8 @@ def values(prepared, name):
     return {getattr(run.options, name) for run in prepared}
 
 
-def following(recipe, prepared):
-    return [run for run in prepared if (f"focus: {recipe}", True) in run.options.choices]
+def is_aimed_at_elections(run):
+    return any(Placement.AT_ROLE_CHANGES in kind.placement for kind in run.kinds.values())
 
 
 def needs(run):
@@ -117,10 +118,14 @@ def test_a_named_partition_is_also_aimed_but_a_named_kill_spares_the_majority():
 
 
 def test_a_promise_of_progress_gets_runs_that_leave_a_majority_alone():
-    aimed = following("progress", runs(progress_within_s=10.0))
-    assert aimed
-    assert all(kind.is_confined for run in aimed for kind in run.kinds.values())
-    assert not following("progress", runs())
+    def sparing(prepared):
+        kinds = [
+            run.kinds.values() for run in prepared if run.kinds and Need.DISK not in needs(run)
+        ]
+        return sum(all(kind.is_confined for kind in each) for each in kinds)
+
+    fixed = {"time_limit_s": 20.0}
+    assert sparing(runs(progress_within_s=10.0, **fixed)) > sparing(runs(**fixed))
 
 
 def test_the_recommended_faults_get_some_runs_and_the_recommended_keys_all():
@@ -164,13 +169,15 @@ class Declaring(Configurable, Server):
     varied_maintenance = ("leads",)
 
 
-def searched(system, count, **given):
-    """Return the runs of a search, each of which gets through the first 16 faults of its plan."""
-    tally, prepared = Tally(first_seed=0, limit_s=1), []
-    for seed in range(count):
+def searched(system, count, *, first_seed=0, faults_max=16, **given):
+    """Return the runs of a search, each of which gets through the first faults of its plan."""
+    tally, prepared = Tally(first_seed=first_seed, limit_s=1), []
+    for seed in range(first_seed, first_seed + count):
         options = {"vary": True, "virtual_time": True, "already_tried": tuple(tally.tried)}
-        prepared.append(run := prepare(options | given | {"seed": seed}, test=gong.Test(system)))
-        made = with_injected(dict(run.options.choices), [each.kind for each in run.plan[:16]])
+        job = Job(options=options | given | {"seed": seed}, experience=tally.start_new_run())
+        prepared.append(run := prepare_job(job, gong.Test(system)))
+        injected = [each.kind for each in run.plan[:faults_max]]
+        made = with_injected(dict(run.options.choices), injected)
         tally.add(seed, RunResult(outcome="passed", choices=made))
     return prepared, tally.result(None)
 
@@ -189,9 +196,9 @@ def test_a_search_tries_what_an_adapter_declares_and_names_the_rest():
 
 
 @pytest.mark.slow
-def test_a_search_takes_the_faults_of_a_recipe_in_turn():
+def test_a_search_takes_the_faults_of_elections_in_turn():
     prepared, _ = searched(Server, 40, time_limit_s=20.0)
-    drawn = Counter(run.options.drawn_faults for run in following("elections", prepared))
+    drawn = Counter(run.options.drawn_faults for run in prepared if is_aimed_at_elections(run))
     assert {("kill-new-leaders",), ("partition-new-leaders",)} <= drawn.keys()
     assert max(drawn.values()) - min(drawn.values()) <= 2
 
@@ -201,34 +208,39 @@ def test_a_search_that_knows_no_leader_still_aims_at_elections_and_at_storage():
         leads = gong.System.leads
 
     prepared, _ = searched(Leaderless, 16, time_limit_s=20.0)
-    assert following("elections", prepared)
-    assert following("storage", prepared)
+    assert any(map(is_aimed_at_elections, prepared))
+    assert any(Need.DISK in needs(run) for run in prepared)
 
 
-def test_a_search_tries_crash_points_at_its_next_turn_of_storage():
-    tried = ("drawn: kill", "fault: kill-voters", *("focus: elections", "focus: others") * 4)
-    prepared = runs(already_tried=tried, time_limit_s=20.0)
-    assert all("crash-points" in run.kinds for run in prepared)
+@pytest.mark.parametrize("first_seed", [0, 100, 200])
+def test_the_first_run_with_faults_of_disks_crashes_nodes_at_file_operations(first_seed):
+    prepared, _ = searched(Server, 8, first_seed=first_seed, time_limit_s=20.0)
+    assert "crash-points" in next(run for run in prepared if Need.DISK in needs(run)).kinds
 
 
-def test_some_runs_crash_the_nodes_during_all_of_the_maintenance():
-    aimed = following("maintenance", runs(Declaring))
-    assert {(*run.kinds, *run.options.maintenance) for run in aimed} == {("crash-points", "leads")}
-    assert all(run.options.maintenance_interval_s < run.options.time_limit_s for run in aimed)
+def test_a_search_soon_crashes_the_nodes_during_frequent_maintenance():
+    prepared, _ = searched(Declaring, 12)
+    assert any(
+        run.options.maintenance == ("leads",) and run.options.maintenance_interval_s < 1
+        for run in prepared
+        if set(run.kinds) == {"crash-points"}
+    )
 
 
-def test_later_runs_kill_all_nodes_during_stalls_and_after_maintenance():
-    usual = ("elections", "storage", "others", "maintenance", "contention", "starvation")
-    tried = [f"focus: {name}" for name in (*usual, "long outage")] * 10 + ["focus: basics"]
-    later = {"already_tried": tuple(tried), "virtual_time": True, "replicas": 3}
-    by_kinds = {run.options.drawn_faults: run for run in runs(Declaring, **later)}
-    plan = by_kinds["stall-threads", "kill-all"].plan
-    for stall, kill in zip(plan[::2], plan[1::2], strict=True):
+@pytest.mark.slow
+def test_a_search_kills_all_nodes_during_stalls_and_after_maintenance():
+    class Weighted(Declaring):
+        varied_workloads = ("kv", "set", "set")
+
+    prepared, _ = searched(Weighted, 25, replicas=3)
+    by_kinds = {run.options.drawn_faults: run for run in prepared}
+    stalled = by_kinds["stall-threads", "kill-all"]
+    for stall, kill in zip(stalled.plan[::2], stalled.plan[1::2], strict=True):
         assert stall.start_s < kill.start_s < stall.end_s < kill.end_s
+    assert stalled.options.workload == "set"
     assert by_kinds["kill-after-maintenance",].options.settings
-    weighted = type("Weighted", (Declaring,), {"varied_workloads": ("kv", "set", "set")})
-    assert values(following("kills during stalls", runs(weighted, **later)), "workload") == {"set"}
-    spared = runs(Declaring, nemesis="all,-kill-all", **later)
+
+    spared, _ = searched(Weighted, 25, replicas=3, nemesis="all,-kill-all")
     assert not {"kill-all", "kill-after-maintenance"} & kinds_of(spared)
 
 
@@ -297,20 +309,23 @@ def test_a_search_injects_rare_faults_but_only_if_the_test_allows_them():
         assert not rare & kinds_of(searched(Server, 80, **given)[0])
 
 
-def test_a_search_that_has_neither_killed_nor_cut_does_so_next():
-    prepared = runs(already_tried=("focus: storage",) * 3)
-    assert {frozenset(run.kinds) for run in prepared} == {
-        frozenset({"kill-leader", "partition-leader"})
-    }
+def test_a_search_soon_repeats_the_basic_faults_if_its_first_run_had_no_time_for_them():
+    def basic_runs(faults_max):
+        prepared, _ = searched(Server, 6, faults_max=faults_max)
+        return [set(run.kinds) for run in prepared].count({"kill-leader", "partition-leader"})
+
+    assert basic_runs(faults_max=0) == 2
+    assert basic_runs(faults_max=2) == 1
 
 
-def test_the_first_runs_of_a_stack_kill_each_role_and_cut_each_link():
+def test_the_first_run_of_a_stack_soon_kills_each_role_and_cuts_each_link():
     services = {
         "api": gong.Service("api {port} {cache.url}"),
         "cache": gong.Service("cache {port}"),
     }
     stack = gong.Stack(client=type("Client", (gong.StackClient,), {}), **services)
-    assert kinds_of(searched(stack, 2, workload="kv")[0]) >= {
+    (first,), _ = searched(stack, 1, workload="kv")
+    assert {fault.kind for fault in first.plan[: len(first.plan) // 4]} >= {
         "kill:api",
         "kill:cache",
         "partition:api-cache",
