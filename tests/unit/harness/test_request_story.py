@@ -22,6 +22,8 @@ STARTUP = b"\0\0\0\x10\0\x03\0\0user\0a\0\0"
 def history_of(run, operations, kills=()):
     """Each operation is a name, a value and two times. Healing is at 900 ms.
 
+    An operation whose value is "lost" has an unknown outcome.
+
     Each kill is a node and a time. A power cut also has the number of files that it has damaged.
     """
     events = [{"process": "nemesis", "type": "info", "f": "heal", "time": 900 * MS}]
@@ -33,7 +35,8 @@ def history_of(run, operations, kills=()):
             events[-2]["value"] |= {"starts": number}
             events[-1]["value"] |= {"ends": number, "files_with_lost_data": lost[0]}
     for process, (f, value, *times) in enumerate(operations):
-        for kind, time in zip(("invoke", "ok"), times, strict=True):
+        outcome = "info" if value == "lost" else "ok"
+        for kind, time in zip(("invoke", outcome), times, strict=True):
             events.append(
                 {"process": process, "type": kind, "f": f, "value": value, "time": time * MS}
                 | {"node": "bank" if f == "list" else "api"}
@@ -312,3 +315,20 @@ def test_a_broken_assertion_is_shown_with_the_faults_at_its_time(tmp_path, at_ms
     history = history_of(tmp_path, ORDERS, kills=[("api", 200), ("db", 300)])
     judged = {"outcome": "failed", "findings": [{"kind": "broken assertion", "time": at_ms * MS}]}
     assert cause_of(tmp_path, history, judged, None).startswith(expected)
+
+
+def test_an_operation_that_never_recovers_is_shown_with_the_faults_at_its_first_failure(tmp_path):
+    operations = [
+        ("order", "lost", 100, 110),
+        ("order", 50, 120, 130),
+        ("order", "lost", 195, 210),
+        ("refund", 50, 250, 260),
+        ("order", "lost", 295, 310),
+    ]
+    history = history_of(tmp_path, operations, kills=[("db", 105), ("api", 200), ("db", 300)])
+    judged = {"outcome": "failed", "findings": [{"kind": "no recovery", "subject": "order"}]}
+    assert cause_of(tmp_path, history, judged, None).splitlines() == [
+        "The failures of order at api began at 0.095 s.",
+        "Faults active at that time:",
+        "  - kill on api",
+    ]
