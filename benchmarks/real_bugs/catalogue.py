@@ -215,7 +215,7 @@ BUGS: Final = (
         "redispy-3600",
         "A read through the client-side cache hangs.",
         Release("pypi", "redis", "5.2.1", server=_REDIS),
-        Release("pypi", "redis", "8.1.0", server=_REDIS),
+        Release("pypi", "redis", "8.2.1", server=_REDIS),
         ("^hung request: GET",),
     ),
     Bug(
