@@ -50,7 +50,7 @@ def _perform(connection: Any, f: str, key: Any, value: object) -> object:  # noq
             ):
                 raise TypeError(f"scan must return a list of (key, value) pairs, not {rows!r}")
             # A row outside the range is kept, so that the checker reports it.
-            others = predicate.conditions[bool(ranges) :]
+            others = predicate.conditions[1:] if ranges else predicate.conditions
             return [row for row in rows if all(one.holds(*row) for one in others)]
         case _:
             raise TypeError(f"cannot execute {[f, key, value]!r}")

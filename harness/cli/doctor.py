@@ -30,7 +30,7 @@ Example:
 def _why_no_native_parts() -> str:
     if missing := missing_parts():
         first, *others = missing
-        also = f". These parts are missing too: {', '.join(others)}" * bool(others)
+        also = f". These parts are missing too: {', '.join(others)}" if others else ""
         return f"the part {first} is missing: {missing[first]}{also}"
     try:
         for package in ("checker", "history", "node"):

@@ -73,7 +73,8 @@ def command(*, run: Path, jobs: int | None, as_json: bool, **limits: Any) -> Exi
         click.echo(msgspec.json.encode(msgspec.to_builtins(found) | absent | windows))
     else:
         click.echo("\n".join(summary(found, stories)))
-        click.echo(f"\n  report       {report}\n" * is_measured, nl=False)
+        if is_measured:
+            click.echo(f"\n  report       {report}")
     is_decided = is_measured and found.stopped_by != "divergence"
     return ExitCode.NOT_VALID if is_decided else ExitCode.UNDECIDED
 
@@ -85,8 +86,8 @@ def summary(found: Branching, stories: Sequence[tuple[str, Story]]) -> Iterator[
     yield f"\n  {'moment':>10}  branches with the failure ({visible(found.anomaly)})"
     for moment in found.moments:
         bar = ("█" * round(_BAR * moment.share)).ljust(_BAR, "·")
-        other = f", {moment.failed_otherwise} failed otherwise" * bool(moment.failed_otherwise)
-        diverged = f"; {moment.diverged} more diverged" * bool(moment.diverged)
+        other = f", {moment.failed_otherwise} failed otherwise" if moment.failed_otherwise else ""
+        diverged = f"; {moment.diverged} more diverged" if moment.diverged else ""
         count = f"{moment.failed} of {moment.branches}"
         yield f"  {moment.at_s:8.3f} s  {bar}  {count}{other}{diverged}"
     for title, story in stories:

@@ -17,6 +17,7 @@ from gong.harness.cli.run_options import given_by, parser
 from gong.harness.cli.scheduler import connect, scheduler_options
 from gong.harness.concurrency.futures import result_of
 from gong.harness.errors import WorkLost, as_input_error
+from gong.harness.formatting.plurals import count_of
 from gong.harness.planning.options import flags_of
 from gong.harness.run.job import Job
 from gong.harness.run.preparation import prepare_job
@@ -220,10 +221,8 @@ def _check(cells: Sequence[Job], names: Sequence[str]) -> bool:
 def _announce(suite: SuiteDirectory, jobs: int) -> None:
     state = suite.state
     verb = f"Resuming after {len(state.runs)} runs" if state.runs else "Starting"
-    cells = len(state.definition.cells)
-    click.echo(
-        f"{verb}: {cells} cell{'s' * (cells > 1)}, {jobs} at a time, in {suite.path}", err=True
-    )
+    cells = count_of(len(state.definition.cells), "cell")
+    click.echo(f"{verb}: {cells}, {jobs} at a time, in {suite.path}", err=True)
 
 
 def _show(suite: SuiteDirectory, run: RunRecord) -> None:
@@ -231,6 +230,6 @@ def _show(suite: SuiteDirectory, run: RunRecord) -> None:
     progress = f"{len(state.runs)}, {state.seconds:.0f} of {definition.budget_s or 0:.0f} s"
     if definition.rounds is not None:
         progress = f"{len(state.runs)}/{definition.rounds * len(definition.cells)}"
-    why = f": {run.anomaly or run.reason}" * (run.outcome != "passed")
+    why = f": {run.anomaly or run.reason}" if run.outcome != "passed" else ""
     line = f"[{progress}] {definition.cells[run.cell].name}, seed {run.seed}: {run.outcome}{why}"
     click.echo(printable(line), err=True)

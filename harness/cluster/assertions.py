@@ -152,7 +152,8 @@ class _Collector:
 
     def is_new(self, assertion: Assertion) -> bool:
         """Return whether the collector has not yet seen an equivalent assertion."""
-        count, launch = len(self._seen), assertion.launch * (assertion.result == "broken")
+        count = len(self._seen)
+        launch = assertion.launch if assertion.result == "broken" else ""
         self._seen.add(
             (assertion.node, launch, assertion.result, assertion.kind, assertion.message)
         )
@@ -231,7 +232,9 @@ def _convert(reported: _Reported, source: Assertion) -> Assertion:
         is_broken = reported.hit and (not reported.condition or is_reachability)
         result = "broken" if is_broken else "held"
     at = reported.location or _Location()
-    place = f"{at.file}:{at.begin_line}" + f" in {at.function}" * bool(at.function)
+    place = f"{at.file}:{at.begin_line}"
+    if at.function:
+        place += f" in {at.function}"
     details = json.dumps(reported.details, ensure_ascii=False) if reported.details else ""
     return replace(
         source,

@@ -110,7 +110,9 @@ def whole_report(lines: Sequence[str], sign: int) -> range:
             if not any(line.startswith(_CHAINED) for line in lines[end + 1 : end + 3]):
                 return numbers[sign : end + 1]
             end += 2
-    below = numbers[sign + 1 + lines[sign].endswith(":") :]  # Rust's message has its own line
+    below = numbers[sign + 1 :]
+    if lines[sign].endswith(":"):  # Rust's message has its own line
+        below = below[1:]
     return numbers[sign : next((n for n in below if not _STACK.match(lines[n])), None)]
 
 

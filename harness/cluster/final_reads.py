@@ -40,7 +40,8 @@ async def read_each_node(
                 served.append(client)
         if not served and trio.current_time() > deadline:
             return _problem("every node refused", clients[-1])
-    for client in served[: len(served) > 1]:
+    if len(served) > 1:
+        client = served[0]
         if await _read(client, read_all, limit_s, may_refuse=has_secondaries) is None:
             return _problem(f"{blamed(client)} did not serve", client)
     return None

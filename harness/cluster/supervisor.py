@@ -188,7 +188,8 @@ class Supervisor(ABC):
             lifetimes = member.lifetimes
             lifetimes.exits.append(OwnExit(status, lifetimes.launched, time.monotonic_ns()))
             is_loop, ends = trio.current_time() - started < _RESTART_S[1], member.ends
-            delay_s = min(max(2 * delay_s * is_loop, _RESTART_S[0]), _RESTART_S[1])
+            delay_s = max(2 * delay_s, _RESTART_S[0]) if is_loop else _RESTART_S[0]
+            delay_s = min(delay_s, _RESTART_S[1])
             await trio.sleep(delay_s)
             async with self._launching:
                 if self.is_up(node) and member.ends == ends:

@@ -14,8 +14,10 @@ import trio
 
 def stop_signals() -> list[signal.Signals]:
     """Return the signals that ask gong to stop. SIGHUP is left out if `nohup` has disabled it."""
-    hangup = [signal.SIGHUP] * (signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN)
-    return [signal.SIGINT, signal.SIGTERM, *hangup]
+    signals = [signal.SIGINT, signal.SIGTERM]
+    if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
+        signals.append(signal.SIGHUP)
+    return signals
 
 
 def discard_lost_output() -> None:

@@ -266,7 +266,9 @@ def _step_text(step: _Step, outcome: str) -> str:
     if outcome != "ok":
         return f"read key {key}"
     if isinstance(value, list):
-        elements = ["…"] * (len(value) > _ELEMENTS_MAX) + [*map(name_text, value[-_ELEMENTS_MAX:])]
+        elements = [*map(name_text, value[-_ELEMENTS_MAX:])]
+        if len(value) > _ELEMENTS_MAX:
+            elements.insert(0, "…")
         return f"read key {key} → [{' '.join(elements)}]"
     return f"read key {key} → {'empty' if value is None else name_text(value)}"
 
@@ -274,4 +276,6 @@ def _step_text(step: _Step, outcome: str) -> str:
 def _rows_text(given: object) -> str:
     rows = RowReader(()).rows(given) or []
     parts = [" ".join(name_text(value_of(part)) for part in row) for row in rows[:_ROWS_MAX]]
-    return f"{{{', '.join(parts + ['…'] * (len(rows) > _ROWS_MAX))}}}"
+    if len(rows) > _ROWS_MAX:
+        parts.append("…")
+    return f"{{{', '.join(parts)}}}"

@@ -246,7 +246,8 @@ def concerning(
         if _BEGIN.fullmatch(call.request):
             unfinished.discard(call.connection)
         elif _COMMIT.fullmatch(call.request):
-            found.update([call] * (call.connection in unfinished))
+            if call.connection in unfinished:
+                found.add(call)
             unfinished.discard(call.connection)
         elif served and all(map(is_foreign, served)):
             continue

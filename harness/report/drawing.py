@@ -146,8 +146,9 @@ def table(
 
 def _faults(active: Sequence[Fault]) -> str:
     """List the first few faults, each in full, because its end says which call it hit."""
+    listed = "; ".join(map(str, active[:_FAULTS_MAX]))
     more = len(active) - _FAULTS_MAX
-    return "; ".join([*map(str, active[:_FAULTS_MAX]), *[f"and {more} more"] * (more > 0)])
+    return f"{listed}; and {more} more" if more > 0 else listed
 
 
 def _cut(words: str) -> str:

@@ -139,10 +139,11 @@ class RequestStory:
         """Return the story for a terminal."""
         rows = self._outline()
         places = [_place(row) for row in rows]
-        more = f" ({len(rows)} of {count_of(len(self.rows), 'event')})" * (
-            len(rows) < len(self.rows)
-        )
-        lines, tags = [f"{self.title}{more}:"], 2 * any(row.tag for row in rows)
+        title = self.title
+        if len(rows) < len(self.rows):
+            title += f" ({len(rows)} of {count_of(len(self.rows), 'event')})"
+        lines = [f"{title}:"]
+        tags = 2 if any(row.tag for row in rows) else 0
         for row, place in zip(rows, places, strict=True):
             head = f"{row.at_s:8.3f} s  {row.tag:<{tags}}{place:<{max(map(len, places))}}  "
             reply = f" ⇒ {self._excerpt(row.reply.text, _REPLY_MAX)}" if row.reply else ""
@@ -188,7 +189,7 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
     if not subjects:
         return None
     ids += attribution.ids_of(subjects, load)
-    tags = {o.index: chr(ord("A") + n) * (len(subjects) > 1) for n, o in enumerate(subjects)}
+    tags = {o.index: chr(ord("A") + n) if len(subjects) > 1 else "" for n, o in enumerate(subjects)}
     origin, wrong_at = origin_of(history), _time_of_wrong_response(cited)
     everything = [fault for fault in faults_of(history) if fault.start <= wrong_at]
     if not stored.is_complete:
@@ -245,13 +246,14 @@ def _time_of_wrong_response(cited: Sequence[Operation]) -> float:
 def _title(subjects: Sequence[Operation], tags: Mapping[int, str]) -> str:
     *others, last = (
         " ".join(f"{name_text(part):.60}" for part in (o.f, o.key, o.value) if part is not None)
-        + f" ({tags[o.index]})" * (len(subjects) > 1)
+        + (f" ({tags[o.index]})" if len(subjects) > 1 else "")
         for o in subjects
     )
     if not others:
         return f"What happened to {last}"
     overlap = max(o.call_time for o in subjects) < min(map(end_of, subjects))
-    return f"What happened to {', '.join(others)} and {last}{', which overlapped' * overlap}"
+    title = f"What happened to {', '.join(others)} and {last}"
+    return f"{title}, which overlapped" if overlap else title
 
 
 def _duplicate(
@@ -291,7 +293,9 @@ def _call_rows(
             at_s=((call.end or start) - origin) / NS_PER_S,
             source=visible(call.callee),
             target=visible(call.caller),
-            text="no response" if call.end is None else "lost: " * call.is_lost + answer,
+            text="no response"
+            if call.end is None
+            else (f"lost: {answer}" if call.is_lost else answer),
             tag=tag_of[call],
             rank=_Rank.DUPLICATE if call in duplicate else rank,
         )

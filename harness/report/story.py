@@ -268,9 +268,11 @@ def _ranked(events: Sequence[_Event], anchors: Sequence[tuple[int, int]]) -> lis
         if event.kind is None:
             return -inf
         distance = min(max(begin - event.time, event.time - end, 0) for begin, end in anchors)
-        # Where messages are known, they say more than log lines, and have exact times.
-        bias = {"operation": -4 * event.is_related, "log line": has_messages}.get(event.noun, 0)
-        bias += _BEFORE_FAULTS * (event.time < first_fault)
+        bias = _BEFORE_FAULTS if event.time < first_fault else 0
+        if event.noun == "operation" and event.is_related:
+            bias -= 4
+        elif event.noun == "log line" and has_messages:
+            bias += 1  # messages say more than log lines, and have exact times
         return bias + log2(frequency[event.noun, event.kind]) + log2(1 + distance / _NEAR)
 
     seen = Counter[Hashable]()
@@ -281,7 +283,8 @@ def _ranked(events: Sequence[_Event], anchors: Sequence[tuple[int, int]]) -> lis
     ranked = []
     for _, event in sorted(costs, key=lambda each: each[0]):
         is_limited = event.noun in {"operation", "log line"} and event.kind is not None
-        seen[event.noun] += is_limited
+        if is_limited:
+            seen[event.noun] += 1
         if not is_limited or seen[event.noun] <= _OPTIONAL_MAX:
             ranked.append(event)
     return ranked
@@ -335,7 +338,7 @@ def _rows(events: Sequence[_Event], origin: int, end: float) -> Story:
 
 
 def _cut(text: str, length: int) -> str:
-    return text[:length] + "…" * (len(text) > length)
+    return f"{text[:length]}…" if len(text) > length else text
 
 
 def _exchange(operation: Operation) -> tuple[str, str]:

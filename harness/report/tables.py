@@ -88,7 +88,12 @@ def log_rows(
     times_of_steps = [t for o in steps for t in (o.call_time, o.return_time) if t is not None]
     lines = log_lines(directories, moments or times_of_steps or [end], {o.node for o in steps})
     timed: list[tuple[float, str, str, str]] = [
-        (inf if line.time is None else line.time, line.log, line.text, "gap" * line.follows_gap)
+        (
+            inf if line.time is None else line.time,
+            line.log,
+            line.text,
+            "gap" if line.follows_gap else "",
+        )
         for line in lines
     ]
     if times := [line.time for line in lines if line.time is not None]:

@@ -298,7 +298,7 @@ def _failures(search: Searched) -> Iterator[tuple[str, str]]:
 
 
 def _extent(search: Searched) -> str:
-    undecided = f" ({search.undecided:,} undecided)" * bool(search.undecided)
+    undecided = f" ({search.undecided:,} undecided)" if search.undecided else ""
     unfinished = f"; {search.unfinished:,} more did not finish" if search.unfinished else ""
     return (
         f"{count_of(search.runs, 'run')}{undecided} in {search.seconds:,.0f} s, "
@@ -314,7 +314,7 @@ def _shares(cpu_s: dict[str, float]) -> str:
 
 def _in_all(search: Searched) -> str:
     """Say what it took to find the run that decided a search."""
-    virtual = f" in {search.virtual_seconds:,.0f} virtual seconds" * bool(search.virtual_seconds)
+    virtual = f" in {search.virtual_seconds:,.0f} virtual seconds" if search.virtual_seconds else ""
     operations = count_of(search.operations, "operation")
     return f"{operations} and {count_of(search.faults, 'fault')}{virtual}"
 
@@ -372,11 +372,13 @@ def _figures(result: RunResult, *, is_verbose: bool) -> Iterator[tuple[str, str]
             "images",
             ", ".join(f"{name} ({short_id(each)})" for name, each in result.images.items()),
         )
-    retries = f", {count_of(result.retries, 'retry', 'retries')}"
-    yield "operations", _operations(result) + retries * is_verbose
+    retries = f", {count_of(result.retries, 'retry', 'retries')}" if is_verbose else ""
+    yield "operations", _operations(result) + retries
     if result.faults:
         changes, faults = result.leader_changes, _faults(result, is_verbose=is_verbose)
-        yield "faults", faults + f"; the leader changed {times(changes)}" * bool(changes)
+        if changes:
+            faults += f"; the leader changed {times(changes)}"
+        yield "faults", faults
     if is_verbose:
         yield from _measurements(result)
     yield from _about_repeating(result)
@@ -406,8 +408,9 @@ def _measurements(result: RunResult) -> Iterator[tuple[str, str]]:
         yield "each kill", f"hit {fewest} or more operations in flight{election}"
     longest = f"longest outage {result.longest_unavailable_s:.1f} s"
     outages = f"{result.unavailable_s:.1f} s in total, {longest}"
-    served = f"; served for {result.served_share:.0%} of the load"
-    yield "unavailable", outages + served * bool(result.faults and result.served_share)
+    if result.faults and result.served_share:
+        outages += f"; served for {result.served_share:.0%} of the load"
+    yield "unavailable", outages
     healing = f"healing and final reads {result.healing_s:.1f} s"
     yield "phases", f"load {result.seconds:.1f} s, {healing}, checking {result.checking_s:.1f} s"
 

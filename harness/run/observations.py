@@ -89,7 +89,8 @@ class Progress:
         """Count an operation that has ended."""
         if is_ok:
             self.ok += 1
-            self.writes += not is_read
+            if not is_read:
+                self.writes += 1
         elif is_unknown:
             self.unknown += 1
         else:

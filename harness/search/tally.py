@@ -211,9 +211,8 @@ class Tally:
         if result.outcome == "passed":
             self._add_warnings(seed, result)
             return [result]
-        self._empty_runs += not result.ok or any(
-            each.kind in _SIGNS_OF_EMPTY for each in result.findings
-        )
+        if not result.ok or any(each.kind in _SIGNS_OF_EMPTY for each in result.findings):
+            self._empty_runs += 1
         self._undecided.add(seed, [str(result.reason)])
         if self._unconfirmed is None and _is_unconfirmed(result):
             self._unconfirmed = result
@@ -274,8 +273,11 @@ class Tally:
             cpu_s=self._cpu_parts(),
         )
         if deciding is not None:
-            gave_up = f"The search gave up, because its first {self.runs} runs were all undecided."
-            notes = [*deciding.notes, *[gave_up] * self._is_hopeless]
+            notes = list(deciding.notes)
+            if self._is_hopeless:
+                notes.append(
+                    f"The search gave up, because its first {self.runs} runs were all undecided."
+                )
             return replace(deciding, search=searched, notes=notes)
         passed = self._latest.get("passed") or RunResult(outcome="undecided")
         gaps = self._open_gaps()

@@ -118,10 +118,14 @@ class Bisection:
 
     async def _count(self, moment: Moment, seed: int) -> None:
         ending = await self.branch(moment.at_s, seed)
-        moment.diverged += ending == "diverged"
-        moment.branches += ending != "diverged"
-        moment.failed += ending == "failed"
-        moment.failed_otherwise += ending == "failed otherwise"
+        if ending == "diverged":
+            moment.diverged += 1
+        else:
+            moment.branches += 1
+        if ending == "failed":
+            moment.failed += 1
+        elif ending == "failed otherwise":
+            moment.failed_otherwise += 1
 
 
 def _is_clear(moment: Moment, share: float | None) -> bool:

@@ -132,7 +132,7 @@ def read_suite_file(path: Path) -> SuiteFile:
         raise InputError(f"{path}: the values are nested too deeply") from error
     except msgspec.ValidationError as error:
         keys = ", ".join(SuiteFile.__struct_encode_fields__)
-        hint = f"; expected one of {keys}" * ("unknown field" in str(error))
+        hint = f"; expected one of {keys}" if "unknown field" in str(error) else ""
         raise InputError(f"{path}: {error}{hint}") from error
     except ValueError as error:  # invalid TOML, or an integer with thousands of digits
         raise InputError(f"{path}: {error}") from error

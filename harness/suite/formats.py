@@ -75,10 +75,11 @@ def as_markdown(result: SuiteResult) -> str:
 def as_junit(result: SuiteResult) -> bytes:
     """Return JUnit XML with one test case for each cell. An undecided cell is an error."""
     counts = Counter(cell.outcome for cell in result.cells)
+    interruptions = 0 if result.is_complete else 1
     totals = {
-        "tests": str(len(result.cells) + (not result.is_complete)),
+        "tests": str(len(result.cells) + interruptions),
         "failures": str(counts["failed"]),
-        "errors": str(counts["undecided"] + (not result.is_complete)),
+        "errors": str(counts["undecided"] + interruptions),
         "time": str(result.seconds),
     }
     root = Element("testsuites", totals)
@@ -111,7 +112,10 @@ def as_junit(result: SuiteResult) -> bytes:
 
 
 def _by_anomaly(result: SuiteResult) -> Iterator[tuple[str, Iterator[FailureGroup]]]:
-    return groupby(result.failures, lambda each: each.anomaly + " (expected)" * each.is_expected)
+    def title(group: FailureGroup) -> str:
+        return f"{group.anomaly} (expected)" if group.is_expected else group.anomaly
+
+    return groupby(result.failures, title)
 
 
 def _rate(group: FailureGroup) -> str:

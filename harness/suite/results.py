@@ -139,7 +139,7 @@ def _cell_result(cell: Cell, runs: Sequence[RunRecord]) -> CellResult:
     if counts["failed"]:
         outcome = "passed" if cell.expects_failure else "failed"
         anomalies = dict.fromkeys(run.anomaly or "" for run in runs if run.outcome == "failed")
-        expected = " as expected" * cell.expects_failure
+        expected = " as expected" if cell.expects_failure else ""
         reason = f"{counts['failed']} of {len(runs)} failed{expected}: {', '.join(anomalies)}"
     elif not runs:
         outcome, reason = "undecided", "no run finished"

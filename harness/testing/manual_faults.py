@@ -197,7 +197,9 @@ class ManualFaults:
         if isinstance(network, HostNetwork) and (from_clients or network.why_no_cuts):
             raise Misuse(f"cannot isolate a node: {network.why_no_cuts or NO_CLIENT_LINKS}")
         self._require_set_up(Ability.CUT)
-        others = {*self.nodes, *[CLIENTS] * from_clients} - {node}
+        others = set(self.nodes) - {node}
+        if from_clients:
+            others.add(CLIENTS)
         cut = partial(cut_links, apart([node], others))
         cut(network)
         self._cuts.append(self._begin(_Isolation, node, step="isolate").state)

@@ -222,7 +222,7 @@ class RunningSystem(ManualFaults):
         self._processes = self._processes[concurrency_of(options) :]
         running = set(filter(self.cluster.is_up, self.nodes)) - set(self._paused)
         if problem := await tested.fit(workload, keys=keys, nodes=sorted(running) or [1]):
-            advice = "; begin the load before the fault" * self._has_active_fault()
+            advice = "; begin the load before the fault" if self._has_active_fault() else ""
             raise NotJudged(f"cannot run the workload: {problem}{advice}")
         if not self._has_active_fault() and (problem := await tested.read_initially()):
             raise NotJudged(problem)

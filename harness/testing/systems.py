@@ -207,7 +207,12 @@ class Systems:
             run = prepare_manual(found, self.seed, out, given)
         except InputError as why:
             raise Misuse(re.sub(r"--(hosts|network|transport)", r"\1=", str(why))) from why
-        return self._open(run, [Ability.CUT, *[Need.DISK] * bool(disks), *[Need.CLOCK] * clocks])
+        needs: list[Ability | Need] = [Ability.CUT]
+        if disks:
+            needs.append(Need.DISK)
+        if clocks:
+            needs.append(Need.CLOCK)
+        return self._open(run, needs)
 
     @asynccontextmanager
     async def _open(

@@ -93,8 +93,10 @@ def error_groups(operations: Iterable[Operation]) -> list[ErrorGroup]:
         group = groups[shared]
         messages.setdefault(shared, set()).add(message)
         group.count += 1
-        group.fail += operation.outcome is Outcome.FAILED
-        group.info += operation.outcome is Outcome.UNKNOWN
+        if operation.outcome is Outcome.FAILED:
+            group.fail += 1
+        elif operation.outcome is Outcome.UNKNOWN:
+            group.info += 1
     largest = sorted(groups.values(), key=lambda group: -group.count)[:GROUPS_MAX]
     for group in largest:
         group.label = _label(messages[group.pattern], group.pattern)

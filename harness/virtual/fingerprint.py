@@ -236,7 +236,8 @@ def _digest(report: Report, outputs: Mapping[str, str]) -> str:
 
 def _listed(names: Sequence[str]) -> str:
     more = len(names) - _NAMES_MAX
-    return ", ".join(names[:_NAMES_MAX]) + f" and {more} more" * (more > 0)
+    listed = ", ".join(names[:_NAMES_MAX])
+    return f"{listed} and {more} more" if more > 0 else listed
 
 
 def _hash(path: Path) -> str:

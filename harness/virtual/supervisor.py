@@ -100,11 +100,13 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
         """A warning that the run may not repeat, if there is a known reason."""
         if not self.preempted:
             return None
-        others = len(self.preempted) - 1
-        return (
+        warning = (
             f"this run may not repeat: a thread of {self.preempted[0]} kept running without a "
             "system call, so gong preempted it at a moment that depends on real time"
-        ) + f"; the same happened in {others} more of the run's processes" * bool(others)
+        )
+        if others := len(self.preempted) - 1:
+            warning += f"; the same happened in {others} more of the run's processes"
+        return warning
 
 
 def next_date(start_time: str | None = None) -> date:

@@ -158,7 +158,8 @@ class Effects:
         invariants = {each.request: each for each in (*self.siblings, self)}
         for operation in (each for each in history.operations if each.f in invariants):
             if (name := invariants[operation.f].id_of(operation)) is None:
-                anonymous += outcome_of(operation) is Outcome.UNKNOWN
+                if outcome_of(operation) is Outcome.UNKNOWN:
+                    anonymous += 1
                 continue
             del unmatched[name]
             if operation.f == self.request:
@@ -268,32 +269,40 @@ class Effects:
     def _summary(self, counts: Counts) -> Summary:
         unknown, others = counts.with_outcome(Outcome.UNKNOWN), counts.unmatched.total()
         old = counts.listed.total() - counts.new.total()
-        return Summary(
+        text = (
             f"Requests of {self.request}: {len(counts.with_outcome(Outcome.OK)):,} acknowledged, "
             f"{len(counts.with_outcome(Outcome.FAILED)):,} refused, and {len(unknown):,} with an "
             f"unknown outcome, of which {sum(name in counts.new for name in unknown):,} took effect"
             f". {self.effects} listed {count_of(counts.new.total(), 'effect')}"
-            + f", of which {others:,} matched no request" * bool(others)
-            + f", and {count_of(old, 'row')} from before the load" * bool(old)
-            + "."
-            + f" {count_of(counts.anonymous, 'further request')} had an unknown outcome and no ID, "
-            "so as many duplicates could go unnoticed." * bool(counts.anonymous),
-            effects=counts.new.total() - others,
         )
+        if others:
+            text += f", of which {others:,} matched no request"
+        if old:
+            text += f", and {count_of(old, 'row')} from before the load"
+        text += "."
+        if counts.anonymous:
+            text += (
+                f" {count_of(counts.anonymous, 'further request')} had an unknown outcome and no "
+                "ID, so as many duplicates could go unnoticed."
+            )
+        return Summary(text, effects=counts.new.total() - others)
 
     def _surplus(self, counts: Counts) -> Violation:
         others = counts.unmatched.total()
         extra, unknown = others - counts.anonymous, count_of(counts.anonymous, "request")
         listed = f"listed {count_of(others, 'new effect')} with the ID of no {self.request}"
+        reason = (
+            "If the server chooses the IDs, work that is repeated gets a new one. If anything "
+            f"else adds to this list, pass other_sources=True to {self.__name__}."
+        )
+        if counts.anonymous:
+            reason = f"{unknown} without a response may have caused one each. {reason}"
         return Violation(
             anomaly="surplus effect",
             summary=f"{self.effects} listed {count_of(extra, 'effect')} more than the requests of "
             f"{self.request} can explain",
             lines=[(counts.read, f"{self.effects} {listed}: {_some([*counts.unmatched])}")],
-            reason=f"{unknown} without a response may have caused one each. "
-            * bool(counts.anonymous)
-            + "If the server chooses the IDs, work that is repeated gets a new one. If anything "
-            f"else adds to this list, pass other_sources=True to {self.__name__}.",
+            reason=reason,
             count=extra,
             surplus=[*counts.unmatched][:_SURPLUS_MAX],
             is_permanent=True,
@@ -387,7 +396,8 @@ def _overlap(attempts: Sequence[Operation]) -> bool:
 
 
 def _some(names: Sequence[str]) -> str:
-    return ", ".join(names[:_IDS_SHOWN]) + " and others" * (len(names) > _IDS_SHOWN)
+    listed = ", ".join(names[:_IDS_SHOWN])
+    return f"{listed} and others" if len(names) > _IDS_SHOWN else listed
 
 
 def _ending(operation: Operation) -> str:

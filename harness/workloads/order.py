@@ -115,7 +115,8 @@ class _Limit(Around):
         return Around.next(self, context) if self.left > 0 else None
 
     def pass_on(self, request: Request, after: Load) -> Step:
-        return request, _Limit(after, self.left - (request.f != LOG))
+        left = self.left if request.f == LOG else self.left - 1
+        return request, _Limit(after, left)
 
 
 @dataclass(frozen=True, slots=True)

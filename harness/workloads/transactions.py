@@ -152,10 +152,11 @@ def _count_conflicts(committed: Sequence[Operation]) -> int:
     for each in sorted(committed, key=lambda operation: operation.call):
         assert each.return_ is not None
         uses = list(_uses(each.value))
-        count += any(
+        if any(
             (used_until if is_write else written_until).get(key, -1) > each.call
             for is_write, key in uses
-        )
+        ):
+            count += 1
         for is_write, key in uses:
             if key is not None or not is_write:  # two writes of different keys do not conflict
                 used_until[key] = max(used_until.get(key, -1), each.return_)

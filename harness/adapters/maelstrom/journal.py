@@ -123,9 +123,10 @@ class Journal:
     def end(self, sent: Sent, *, has_arrived: bool) -> None:
         """Note that a message has arrived or has been lost."""
         message = sent.message
-        sent.counts.received += has_arrived
-        if has_arrived and self._log_received is not None:
-            self._log_received(f"recv {_text(message)}")
+        if has_arrived:
+            sent.counts.received += 1
+            if self._log_received is not None:
+                self._log_received(f"recv {_text(message)}")
         if self._file is None or self._room <= 0:
             return
         arrived = time.monotonic_ns() if has_arrived else None

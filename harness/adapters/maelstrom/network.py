@@ -334,7 +334,8 @@ class Messages(OnLoopback):
         if life.is_restarting and self.after_init and message.src in self._nodes:
             return False  # in Maelstrom, no broadcast reaches a node before its topology
         is_accepted = life.inbox.put(msgspec.json.encode(message) + b"\n")
-        self.overflows += not is_accepted
+        if not is_accepted:
+            self.overflows += 1
         return is_accepted
 
     def _to_client(self, life: _Life, message: Message) -> bool:

@@ -72,7 +72,8 @@ class Failure:
         """Count an operation that the fault could affect, and return whether it does."""
         self.after -= 1
         is_hit = self.after < 0 and self.is_active
-        self.hits += is_hit
+        if is_hit:
+            self.hits += 1
         return is_hit
 
     def _fail(self) -> None:

@@ -81,8 +81,10 @@ class FileSystem:
             is_fsync = bool(inode and inode.contents and not self._syncs.has_begun(request, inode))
         is_stopped = is_fsync and stop_after_fsync(request.thread)
         with self.mutex:
-            self._usage.overlapped_syncs += is_stopped
-            self._usage.exclusive_syncs += is_fsync and not is_stopped
+            if is_stopped:
+                self._usage.overlapped_syncs += 1
+            elif is_fsync:
+                self._usage.exclusive_syncs += 1
             if is_stopped:
                 # Another sync could fail and lose the data, and this one could no longer say so.
                 self._execute(request, defers_sync=self._failures.keys() == {"slow"})

@@ -79,7 +79,8 @@ class Inode:
             if inode is not None:
                 inode.names += step
                 inode.changed_ns = self.changed_ns
-                self.subdirectories += step * inode.is_directory
+                if inode.is_directory:
+                    self.subdirectories += step
         if new is not None:
             self.entries[name] = new
             new.parent, new.name = self, name

@@ -94,7 +94,8 @@ class Tripwire:
             return False
         previous, self._previous = self._previous, operation
         point = f"after `{previous}` and before `{operation}`"
-        point += IN_RECOVERY * self._is_recovering
+        if self._is_recovering:
+            point += IN_RECOVERY
         if previous and not self.reached and (point in self.seen or len(self.seen) < POINTS_MAX):
             self.seen[point] += 1
             if self.to_skip:

@@ -265,7 +265,10 @@ class Volume:
 
     def _set_entries(self, entries: Sequence[tuple[Inode, str, Inode | None]]) -> None:
         for directory, name, inode in entries:
-            self.entry_count += (inode is not None) - (name in directory.entries)
+            if name in directory.entries:
+                self.entry_count -= 1
+            if inode is not None:
+                self.entry_count += 1
             directory.set_entry(name, inode)
 
     def _count_names(self) -> None:

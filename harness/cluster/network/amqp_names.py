@@ -35,7 +35,10 @@ def amqp_words(request: bytes) -> str:
     if not (method := methods.get(int.from_bytes(payload[2:4]))) or request[0] != _METHOD:
         return ""
     words, rest = [f"{group}.{method}"], payload[6:]
-    for _ in range(words[0].startswith(_WITH_NAME) + (method == "publish")):
+    name_count = 1 if words[0].startswith(_WITH_NAME) else 0
+    if method == "publish":  # the routing key follows the exchange
+        name_count += 1
+    for _ in range(name_count):
         end = 1 + int.from_bytes(rest[:1])
         name, rest = rest[1:end].decode("ascii", "replace"), rest[end:]
         words.append("amq.gen" if name.startswith("amq.gen-") else name)

@@ -92,7 +92,8 @@ class _Rounds:
             return False
         self.count += 1
         self.completed_at[source] = now
-        self.prompted += now - self.asked_at.pop(source, -inf) <= _PROMPT_S
+        if now - self.asked_at.pop(source, -inf) <= _PROMPT_S:
+            self.prompted += 1
         _, length, began = self.streak if self.streak[0] == source else (source, 0, now)
         self.streak = (source, length + 1, began)
         if length >= _ROUNDS_MIN and now - began >= _STREAK_MIN_S:

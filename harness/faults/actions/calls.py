@@ -147,7 +147,9 @@ async def _answer(status: HTTPStatus, cluster: ClusterControl, _random: Random) 
         else f"when {call.sent}, it got {line}, and the request was not delivered"
     )
     body = json.dumps({"error": {"message": status.phrase}})
-    head = [f"HTTP/1.1 {line}", "Connection: close", *["Retry-After: 1"] * (not is_late)]
+    head = [f"HTTP/1.1 {line}", "Connection: close"]
+    if not is_late:
+        head.append("Retry-After: 1")
     head += "Content-Type: application/json", f"Content-Length: {len(body)}"
     body = "" if stop.request.sent.startswith(b"HEAD") else body
     stop.connection.answer("\r\n".join((*head, "", body)).encode())

@@ -44,9 +44,10 @@ class PointCoverage:
 
         def delay_s(point: str) -> float:
             if not (tries := self.tries(point)):
-                return _BETTER_S * (has_major and point in minor)
+                return _BETTER_S if has_major and point in minor else 0.0
             wear = levels.index(tries) / len(levels) + seen[point] / most_seen
-            return _BETTER_S * bool(untried) + _TRIED_S + _WEAR_S * wear
+            for_untried_s = _BETTER_S if untried else 0.0
+            return for_untried_s + _TRIED_S + _WEAR_S * wear
 
         return {point: delay_s(point) for point in seen}
 

@@ -72,7 +72,8 @@ async def wait_messages(network: object, node: int, count: int, ignored: Collect
 
     def tap(source: int, target: int, _: str) -> None:
         nonlocal count
-        count -= target == node and source not in ignored
+        if target == node and source not in ignored:
+            count -= 1
         if count <= 0:
             waiting.cancel()
 

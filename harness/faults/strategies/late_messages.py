@@ -62,7 +62,8 @@ class LateMessages:
             return
         for kept in list(self._kept):
             if kept.role is None:
-                kept.elections -= kind == self._traffic.leader_type
+                if kind == self._traffic.leader_type:
+                    kept.elections -= 1
                 is_due = not kept.elections
             else:
                 has_returned = (kept.target, kept.role) == (source, kind)

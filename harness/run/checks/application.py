@@ -57,9 +57,10 @@ def check_refusals(run: EndedRun) -> Iterator[Finding]:
         served = len(sent) - errors.total()
         if len(sent) >= _REQUESTS_MIN and served < _SUCCESSES_MIN * len(sent):
             is_empty = not served and (f in counted or not any(map(has_succeeded, later)))
+            prefix = "too quiet: " if is_empty else ""
             yield Finding(
                 Level.INCONCLUSIVE if is_empty else Level.WARNING,
-                f"{'too quiet: ' * is_empty}{f'only {served:,}' if served else 'none'} of "
+                f"{prefix}{f'only {served:,}' if served else 'none'} of "
                 f"{len(sent):,} requests of {f} succeeded{since}; the most common error was "
                 f"{errors.most_common(1)[0][0]}",
                 UNLESS_FAILED,
@@ -145,9 +146,12 @@ def untried_calls(of_runs: Iterable[Mapping[str, Any] | None]) -> Finding | None
         return None
     total, more = count_of(len(was_hit), "call"), len(untried) - _CALLS_SHOWN
     heading = f"no fault hit {len(untried)} of the {total} that may change something:"
+    lines = [heading, *untried[:_CALLS_SHOWN]]
+    if more > 0:
+        lines.append(f"and {more} more")
     return Finding(
         Level.WARNING,
-        "\n    ".join((heading, *untried[:_CALLS_SHOWN], *[f"and {more} more"] * (more > 0))),
+        "\n    ".join(lines),
         ["passed"],
         kind=FindingKind.UNTRIED_CALLS,
         untested=f"faults at {len(untried)} of {total}",

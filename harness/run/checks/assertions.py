@@ -81,20 +81,21 @@ def _describe(reports: Sequence[Assertion], calls: Sequence[float]) -> str:
     seconds = (first.time - calls[0]) / NS_PER_S if calls else -1
     when = f" at about {seconds:.1f} s" if seconds >= 0 else " before the first request"
     others = dict.fromkeys(each.node for each in later if each.node != first.node)
-    lines = [
-        f'{first.kind} "{first.message}" {what} on {first.node}{when}'
-        + f", and also on {', '.join(others)}" * bool(others),
-        first.place and f"at {first.place}",
-        first.details
-        and f"details: {first.details[:WIDTH_MAX]}" + "…" * (len(first.details) > WIDTH_MAX),
-    ]
-    return "\n    ".join(filter(None, lines))
+    also = f", and also on {', '.join(others)}" if others else ""
+    lines = [f'{first.kind} "{first.message}" {what} on {first.node}{when}{also}']
+    if first.place:
+        lines.append(f"at {first.place}")
+    if first.details:
+        cut = "…" if len(first.details) > WIDTH_MAX else ""
+        lines.append(f"details: {first.details[:WIDTH_MAX]}{cut}")
+    return "\n    ".join(lines)
 
 
 def _coverage(count: int, assertions: Sequence[Assertion]) -> str:
     text = f"The servers reported {count_of(count, 'assertion')}."
     if unsatisfied := satisfaction(assertions)[1]:
         listed = ", ".join(f'"{message}"' for message in unsatisfied[:_LISTED_MAX])
-        more = len(unsatisfied) - _LISTED_MAX
-        text += f" This run never satisfied {listed}" + f" and {more} more" * (more > 0) + "."
+        if (more := len(unsatisfied) - _LISTED_MAX) > 0:
+            listed += f" and {more} more"
+        text += f" This run never satisfied {listed}."
     return text

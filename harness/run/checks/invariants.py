@@ -267,7 +267,9 @@ def _explain(
     if not tally.is_first(anomaly, len(findings)):
         return
     operations, message = findings[0]
-    reasons = [f"The invariant reported {len(findings):,} violations."] * (len(findings) > 1)
+    reasons = []
+    if len(findings) > 1:
+        reasons.append(f"The invariant reported {len(findings):,} violations.")
     if not operations:
         reasons.append("It named no operation, so gong does not know when it first broke.")
     reason = f"{' '.join(reasons)}\n{waited}".strip()

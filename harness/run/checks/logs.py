@@ -70,12 +70,14 @@ def _is_quoted(found: LogFinding, run: EndedRun) -> bool:
 
 def _during_faults(logged: Sequence[LogFinding]) -> str:
     """Sum up the logs of a stack, whose services fail in many ways when another one is down."""
+    if not logged:
+        return ""
     lines = [f"{each.log}, line {each.line:,}: {_gist(each)}" for each in logged]
-    return "\n    ".join(("The logs have errors, which faults often cause:", *lines)) * bool(lines)
+    return "\n    ".join(("The logs have errors, which faults often cause:", *lines))
 
 
 def _gist(found: LogFinding) -> str:
-    often = f" ({times(found.count)})" * (found.count > 1)
+    often = f" ({times(found.count)})" if found.count > 1 else ""
     line = found.quote[-1].strip() if found.what == TRACEBACK and found.quote else found.what
     return f"{line:.100}{often}"
 

@@ -205,7 +205,7 @@ def rejected_field(answer: Body, result: str | None = None) -> str | None:
     allowed = (*_ENVELOPE, result) if result else _ENVELOPE
     sent = f"sent {answer['type']} with"
     if extra := [value_text(name) for name in answer if name not in allowed]:
-        fields = f"field{'s' * (len(extra) > 1)} {', '.join(extra)}"
+        fields = f"{'fields' if len(extra) > 1 else 'field'} {', '.join(extra)}"
         return f"{sent} the extra {fields}; Maelstrom allows only {', '.join(allowed)}"
     if type(number := answer.get("msg_id", 0)) is not int:
         return f"{sent} the msg_id {value_text(number)}; send an integer, or leave the field out"

@@ -99,7 +99,8 @@ def _select(journal: Path, violation: int | None) -> tuple[Sequence[Entry], int]
     for entry in read_journal(journal):
         origin = entry.sent if origin is None else min(origin, entry.sent)
         entries.append(entry)
-        after += violation is None or entry.sent > violation
+        if violation is None or entry.sent > violation:
+            after += 1
         if after >= _MESSAGES_AFTER and len(entries) == MESSAGES_MAX:
             break
     return entries, origin or 0

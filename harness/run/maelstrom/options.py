@@ -126,7 +126,8 @@ def check_names(nodes: Sequence[str]) -> None:
 
 def levels(text: str | None, name: str) -> tuple[str, ...]:
     """Return the levels. For registers, the last one names the assumption that Maelstrom makes."""
-    model, assumption = find_model(name), "+wfr-keys" * (name == "txn-rw-register")
+    model = find_model(name)
+    assumption = "+wfr-keys" if name == "txn-rw-register" else ""
     try:
         return tuple(model.guarantee(model.guarantee(text or None) + assumption).split(","))
     except CheckerError as why:

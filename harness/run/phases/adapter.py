@@ -334,7 +334,7 @@ class AdapterRun(Loading):
         if has_faults:
             healthy = await self.cluster.healthy()
             clients = [client for client in clients if client.node.number in healthy]
-            for client in (*clients, *clients[: len(clients) > 1]):
+            for client in [*clients, clients[0]] if len(clients) > 1 else clients:
                 with trio.move_on_after(limit_s):
                     await read_all(client)
             return None

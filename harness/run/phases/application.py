@@ -155,5 +155,7 @@ class ApplicationRun(AdapterRun):
         """Return the nodes of the largest role, whose clients reach every server between them."""
         layout = self.cluster.layout
         roles = sorted(layout.roles, key=lambda role: role in layout.dependencies)
-        widest = max(roles, key=lambda role: len(layout.roles[role]) * (role in layout.listening))
+        widest = max(
+            roles, key=lambda role: len(layout.roles[role]) if role in layout.listening else 0
+        )
         return [self.cluster.client_places[node - 1] for node in layout.roles[widest]]

@@ -44,7 +44,8 @@ async def _record(cluster: SystemCluster, context: RunContext) -> None:
 
     while True:
         await until(has_changed)
-        context.observed.leader_changes += known is not None
+        if known is not None:
+            context.observed.leader_changes += 1
         known = cluster.leader
         assert known is not None
         named = cluster.named(known)

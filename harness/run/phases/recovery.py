@@ -79,8 +79,10 @@ class Recovery:
         elif streak is not None:
             streak.attempts += 1
             streak.node, streak.last = response.node or "", answer
-            streak.before_faults += not has_faults
-            streak.probes += [answer] * self._is_probing
+            if not has_faults:
+                streak.before_faults += 1
+            if self._is_probing:
+                streak.probes.append(answer)
             streak.error = str(response.error or "the result False")
 
     def probes(self, now: float, patience_s: float) -> Load:

@@ -50,7 +50,8 @@ def follow(file: BinaryIO, checker: StreamingChecker, wait: Callable[[], bool]) 
             for line in lines:
                 event = _EVENTS.decode(line)
                 offset += len(line) + 1
-                operations += isinstance(event, Invocation)
+                if isinstance(event, Invocation):
+                    operations += 1
                 if alarm := checker.feed(event):
                     yield Report(offset=offset, operations=operations, alarm=str(alarm.anomaly))
                     return

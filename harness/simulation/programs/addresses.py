@@ -40,9 +40,9 @@ def to_bind(name: str | None) -> tuple[Address, ...]:
 def to_dial(name: str) -> tuple[Address, ...]:
     """Return the addresses that a connection to `name` tries, in order."""
     # Connecting to the wildcard address reaches the local host.
+    local = {address.version: address for address in _LOCALHOST}
     return tuple(
-        _LOCALHOST[address.version == 6] if address.place == ANY else address
-        for address in _read(name)
+        local[address.version] if address.place == ANY else address for address in _read(name)
     )
 
 

@@ -27,7 +27,7 @@ class WallClock:
     def read(self, true: int) -> int:
         """Return the time that the clock shows when the correct time is `true`."""
         for kind, amount in self._turned.items():
-            self._effects[kind] += amount != 0
+            self._effects[kind] += 1 if amount else 0
         return true + self.offset
 
 

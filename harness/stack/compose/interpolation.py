@@ -29,7 +29,8 @@ class Interpolation:
                 continue
             depth = 1
             while depth and at < len(text):
-                depth, at = depth + (text[at] == "{") - (text[at] == "}"), at + 1
+                depth += {"{": 1, "}": -1}.get(text[at], 0)
+                at += 1
             if depth or not (parts := _BRACED.fullmatch(text, found.end(), at - 1)):
                 wrong = text[found.start() : at]
                 raise InputError(f"{wrong!r:.60} is invalid; expected ${{NAME}}, or $$ for a $")

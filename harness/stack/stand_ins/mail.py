@@ -71,4 +71,5 @@ class Mail(StandIn):
 
     def _adapter(self) -> Configurable:
         options = {"key": self._key, "certificate": self.has_certificate and str(SERVER)}
-        return Program("mail_server.py", options, ["aiosmtpd", *["trustme"] * self.has_certificate])
+        packages = ["aiosmtpd", "trustme"] if self.has_certificate else ["aiosmtpd"]
+        return Program("mail_server.py", options, packages)

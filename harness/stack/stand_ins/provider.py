@@ -101,7 +101,7 @@ class Provider(StandIn):
             "responses": self._responses,
             "certificate": self.has_certificate and str(SERVER),
         }
-        return Program("provider_server.py", options, ["trustme"] * self.has_certificate)
+        return Program("provider_server.py", options, ["trustme"] if self.has_certificate else [])
 
 
 def _route(pattern: str, response: object) -> tuple[str, int, object]:

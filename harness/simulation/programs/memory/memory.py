@@ -196,7 +196,8 @@ class Memory:
         for number, image in self._views[view].items():
             if self._images[number] is not image:
                 holder = self._holders[number]
-                self._emptied[id(holder.target)] += len(self._images[number]) != len(image)
+                if len(self._images[number]) != len(image):
+                    self._emptied[id(holder.target)] += 1
                 self._images[number] = image
                 holder.write(image)
                 is_changed = True

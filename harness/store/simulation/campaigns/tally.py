@@ -80,7 +80,8 @@ class Tally:
         self.completed += finished.completed
         self.unavailable += finished.unavailable
         effects = {kind: times for kind, times in finished.effects.items() if times}
-        self.quiet += not effects
+        if not effects:
+            self.quiet += 1
         self.effect_seeds.update(effects.keys())
         self.effect_times.update(effects)
         for name, times in finished.marks.items():

@@ -179,8 +179,10 @@ class _Loss:
         """Release the old leader's messages, and later the replies to the new leader."""
         if self._late is not None:
             self._cluster.release(self._late)
-        is_long = Manner.UNANSWERED in self._manner
-        self._cluster.loop.after(self._length + is_long * _RETURN, self._end)
+        length = self._length
+        if Manner.UNANSWERED in self._manner:
+            length += _RETURN
+        self._cluster.loop.after(length, self._end)
 
     def _end(self) -> None:
         self._release()

@@ -63,9 +63,10 @@ class Links:
                 self._effects[cut] += 1
             return []
         rates = self._rates
-        is_worse = kind == rates.kind
-        loss = rates.loss + rates.kind_loss * is_worse
-        late = rates.late + rates.kind_late * is_worse
+        loss, late = rates.loss, rates.late
+        if kind == rates.kind:
+            loss += rates.kind_loss
+            late += rates.kind_late
         if loss and stream.chance(loss):
             self._effects["loss"] += 1
             return []

@@ -85,7 +85,8 @@ class LogExecutions(Watcher):
         for command, answer in zip(commands, answers, strict=True):
             match answer:
                 case Executed():
-                    fresh += command.request not in seen
+                    if command.request not in seen:
+                        fresh += 1
                     seen[command.request] = None
                 case Opened() | Expired():
                     pass
