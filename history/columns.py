@@ -108,6 +108,10 @@ class Columns:
             return [self.value(pairs[2 * number]), self.value(pairs[2 * number + 1])]
         return _CONSTANTS[word]
 
+    def uncached_value(self, word: int) -> Value:
+        """Like `value`, but do not keep a decoded text, so that one pass needs little memory."""
+        return self._decoded(word >> 2) if word & 3 == TEXT else self.value(word)
+
     def word(self, value: Value) -> int | None:
         """Return the word for a scalar, or `None` if no operation of this history can have it."""
         if value is None or isinstance(value, bool):

@@ -17,7 +17,7 @@ _WRITES: Final = frozenset(
 )
 _LOG_READS: Final = frozenset({"poll", "final-poll", "list-committed-offsets"})
 _CLIENT_CONTROL: Final = frozenset({"assign", "subscribe", "crash", "debug-topic-partitions"})
-_READ_STEPS: Final = (["r"], [":r"], ["rp"], [":rp"])
+_READ_STEPS: Final = ("r", ":r", "rp", ":rp", "read", ":read")
 
 
 class Access(IntEnum):
@@ -65,7 +65,7 @@ class Accesses:
         is_observer = self._is_observer(f, value, output)
         if is_observer or name in _READS or (self.is_log and name in _LOG_READS):
             return Access.READ
-        if f == TXN and isinstance(value, list) and all(map(_is_read_step, value)):
+        if f == TXN and isinstance(value, list | tuple) and all(map(_is_read_step, value)):
             return Access.READ
         if self.is_log and name in _CLIENT_CONTROL:
             return Access.NONE
@@ -80,6 +80,10 @@ class Accesses:
     def is_read(self, f: str, value: object = None) -> bool:
         """Return whether a request is known to change nothing."""
         return self.of(f, value) is Access.READ
+
+    def depends_on_value(self, f: str) -> bool:
+        """Return whether `of` may look at the argument of an operation with this name."""
+        return f == TXN or self.model is not None
 
     def _is_observer(self, f: str, value: Any, output: Any) -> bool | None:  # noqa: ANN401 - any value
         if self.model is None:
@@ -97,4 +101,4 @@ def _knows_observers(model: Model) -> bool:
 
 
 def _is_read_step(step: object) -> bool:
-    return isinstance(step, list) and step[:1] in _READ_STEPS
+    return isinstance(step, list | tuple) and len(step) > 0 and step[0] in _READ_STEPS

@@ -1,23 +1,17 @@
 """The times at which the reads or the writes of a history succeeded."""
 
-import re
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
+from functools import cache
 from itertools import compress
 from math import inf
 from operator import and_
-from typing import Final
 
-from gong.harness.timeline.access import TXN, Access, Accesses
+from gong.checker.model import UNKNOWN
+from gong.harness.timeline.access import Access, Accesses
 from gong.history import Operation, Outcome
 from gong.history.analysis import Timings
-from gong.history.columns import FALSE, TEXT, Columns, OperationsView
-
-_WRITE: Final = re.compile(rb'[\[,]\["(?!:?(?:rp?|range|and|mod|[<=>]=?)")')
-"""The start of a micro-operation that is not a read or a predicate, in JSON without blanks."""
-_TAG_BITS: Final = 2
-_TAG_MASK: Final = (1 << _TAG_BITS) - 1
-"""The low bits of a word in a column give its type. The other bits of a text are its number."""
+from gong.history.columns import FALSE, OperationsView
 
 
 class Successes:
@@ -45,26 +39,16 @@ def names_of(operations: Sequence[Operation]) -> list[str]:
 
 
 def classified(operations: Sequence[Operation], accesses: Accesses) -> list[Access]:
-    """Return the access of each operation. Those of a large history are not decoded for this."""
-    names = names_of(operations)
-    by_name = {name: accesses.of(name) for name in dict.fromkeys(names)}
-    if isinstance(operations, OperationsView) and accesses.model is None:
-        if TXN not in by_name:
-            outputs = zip(names, operations.columns.native.output, strict=True)
-            return [Access.READ if output == FALSE else by_name[f] for f, output in outputs]
-        if len(by_name) == 1:
-            are_read_only = _are_read_only(operations.columns)
-            return [Access.READ if each else by_name[TXN] for each in are_read_only]
-    return [accesses.of_operation(each) for each in operations]
+    """Return the access of each operation. Of a large history, only what matters is decoded."""
+    if not isinstance(operations, OperationsView) or accesses.model is not None:
+        return [accesses.of_operation(each) for each in operations]
+    columns = operations.columns
+    without_value = cache(accesses.of)
 
+    def access_of(f: str, value_word: int, output_word: int) -> Access:
+        output = False if output_word == FALSE else UNKNOWN
+        if accesses.depends_on_value(f):
+            return accesses.of(f, columns.uncached_value(value_word), output)
+        return without_value(f, None, output)
 
-def _are_read_only(columns: Columns) -> list[bool]:
-    """Examine transactions as text, because decoding them takes longer than checking them."""
-    text = columns.text_bytes
-    starts = [0, *columns.native.text_ends]
-
-    def is_read_only(word: int) -> bool:
-        number, tag = word >> _TAG_BITS, word & _TAG_MASK
-        return tag == TEXT and not _WRITE.search(text, starts[number], starts[number + 1])
-
-    return [is_read_only(word) for word in columns.native.value]
+    return list(map(access_of, names_of(operations), columns.native.value, columns.native.output))

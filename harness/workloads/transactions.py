@@ -16,6 +16,7 @@ from typing import Any, Final, Literal
 
 from gong.checker.predicates import Predicate, predicate_of
 from gong.harness.formatting.plurals import count_of
+from gong.harness.timeline.access import Accesses
 from gong.harness.workloads.keys import Keys
 from gong.harness.workloads.load import TXN, Context, Load, NotYet, Request, Step, filled_in
 from gong.harness.workloads.order import all_ok
@@ -117,7 +118,8 @@ def too_little_contention(operations: Sequence[Operation]) -> str | None:
     transactions = [operation for operation in operations if operation.f == TXN]
     if not transactions:
         return None
-    writers = [each for each in transactions if any(f not in READS for f, _, _ in each.value)]
+    accesses = Accesses()
+    writers = [each for each in transactions if not accesses.is_read(TXN, each.value)]
     count = sum(each.outcome is Outcome.OK for each in writers)
     required = max(WRITERS_MIN, round(WRITERS_SHARE_MIN * len(writers)))
     if count < required:

@@ -7,7 +7,8 @@ from typing import Any, Final, NamedTuple
 
 from gong.history import Operation, Outcome
 
-_READS: Final = frozenset({"dequeue", "get", "r", "read"})
+_RETURN_DATA: Final = frozenset({"dequeue", "get", "r", "read"})
+"""The operations and steps that return stored data, even if they also change it."""
 _OVERWRITES: Final = frozenset({"cas", "delete", "put", "w", "write"})
 
 
@@ -46,19 +47,19 @@ def _accesses(operation: Operation) -> Iterator[tuple[object, _Access]]:
                 case _:
                     pass  # a user's own `txn` may have any form
     else:
-        value = operation.output if operation.f in _READS else operation.value
+        value = operation.output if operation.f in _RETURN_DATA else operation.value
         if operation.f == "get" and isinstance(value, list) and len(value) == 2:
             value = value[0]  # the rest is a version, which no client wrote
         yield operation.key, _Access(operation, operation.f, value)
 
 
 def _leftover_read(accesses: Sequence[_Access]) -> _Access | None:
-    reads = (a for a in accesses if a.f in _READS and a.operation.outcome is Outcome.OK)
+    reads = (a for a in accesses if a.f in _RETURN_DATA and a.operation.outcome is Outcome.OK)
     read = next(reads, None)
     if read is None or read.operation.return_time is None:
         return None
     began, ended = read.operation.call_time, read.operation.return_time
-    writes = [a for a in accesses if a.f not in _READS and a.operation.call_time <= ended]
+    writes = [a for a in accesses if a.f not in _RETURN_DATA and a.operation.call_time <= ended]
     for operation, f, _ in writes:
         is_done = operation.outcome is Outcome.OK and (operation.return_time or began) < began
         if is_done and f in _OVERWRITES:
