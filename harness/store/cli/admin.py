@@ -67,8 +67,8 @@ class _Admin:
     shard: int = 0
     others: Contact | None = None
     """The replicas that have responded so far, in case the one the user named is being removed."""
-    has_requested: bool = False
-    """Whether a request for a change has been sent."""
+    may_have_begun: bool = False
+    """Whether a request for a change has been sent that the leader has not refused."""
 
     async def look(self) -> View:
         """Return the current state of the shard.
@@ -293,13 +293,14 @@ async def _change(
     admin: _Admin, request: AddRequest | RemoveRequest, replica: ReplicaId
 ) -> ExitCode:
     """Send a membership change to the current leader until it has settled."""
-    is_added, has_begun = isinstance(request, AddRequest), False
+    is_added = isinstance(request, AddRequest)
     while True:
-        leader = (await _look_again(admin, has_begun=has_begun)).leader
+        leader = (await _look_again(admin)).leader
         if leader is not None and _is_idle(leader):
-            if has_begun and any(info.replica == replica for info in leader.members) == is_added:
+            is_member = any(info.replica == replica for info in leader.members)
+            if admin.may_have_begun and is_member == is_added:
                 break
-            has_begun |= await _request(admin, leader, request, has_begun=has_begun)
+            await _request(admin, leader, request)
         await trio.sleep(_POLL_INTERVAL_S)
     done = f"replica {replica} is {'a' if is_added else 'no longer a'} member"
     named = ", ".join(str(info.replica) for info in leader.members)
@@ -316,7 +317,7 @@ async def _transfer(admin: _Admin, target: ReplicaId) -> None:
     asked: set[tuple[int, ReplicaId]] = set()
     previous_slot, said = inf, ""
     while True:
-        view = await _look_again(admin, has_begun=bool(asked))
+        view = await _look_again(admin)
         if (leader := view.leader) is not None:
             if leader.replica == target:
                 return
@@ -332,35 +333,33 @@ async def _transfer(admin: _Admin, target: ReplicaId) -> None:
             elif ballot not in asked:
                 # Under load, even a target that keeps up has only what the leader had a moment ago.
                 has_caught_up = view.statuses[target].chosen_upto >= previous_slot
-                if has_caught_up and await _request(admin, leader, target, has_begun=bool(asked)):
+                if has_caught_up and await _request(admin, leader, target):
                     asked.add(ballot)
             previous_slot = leader.chosen_upto
         await trio.sleep(_POLL_INTERVAL_S)
 
 
 async def _request(
-    admin: _Admin,
-    leader: StatusReply,
-    request: AddRequest | RemoveRequest | ReplicaId,
-    *,
-    has_begun: bool,
+    admin: _Admin, leader: StatusReply, request: AddRequest | RemoveRequest | ReplicaId
 ) -> bool:
     """Send a request, and return whether the leader may have accepted it."""
-    admin.has_requested = True
+    may_have_begun_earlier = admin.may_have_begun
+    admin.may_have_begun = True  # the command may time out while it waits for the response
     reply = await request_change(Address.parse(leader.client_address), "", request)
     if reply is None or not reply.problem:
         return True
-    if not has_begun and LEADS_NOT not in reply.problem:
+    admin.may_have_begun = may_have_begun_earlier
+    if not admin.may_have_begun and LEADS_NOT not in reply.problem:
         raise _Impossible(reply.problem)  # another attempt would have no effect either
     return False
 
 
-async def _look_again(admin: _Admin, *, has_begun: bool) -> View:
+async def _look_again(admin: _Admin) -> View:
     """Like `look`, but tolerate an unreachable cluster once a change may have begun."""
     try:
         return await admin.look()
     except CannotConnect:
-        if not has_begun:
+        if not admin.may_have_begun:
             raise
         return View((), {})
 
@@ -372,7 +371,7 @@ def _run(work: Callable[[_Admin], Awaitable[ExitCode]]) -> ExitCode:
     async def within_time() -> ExitCode:
         with trio.move_on_after(options.timeout_s):
             return await work(admin)
-        if admin.has_requested:
+        if admin.may_have_begun:
             advice = "the change may still take effect, so check `gong admin status`"
         else:
             advice = "nothing was changed; pass a longer --timeout"

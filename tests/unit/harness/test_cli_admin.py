@@ -308,15 +308,22 @@ async def test_only_a_removal_that_leaves_a_live_majority_is_allowed(third, scri
 
 
 @pytest.mark.parametrize(
-    ("third", "advice"), [("dead", "nothing was changed"), ("follows", "may still take effect")]
+    ("third", "problem", "advice"),
+    [
+        ("dead", "", "nothing was changed"),
+        ("follows", "", "may still take effect"),
+        ("follows", leads_not(ReplicaId(1), None), "nothing was changed"),
+    ],
 )
-def test_a_timeout_says_whether_a_change_was_requested(third, advice, script, monkeypatch, capsys):
+def test_a_timeout_says_whether_a_change_was_requested(
+    third, problem, advice, *, script, monkeypatch, capsys
+):
     async def find(_):
         await trio.lowlevel.checkpoint()
         return Found("multipaxos", (Located((), None),))
 
     monkeypatch.setattr(Contact, "find", find)
-    script([three(third)], [""] * 100)
+    script([three(third)], [problem] * 100)
     with pytest.raises(SystemExit) as ended:
         main(["admin", "--endpoints", NOBODY, "--timeout", "0.5", "remove", "2"])
     assert ended.value.code == 2
