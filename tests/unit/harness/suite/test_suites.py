@@ -200,6 +200,32 @@ def test_a_secret_reaches_the_runs_but_no_file_and_no_output(runs, gong):
     assert not [text for text in texts if "tangerine" in text or "pineapple" in text]
 
 
+def test_a_suite_that_version_0_4_0_stored_with_its_secrets_resumes_and_loses_them(runs, gong):
+    settings = ["requirepass=tangerine-4711", "requirepass=pineapple-0815"]
+    Path("s.toml").write_text(f'[options]\nsystem = "sqlite"\nsetting = {json.dumps(settings)}')
+    cells = [
+        {"name": f"sqlite setting={each}", "options": {"system": "sqlite", "setting": each}}
+        for each in settings
+    ]
+    stored = {
+        "suite": 1,
+        "definition": {"cells": cells, "seeds": [], "rounds": 1, "budget_s": None},
+        "seeds": [608160],
+        "is_complete": False,
+        "runs": [{"cell": 0, "seed": 608160, "outcome": "passed"}],
+    }
+    file = Path("runs/suite-20260101T000000Z/suite.json")
+    file.parent.mkdir(parents=True)
+    file.write_text(json.dumps(stored))
+    resumed = gong("suite", "s.toml", "--jobs=1")
+    assert resumed.code == 0
+    assert [(each["settings"], each["seed"]) for each in runs.calls] == [((settings[1],), 608160)]
+    assert json.loads(file.read_text())["is_complete"]
+    for text in (file.read_text(), resumed.out, resumed.err):
+        assert "tangerine" not in text
+        assert "pineapple" not in text
+
+
 def test_workers_get_relative_paths_to_tests_and_faults(runs, tmp_path):
     job = Job(
         options={"test": f"{tmp_path}/a.py", "nemesis": f"kill,{tmp_path}/a.py:Cut", "tls": True}
