@@ -107,7 +107,9 @@ def _declarations(missing: dict[str, list[str]]) -> list[str]:
         + (f" for {' and '.join(names)}" if names else "")
         for method, names in missing.items()
     ]
-    which = "These appear to fit it" if any(missing.values()) else "It lacks these"
+    which = (
+        "These appear to fit it" if any(missing.values()) else "Check which of these hold for it"
+    )
     return [
         f"Add declarations to the model, which shorten the search. {which}: {'; '.join(parts)}."
     ]

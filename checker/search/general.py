@@ -1,5 +1,7 @@
 """Run the general search, which accepts any model and any history that other engines decline."""
 
+from collections import Counter, defaultdict
+from itertools import islice
 from typing import Final
 
 from msgspec import Struct
@@ -19,6 +21,7 @@ from gong.checker.search.guided import search_if_additive
 from gong.checker.search.lowering import Answer, Lowered, NativeSearch, lower, native_search, run
 from gong.checker.search.prepare import Problem, prepare
 from gong.checker.search.reference import Found, Stopped, Stuck, search
+from gong.checker.search.table import IMPOSSIBLE, Table
 from gong.checker.search.unobserved_states import merge_unobserved_states
 from gong.checker.search.unread_strings import merge_unread_strings, told_apart
 from gong.checker.values import show
@@ -27,6 +30,9 @@ from gong.history import Operation
 
 _AS_IT_IS_S: Final = 0.1
 """The time for searching with exact strings, which explains best, before merging unread ones."""
+
+_TRANSITIONS_EXAMINED: Final = 10_000
+"""Bounds the work that is done for advice after a limit has been reached."""
 
 
 class OutOfBudget(Struct, frozen=True):
@@ -82,14 +88,37 @@ def _judge(
             reason = f"{why}{_place(problem, event)}"
             missing = found.missing_declarations
             if missing is None:
-                missing = _undeclared(model)
+                missing = _undeclared(problem.table)
             return engine, OutOfBudget(reason, stuck_at, event > 0, missing)
 
 
-def _undeclared(model: Model) -> dict[str, list[str]]:
-    """Return all declarations that a user's model lacks, for when there was no time to guess which fit."""
-    names = ("is_observer", "only_in", "overwrites", "grows") if is_written_by_user(model) else ()
+def _undeclared(table: Table) -> dict[str, list[str]]:
+    """Return the declarations that a user's model lacks, for when there was no time to guess which fit.
+
+    A model that wrongly declares `overwrites` may get a false violation, so that needs evidence.
+    """
+    model = table.model
+    if not is_written_by_user(model):
+        return {}
+    names = ["is_observer", "only_in", "overwrites", "grows"]
+    if not _has_seen_overwrite(table):
+        names.remove("overwrites")
     return {name: [] for name in names if getattr(type(model), name) is getattr(Model, name)}
+
+
+def _has_seen_overwrite(table: Table) -> bool:
+    """Return whether an action has changed several states, and has always led to the same one.
+
+    The time is up, so this looks only at transitions that the search has already evaluated.
+    """
+    successors: dict[int, set[int]] = defaultdict(set)
+    changes = Counter[int]()
+    transitions = ((state, *each) for state, row in enumerate(table.rows) for each in row.items())
+    for state, action, successor in islice(transitions, _TRANSITIONS_EXAMINED):
+        successors[action].add(successor)
+        if successor not in (state, IMPOSSIBLE):
+            changes[action] += 1
+    return any(count > 1 and len(successors[action]) == 1 for action, count in changes.items())
 
 
 def explain_known(part: list[Operation], model: Model, found: Counterexample) -> Refuted:

@@ -207,12 +207,36 @@ def test_a_guess_that_only_keeps_pace_waits_for_the_exhaustive_search(monkeypatc
     assert isinstance(check(history, bank.model, shrink=False), NotLinearizable)
 
 
-def test_without_guesses_the_advice_names_all_that_is_undeclared():
+def test_without_guesses_the_advice_names_what_is_undeclared_and_may_hold():
     class Observing(plain_models.Versions):
         is_observer = plain_models.DeclaredVersions.is_observer
 
     history = [operation(n, "add", n, None, call=n, return_=50 + n) for n in range(20)]
     history.append(operation(20, "read", None, [], call=80, return_=81))
     verdict = check(history, Observing(), engine="reference", budget=Budget(time_limit_s=0.2))
-    advice = "It lacks these: `only_in`; `overwrites`; `grows` with `may_become`."
+    advice = "Check which of these hold for it: `only_in`; `grows` with `may_become`."
     assert advice in verdict.explanation
+
+
+@pytest.mark.parametrize(
+    ("update", "is_advised"),
+    [
+        pytest.param(lambda state, value: (*state, value), False, id="list"),
+        pytest.param(lambda state, value: tuple(sorted({*state, value})), False, id="set"),
+        pytest.param(lambda state, value: (value,), True, id="register"),
+    ],
+)
+def test_without_guesses_overwrites_is_advised_only_if_an_update_replaced_states(
+    update, is_advised
+):
+    class Updated(Model):
+        name, initial = "updated", ()
+
+        def step(self, state, action):
+            return update(state, action.value) if action.f == "update" else ILLEGAL
+
+    history = [operation(n, "update", n, None, call=n, return_=50 + n) for n in range(24)]
+    history.append(operation(24, "read", None, [], call=80, return_=81))
+    verdict = check(history, Updated(), engine="reference", budget=Budget(time_limit_s=0.2))
+    assert "Check which of these hold" in verdict.explanation
+    assert ("`overwrites`" in verdict.explanation) == is_advised
