@@ -153,6 +153,8 @@ def run(place: Place, replicas: int, load: str, seconds: float, below: Path) -> 
         for file in Path(directory).iterdir():
             if file.is_file() and file.name.isdigit():
                 commits.frombytes(file.read_bytes())
+    if place.protocol == OURS and not commits:
+        raise SystemExit("no commit was measured after the warm-up; pass a longer --seconds")
     ordered = sorted(commits)
     took = [ordered[int(len(ordered) * share)] / 1e6 for share in (0.5, 0.99)] if ordered else []
     return result.ops_per_s, result.latency_ms.p50, result.latency_ms.p99, *took
