@@ -15,6 +15,7 @@ from gong.harness.store.bench.meter import cpu_s
 
 WARM_UP_S = 1.0
 GO_PACKAGES = Path("/usr/share/gocode")
+CLIENT_SOURCE = GO_PACKAGES / "src/go.etcd.io/etcd/clientv3"
 """Where Debian's `golang-etcd-server-dev` puts the source of the client."""
 _PROGRAM = Path(__file__).parent / "etcd_grpc" / "main.go"
 

@@ -89,7 +89,7 @@ def peer(command: tuple[str, ...], /, directory: Path, *load: float) -> Figures:
 def systems(programs: Path) -> dict[str, Run]:
     """Return the installed systems, building their load generators in `programs`."""
     found: dict[str, Run] = {"gong": gong}
-    if shutil.which("etcd") and shutil.which("go") and etcd_load.GO_PACKAGES.exists():
+    if shutil.which("etcd") and shutil.which("go") and etcd_load.CLIENT_SOURCE.exists():
         found["etcd"] = partial(peer, ("benchmarks.etcd_load", str(etcd_load.build(programs))))
     if find_spec("pysyncobj"):
         load = "benchmarks.pysyncobj_load"
