@@ -116,7 +116,8 @@ class _LazyGroup(click.Group):
         if args[0] not in _COMMANDS and not args[0].startswith("-") and not ctx.resilient_parsing:
             from gong.checker.spelling import suggestion  # noqa: PLC0415 - slow to import
 
-            ctx.fail(f"there is no command {args[0]!r}{suggestion(args[0], _COMMANDS)}")
+            hint = suggestion(args[0], _COMMANDS) or "; `gong -h` lists the commands"
+            ctx.fail(f"there is no command {args[0]!r}{hint}")
         return super().resolve_command(ctx, args)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:

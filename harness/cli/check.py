@@ -74,7 +74,7 @@ def _assumption(name: str, claim: str) -> Callable[[_Command], _Command]:
     required=True,
     type=HistoryFile(),
 )
-@format_option(help="The format of the history files.")
+@format_option("the history files")
 @single_option(
     "--model",
     "model_name",

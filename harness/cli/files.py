@@ -4,10 +4,9 @@ import errno
 import os
 import stat
 import sys
-from collections.abc import Iterable, Mapping, Sequence
-from functools import partial
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, TypeVar
 
 import click
 
@@ -15,6 +14,8 @@ from gong.harness.cli import ExitCode, InputError
 from gong.harness.errors import as_input_error
 from gong.history import FORMAT_NAMES, History, HistoryError, load
 from gong.history.files.opening import Source
+
+_Command = TypeVar("_Command", bound=Callable[..., Any])
 
 STDIN: Final = "-"
 
@@ -174,9 +175,19 @@ def _place(name: str) -> tuple[object, ...] | None:
     return (status.st_dev, status.st_ino) if stat.S_ISREG(status.st_mode) else None
 
 
-format_option = partial(
-    click.option, "--format", "format_name", type=FORMAT, default="auto", show_default=True
-)
+def format_option(subject: str) -> Callable[[_Command], _Command]:
+    """Return the option `--format`. Its choices are in its help, where they can wrap."""
+    return click.option(
+        "--format",
+        "format_name",
+        type=FORMAT,
+        metavar="NAME",
+        default="auto",
+        show_default=True,
+        help=f"The format of {subject}: {', '.join(FORMAT_NAMES)}.",
+    )
+
+
 keyed_option = click.option(
     "--keyed/--no-keyed",
     default=None,

@@ -87,7 +87,12 @@ def _option(*names: str, **more: Any) -> Callable[[_Function], _Function]:  # no
 
 @command.command("test", epilog=_EPILOG + _EXIT_STATUS)
 @_option(
-    "-w", "--workload", type=click.Choice([*WORKLOADS]), default="lin-kv", help="The workload."
+    "-w",
+    "--workload",
+    type=click.Choice([*WORKLOADS]),
+    metavar="NAME",
+    default="lin-kv",
+    help=f"The workload: {', '.join(WORKLOADS)}.",
 )
 @_option("--bin", "program", required=True, metavar="FILE", help="The program of a node.")
 @_option(

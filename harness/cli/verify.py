@@ -41,7 +41,7 @@ of --configurations was reached, 254 invalid arguments or input.
     metavar="CERTIFICATE",
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
 )
-@format_option(help="The format of the history file.")
+@format_option("the history file")
 @keyed_option
 @single_option(
     "--model",

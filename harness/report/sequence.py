@@ -288,14 +288,16 @@ def _call_rows(
         start = call.held[1] if call.held and was_late else call.start
         data = "" if call.response in {"null", call.status[4:]} else call.response
         answer = f"{call.status} {_relevant_part(data, ids)}".strip() or "a response"
+        if call.end is None:
+            answer = "no response"
+        elif call.is_lost:
+            answer = f"lost: {answer}"
         reply = Row(
             style="lost" if call.is_lost or call.end is None else "reply",
             at_s=((call.end or start) - origin) / NS_PER_S,
             source=visible(call.callee),
             target=visible(call.caller),
-            text="no response"
-            if call.end is None
-            else (f"lost: {answer}" if call.is_lost else answer),
+            text=answer,
             tag=tag_of[call],
             rank=_Rank.DUPLICATE if call in duplicate else rank,
         )

@@ -47,6 +47,11 @@ def _faults(result: RunResult, missing: list[str]) -> str:
     bases = dict.fromkeys(name.partition(":")[0] for name in missing)
     kinds = [each for each in bases if each not in injected]
     kinds.sort(key=lambda kind: "-" in kind)  # `kill` says more than its variant `kill-all`
+    first_for_reason: dict[str | None, str] = {}
+    for kind in kinds:
+        first_for_reason.setdefault(result.faults_skipped.get(kind), kind)
+    # One reason, such as a single node, must not crowd out another, such as a lack of FUSE.
+    kinds.sort(key=lambda kind: kind not in first_for_reason.values())
     if kinds:
         return f"{', '.join(kinds[:_KINDS_MAX])} and other faults"
     return "faults at some targets" if missing else "other kinds of fault"

@@ -44,7 +44,8 @@ class _HeldCall:
         request = self.stop.request
         self.node = request.target if request.source == CLIENTS else request.source
         caller = "a client" if request.source == CLIENTS else cluster.name_of(request.source)
-        self.sent = f"{caller} sent {request.call.name} to {cluster.name_of(request.target)}"
+        name = str(request.call.name).replace(" HTTP/#", "")  # readers need no HTTP version
+        self.sent = f"{caller} sent {name} to {cluster.name_of(request.target)}"
 
     def begin(self, description: str, *, counted_as: str = "", effects: int = 1) -> None:
         cluster, request = self._cluster, self.stop.request

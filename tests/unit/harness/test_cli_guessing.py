@@ -25,6 +25,7 @@ def test_a_time_may_have_units(text, seconds):
     ("arguments", "says"),
     [
         ("rnu", "there is no command 'rnu'; did you mean run?"),
+        ("help", "`gong -h` lists the commands"),
         ("run --faults kil-leader", "did you mean kill-leader?"),
         ("run --faults all,-power-cutt", "did you mean power-cut?"),
         ("run --workload regster", "did you mean register?"),
@@ -77,4 +78,5 @@ def test_the_short_help_fits_on_a_screen(command, capsys):
     assert gong(*command.split(), "-h") == 0
     text = capsys.readouterr().out
     assert len(text.splitlines()) <= 40
+    assert max(map(len, text.splitlines())) <= 100
     assert "Example" in text or not command
