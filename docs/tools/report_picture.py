@@ -16,7 +16,7 @@ PICTURE = Path(__file__).parents[1] / "figures" / "report.png"
 BROWSER = (
     "chromium", "--headless", "--disable-gpu", "--disable-quic", "--no-first-run",
     "--disable-background-networking", "--disable-component-update", "--disable-sync",
-    "--hide-scrollbars", "--window-size=1280,900",
+    "--hide-scrollbars", "--window-size=1280,640",
     *(["--no-sandbox"] if os.geteuid() == 0 else []),  # Chromium refuses to run as root otherwise
 )  # fmt: skip
 
