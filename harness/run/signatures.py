@@ -50,7 +50,7 @@ def _suspects(
     fault: Fault, calls: Sequence[Row], roles: Mapping[str, str], *, is_lost: bool
 ) -> Iterator[str]:
     """Describe what a fault has done to the request. Any disturbance may cause a repetition."""
-    is_crash = fault.kills
+    stops = fault.kills
     for call in calls:
         caller, callee = (roles.get(node, node) for node in (call.source, call.target))
         hits_caller, hits_callee = (
@@ -61,11 +61,11 @@ def _suspects(
             if hits_caller or hits_callee:
                 yield f"a fault of {callee if caller == CLIENT else caller}"
             continue
-        if is_crash and hits_caller:
-            yield f"a crash of {caller}"
-        if is_crash and hits_callee:
-            yield f"a crash of {callee}"
-        if caller != CLIENT and (hits_callee or (hits_caller and not is_crash)):
+        if stops and hits_caller:
+            yield f"a crash or shutdown of {caller}"
+        if stops and hits_callee:
+            yield f"a crash or shutdown of {callee}"
+        if caller != CLIENT and (hits_callee or (hits_caller and not stops)):
             yield f"a failed or slow call of {caller}"
         # It makes no difference whether the caller or the network has dropped a job in a response.
         if fault.action in LOSING and hits_caller and call.reply and call.reply.style == "lost":

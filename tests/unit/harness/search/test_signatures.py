@@ -29,7 +29,7 @@ def history(done, *, healed_after=20):
 
 
 def fault(name, node, action=""):
-    is_crash = name == "kill"
+    is_crash = name in {"kill", "terminate"}
     times = {"start": 1, "in_place": 1, "end": 2}
     return Fault(name=name, nodes=(node,), value={}, is_crash=is_crash, action=action, **times)
 
@@ -61,7 +61,7 @@ KILL = fault("kill", "worker-1")
 @pytest.mark.parametrize("stall", [{"done": range(10)}, {"done": range(19), "healed_after": 19}])
 def test_a_worker_that_has_stopped_is_not_hidden_by_a_lost_job(stall):
     found = groups(failure(KILL), failure(KILL, **stall), failure(fault("pause", "queue"), **stall))
-    assert found == [("after a crash of worker", 1), ("the work has stopped", 2)]
+    assert found == [("after a crash or shutdown of worker", 1), ("the work has stopped", 2)]
 
 
 def test_a_few_jobs_that_the_last_fault_has_lost_are_no_stall():
@@ -76,12 +76,20 @@ def test_one_cause_stays_together_whichever_fault_has_exposed_it():
         failure(fault("calls", "worker-1", "lose-response")),
         failure(fault("slow", "api"), KILL),
     )
-    assert found == [("after a crash of worker", 5)]
+    assert found == [("after a crash or shutdown of worker", 5)]
+
+
+def test_a_graceful_restart_is_not_reported_as_a_crash():
+    found = groups(failure(fault("terminate", "worker-1")), failure(KILL))
+    assert found == [("after a crash or shutdown of worker", 2)]
 
 
 def test_the_faults_of_other_roles_are_other_causes():
     found = groups(failure(), failure(KILL), failure(fault("kill", "api")))
-    assert found == [("after a crash of worker", 2), ("after a crash of api", 1)]
+    assert found == [
+        ("after a crash or shutdown of worker", 2),
+        ("after a crash or shutdown of api", 1),
+    ]
 
 
 def test_any_disturbance_of_a_worker_is_the_same_cause_of_a_duplicate():
