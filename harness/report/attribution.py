@@ -182,6 +182,8 @@ def causes_of(
             ranks = [(_shared(p, call), p.end >= (call.end or 0)) for p in parents]
             best = max(ranks)
             parents = [p for p, rank in zip(parents, ranks, strict=True) if rank == best]
+        if len(parents) > 1 and call.caller == CLIENT:
+            parents = _answered_by(call, parents)
         if len(parents) == 1:
             parents[0].waits_until = call.end or call.start
         if parents or call.caller == CLIENT:  # the history lacks some of gong's own reads
@@ -198,6 +200,18 @@ def _shared(parent: _Serving, call: Exchange) -> int:
         return word in call.request and bool(pattern_for([word]).search(call.request))
 
     return max((sum(map(occurs, (o.f, *_arguments(o)))) for o in parent.operations), default=0)
+
+
+def _answered_by(call: Exchange, requests: list[_Serving]) -> list[_Serving]:
+    """Tell concurrent requests of one kind apart by their results, if the response has any."""
+    if len({o.f for each in requests for o in each.operations}) > 1:
+        return requests
+
+    def has_result(operation: Operation) -> bool:
+        words = _words(operation.output)
+        return bool(words) and all(pattern_for([word]).search(call.response) for word in words)
+
+    return [each for each in requests if any(map(has_result, each.operations))] or requests
 
 
 def _routine_kinds(causes: dict[Exchange, list[Operation]], ids: Collection[str]) -> set[int]:

@@ -19,6 +19,7 @@ from gong.harness.report.logs import timed_lines
 from gong.harness.report.story import origin_of
 from gong.harness.report.surplus import suspect_for
 from gong.harness.timeline.faults import Fault, faults_of
+from gong.harness.workloads.effects import LOST
 from gong.history import History, Operation, Outcome
 from gong.history.analysis import NS_PER_S
 
@@ -40,6 +41,7 @@ class _Rank(IntEnum):
 
     CAUSE = auto()
     DUPLICATE = auto()
+    FIRST_OF_TAG = auto()
     AT_FAULT = auto()
     REQUEST = auto()
     FAULT = auto()
@@ -205,7 +207,11 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
     tag_of = {
         c: tags.get(causes[c][0].index, "") if len(causes.get(c, ())) == 1 else "" for c in calls
     }
-    duplicate = _duplicate(calls, ids, cited) if len(subjects) == 1 else ()
+    shown = {each.index for call in calls for each in causes.get(call, ())}
+    if missing := [tag for index, tag in tags.items() if tag and index not in shown]:
+        remarks.append(f"gong cannot tell which calls belong to {' or '.join(missing)}.")
+    may_be_repeated = len(subjects) == 1 and found.get("anomaly") != LOST
+    duplicate = _duplicate(calls, ids, cited) if may_be_repeated else ()
     faults = _likeliest_first([*_faults_at(calls, everything, history)], calls, duplicate)
     blamed = [fault for fault, _ in faults]
     if not faults:  # a fault elsewhere may have kept a call from being made
@@ -279,11 +285,14 @@ def _call_rows(
     hit = {each.kind for each in calls if each.held or each.end is None}
     seen, totals = Counter[int](), Counter(each.kind for each in calls)
     marks = dict(zip(duplicate, ("first time", "again"), strict=False))
+    first_of = {tag_of[call]: call for call in reversed(calls) if tag_of[call]}
     for call in calls:
         seen[call.kind] += 1
         rank = _Rank.REQUEST if call.caller == CLIENT or call.kind in hit else _Rank.CALL
         if attribution.SUBJECTS_MAX < seen[call.kind] < totals[call.kind] and not call.held:
             rank = _Rank.REPEATED
+        if call in first_of.values():
+            rank = _Rank.FIRST_OF_TAG
         was_late = call.held and call.end and call.end >= call.held[1]
         start = call.held[1] if call.held and was_late else call.start
         data = "" if call.response in {"null", call.status[4:]} else call.response
@@ -324,8 +333,15 @@ def _likeliest_first(
     most exposed to the next crash. Work is repeated because of what happens to one of its two
     callers between the two calls.
     """
-    last_call = max(each.start for each in calls)
+    last = max(calls, key=lambda each: each.start)
     is_data_lost = any(fault.has_lost_data for fault, _ in faults)
+
+    def was_survived(fault: Fault) -> bool:
+        """A node that is shutting down can still make calls, and then abandon the request."""
+        is_stopping = fault.declared.stops_gradually and last.start <= fault.end
+        if is_stopping and _touches(fault, last) and not is_data_lost:
+            return False
+        return fault.start < last.start
 
     def explains_duplicate(fault: Fault) -> bool:
         first, second = duplicate
@@ -336,7 +352,7 @@ def _likeliest_first(
         fault, rank = hit
         if not duplicate:
             is_harmless = is_data_lost and fault.has_lost_data is False
-            return rank, is_harmless, fault.start < last_call, abs(fault.start - last_call)
+            return rank, is_harmless, was_survived(fault), abs(fault.start - last.start)
         return not _holds(fault, duplicate[0]), not explains_duplicate(fault), rank, -fault.start
 
     return sorted(faults, key=order)

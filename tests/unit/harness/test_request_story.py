@@ -19,16 +19,16 @@ MS = 10**6
 STARTUP = b"\0\0\0\x10\0\x03\0\0user\0a\0\0"
 
 
-def history_of(run, operations, kills=()):
+def history_of(run, operations, kills=(), *, stop="kill", results=()):
     """Each operation is a name, a value and two times. Healing is at 900 ms.
 
-    An operation whose value is "lost" has an unknown outcome.
+    An operation whose value is "lost" has an unknown outcome. The first ones return `results`.
 
     Each kill is a node and a time. A power cut also has the number of files that it has damaged.
     """
     events = [{"process": "nemesis", "type": "info", "f": "heal", "time": 900 * MS}]
     for number, (node, time, *lost) in enumerate(kills):
-        for f, at in ("kill", time), ("restart", time + 1):
+        for f, at in (stop, time), ("restart", time + 1):
             events.append({"process": "nemesis", "type": "info", "f": f, "time": at * MS})
             events[-1]["value"] = {"node": node}
         if lost:
@@ -41,6 +41,8 @@ def history_of(run, operations, kills=()):
                 {"process": process, "type": kind, "f": f, "value": value, "time": time * MS}
                 | {"node": "bank" if f == "list" else "api"}
             )
+        if process < len(results):
+            events[-1]["value"] = results[process]
     events.sort(key=lambda event: event["time"])
     (run / "history.jsonl").write_bytes(msgspec.json.Encoder().encode_lines(events))
     return load(run / "history.jsonl")
@@ -61,10 +63,11 @@ def call(link, start, end, request, response=""):
     )
 
 
-def told(run, operations, calls, cited, message="", *, kills=(), **more):
+def told(run, operations, calls, cited, message="", *, kills=(), stop="kill", results=(), **more):
     (run / CALLS_FILE).write_bytes(msgspec.json.encode(StoredCalls(calls)))
     judged = {"counterexample": {"operations": cited, "explanation": message, **more}}
-    return request_story(run, history_of(run, operations, kills), judged)
+    history = history_of(run, operations, kills, stop=stop, results=results)
+    return request_story(run, history, judged)
 
 
 ORDERS = [
@@ -137,8 +140,69 @@ def test_a_surplus_effect_leads_to_the_request_that_caused_it(tmp_path, caller, 
     story = told(tmp_path, ORDERS, calls, [4], surplus=[result or "50"])
     assert [row.text for row in story.rows] == ["POST /orders/51", "CHARGE 51", "CHARGE 51"]
     assert [each.value for each in story.uncited] == [51]
-    assert (f"ID {result}." if result else "No call shows") in story.remarks[0]
+    assert (f"ID {result}." if result else "traced no surplus ID") in story.remarks[0]
     assert told(tmp_path, ORDERS, calls[:2], [4], surplus=["50"]) is None
+
+
+@pytest.mark.parametrize("was_cut", [True, False])
+def test_a_surplus_id_in_a_call_is_not_blamed_on_an_unrelated_retry(tmp_path, was_cut):
+    calls = [
+        call("worker queue", 140, 141, "BRPOP jobs", "job 50"),
+        call("worker bank", 150, 151, "CHARGE jo"),
+        call("worker bank", 200, 201, "CHARGE 51"),
+        call("worker bank", 202, 203, "CHARGE 51"),
+    ]
+    calls[0].is_lost, calls[2].is_lost = was_cut, True
+    story = told(tmp_path, [*ORDERS[:2], *ORDERS[3:]], calls, [3], surplus=["jo"])
+    if was_cut:
+        assert story.title == "What happened to order 50"
+        assert [row.text for row in story.rows] == ["BRPOP jobs", "CHARGE jo"]
+    else:
+        assert not story or not story.uncited
+
+
+TAKES = [("take", None, 0, 10), ("take", None, 20, 40), ("take", None, 21, 41)]
+TAKE_CALLS = [
+    call("client api", 1, 9, "GET /id", "7"),
+    call("client api", 22, 38, "GET /id", "7"),
+    call("client api", 23, 39, "GET /id", "8"),
+]
+
+
+def test_equal_concurrent_requests_are_told_apart_by_their_results(tmp_path):
+    story = told(tmp_path, TAKES, TAKE_CALLS, [0, 1], results=[7, 7, 8])
+    assert [(row.tag, row.reply.text) for row in story.rows] == [("A", "7"), ("B", "7")]
+    assert not story.remarks
+
+
+def test_a_story_says_which_of_its_requests_it_cannot_show(tmp_path):
+    story = told(tmp_path, TAKES, TAKE_CALLS, [0, 1])
+    assert story.remarks == ["gong cannot tell which calls belong to B."]
+
+
+def test_a_shortened_story_shows_each_of_its_requests(tmp_path):
+    calls = [call("client api", 1, 2, "GET /a")]
+    calls += [call("client api", 20 + n, 20 + n, f"{chr(97 + n)}set") for n in range(12)]
+    story = told(tmp_path, TAKES[:2], calls, [0, 1])
+    assert {row.tag for row in story.outline()[1]} == {"A", "B"}
+
+
+def test_a_request_has_not_survived_a_shutdown_that_is_still_in_progress(tmp_path):
+    calls = [
+        call("worker queue", 140, 141, "BRPOP jobs", "job 50"),
+        call("worker queue", 151, 152, "ACK 50"),
+    ]
+    stops = [("worker", 150), ("queue", 200)]
+    story = told(tmp_path, ORDERS, calls, [0, 4], kills=stops, stop="terminate")
+    assert [fault.nodes for fault in story.blamed] == [("worker",), ("queue",)]
+
+
+def test_a_lost_effect_is_not_explained_as_a_duplicate(tmp_path):
+    calls = [call("worker bank", time, time + 1, "LOCK 50") for time in (200, 300)]
+    kills = [("worker", 250), ("bank", 310)]
+    story = told(tmp_path, ORDERS, calls, [0, 4], kills=kills, anomaly="lost effect")
+    assert story.blamed[0].nodes == ("bank",)
+    assert not any(row.mark for row in story.rows)
 
 
 def test_a_call_takes_one_row_of_a_narrow_terminal(tmp_path, monkeypatch):
