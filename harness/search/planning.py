@@ -51,7 +51,8 @@ def try_out(job: Job, stored: Mapping[Path, StoredFailure], test: Test | None = 
     """Refuse what `gong run` would refuse, and choose virtual time unless it cannot work."""
     test = test or load_test(job)
     chosen = test.options | job.options
-    if needs_virtual_time(fault_names(chosen.get("nemesis", ()))) and "virtual_time" not in chosen:
+    faults = fault_names(chosen.get("nemesis", ()))
+    if (needs_virtual_time(faults) or chosen.get("start_time")) and "virtual_time" not in chosen:
         job, chosen = job.with_options(virtual_time=True), chosen | {"virtual_time": True}
     run, why = prepare_job(job, test), None
     if "virtual_time" not in chosen:

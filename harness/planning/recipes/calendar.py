@@ -39,18 +39,23 @@ class PeriodicJobs(Recipe):
         return Fixed(0.15)
 
     def draw(self, situation: Situation) -> Drawn:
-        """Take crashes, all faults and outages of services in turn. Each fourth run is long."""
+        """Take crashes, no faults, all faults and outages in turn. Each third run is long."""
         given, turn = situation.draft.given, situation.choices.memory.tries(RECIPE)[self.name]
-        drawn = _THREE_MINUTES if turn % 4 == 2 and situation.is_open else _ONE_MINUTE
+        drawn = _THREE_MINUTES if turn % 3 == 2 and situation.is_open else _ONE_MINUTE
         start_time = given.get("start_time") or drawn.start_time
         if not situation.is_open:
             return Drawn(drawn_faults=(), start_time=start_time)
+        drawn = replace(drawn, start_time=start_time, rate=None if "rate" in given else drawn.rate)
         outages = _outages_of_services(situation)
         # A run has only one midnight, and a crash of all nodes cannot miss the one with the job.
         crashes = situation.in_mix(lambda kind: is_crash(kind) and kind.role is Role.CLUSTER)
-        faults = ([kind.name for kind in crashes] or outages, [], outages)[turn % 3]
-        rate = None if "rate" in given else drawn.rate
-        return replace(drawn, drawn_faults=tuple(faults), start_time=start_time, rate=rate)
+        variants = (
+            replace(drawn, drawn_faults=tuple([kind.name for kind in crashes] or outages)),
+            replace(drawn, nemesis=()),  # faults may keep a job from racing with the requests
+            drawn,
+            replace(drawn, drawn_faults=tuple(outages)),
+        )
+        return variants[turn % len(variants)]
 
 
 def _outages_of_services(situation: Situation) -> list[str]:

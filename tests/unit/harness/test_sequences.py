@@ -13,7 +13,11 @@ from gong.harness.faults.kinds import KINDS
 from gong.harness.planning import variation
 from gong.harness.planning.episodes.sequences import is_crash
 from gong.harness.planning.recipes import calendar, sequences
-from gong.harness.run.preparation import prepare
+from gong.harness.run.job import Job
+from gong.harness.run.preparation import prepare, prepare_job
+from gong.harness.run.result import RunResult
+from gong.harness.search.planning import try_out
+from gong.harness.search.tally import Tally
 from gong.harness.virtual import supervisor
 from tests.unit.harness.test_variation import Server, capable_machine  # noqa: F401 - a fixture
 
@@ -92,6 +96,24 @@ def test_some_runs_cross_midnight_but_keep_a_given_start_time(drawn, recipe, tes
         assert 0 < 86_400 - (hours * 3600 + minutes * 60 + seconds) < options.time_limit_s - 10
     assert drawn(recipe, 0, test, start_time="02:59").options.start_time == "02:59"
     assert drawn(recipe, 0, test, virtual_time=False) is None
+
+
+def test_a_search_of_a_stack_crosses_midnight_with_and_without_faults():
+    tally, fault_counts = Tally(first_seed=0, limit_s=1), []
+    for seed in range(24):
+        options = {"vary": True, "virtual_time": True, "already_tried": tuple(tally.tried)}
+        job = Job(options=options | {"seed": seed}, experience=tally.start_new_run())
+        run = prepare_job(job, gong.Test(STACK, LOAD))
+        tally.add(seed, RunResult(outcome="passed", choices=dict(run.options.choices)))
+        if run.options.start_time:
+            fault_counts.append(len(run.plan))
+    assert min(fault_counts) == 0 < max(fault_counts)
+
+
+def test_a_search_with_a_start_time_is_in_virtual_time():
+    trial = try_out(Job(options={"start_time": "02:59"}), {}, gong.Test(STACK, LOAD))
+    assert trial.is_virtual
+    assert not trial.may_use_real_time
 
 
 def test_a_fault_waits_for_the_next_full_minute_unless_that_is_near():
