@@ -120,6 +120,10 @@ class Tally:
     """The kinds of fault that some run has injected without leaving anything untested."""
     _calls: list[Any] = field(default_factory=list)
     _gaps: set[Found] = field(default_factory=set)
+    _never_used: set[str] | None = None
+    """The roles that every run which passed has called unused."""
+    _about_unused: dict[str, str] = field(default_factory=dict)
+    """The first line of each warning about an unused role, and that role."""
     _skipped: dict[str, str] = field(default_factory=dict)
     _assertions: dict[str, bool] = field(default_factory=dict)
     """For each assertion that must sometimes hold, whether it did in any run."""
@@ -231,7 +235,7 @@ class Tally:
         return []
 
     def _add_warnings(self, seed: int, result: RunResult) -> None:
-        """Keep a warning about what a kind of fault did not test only until another run tests it."""
+        """Keep a warning about an untested fault or an unused role only until another run tests it."""
         gaps = {each for each in result.findings if each.kind == FindingKind.FAULT_GAP}
         self._fully_tested |= result.faults.keys() - {each.subject for each in gaps}
         self._gaps |= gaps
@@ -239,6 +243,14 @@ class Tally:
         of_calls = [each.text for each in result.findings if each.kind == FindingKind.UNTRIED_CALLS]
         self._warnings.add(seed, [each for each in result.warnings if each not in of_calls])
         self._warnings.forget(gap.text for gap in self._gaps if gap.subject in self._fully_tested)
+
+        unused = [each for each in result.findings if each.kind == FindingKind.UNUSED_ROLE]
+        roles = {each.subject for each in unused}
+        self._never_used = roles if self._never_used is None else self._never_used & roles
+        self._about_unused |= {each.text.partition("\n")[0]: each.subject for each in unused}
+        self._warnings.forget(
+            line for line, role in self._about_unused.items() if role not in self._never_used
+        )
 
     def _open_gaps(self) -> list[Found]:
         """Return the findings behind the warnings about what no run has tested."""

@@ -74,7 +74,9 @@ def check_roles(run: EndedRun) -> Iterator[Finding]:
     for suspect in run.observed.suspects if run.history.operations else ():
         if found := why_suspect(suspect, run.timeline.faults):
             level, text = found
-            kind = FindingKind.NEVER_WORKED if level is Level.INCONCLUSIVE else FindingKind.REMARK
+            kind = FindingKind.UNUSED_ROLE if suspect.is_silent else FindingKind.REMARK
+            if level is Level.INCONCLUSIVE:
+                kind = FindingKind.NEVER_WORKED
             yield Finding(level, text, UNLESS_FAILED, kind=kind, subject=suspect.role)
     for role in run.observed.unused if run.history.operations else ():
         yield Finding(
