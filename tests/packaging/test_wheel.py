@@ -92,7 +92,8 @@ def test_every_module_is_in_the_wheel_and_no_source_of_native_code_is(wheel: Pat
     allowed = {".py", ".pyi", ".typed", ".so", ".html", ".css", ".js", ".j2", ".sh", ".preload"}
     ours = {name for name in names(wheel) if name.parts[0] == "gong"}
     strange = {str(name) for name in ours if name.suffix not in allowed}
-    assert strange <= {"gong/node/gong-supervisor", "gong/node/gong-keeper"}
+    built = {"gong-supervisor", "gong-keeper", "voidstar.library"}
+    assert strange <= {f"gong/node/{name}" for name in built}
 
 
 def test_every_native_part_is_installed_and_starts(gong: Path, tmp_path: Path) -> None:
