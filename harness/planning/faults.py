@@ -94,6 +94,8 @@ def select_faults(
     elif options.nemesis and not names:
         raise InputError(f"--faults: {options.nemesis[0]}: {options.system} supports no fault")
     else:
+        if options.drawn_faults:  # a search must also say what none of its runs can draw
+            skipped |= _unsupported(options, system, network, registry)
         plan = plan_for(
             options,
             names,
@@ -110,6 +112,19 @@ def select_faults(
         kinds={name: registry[name] for name in names},
         skipped={n: why for n, why in (system.left_out | skipped).items() if n not in names},
     )
+
+
+def _unsupported(
+    options: RunOptions,
+    system: PlannedSystem,
+    network: Kind | None,
+    registry: Mapping[str, fault.Kind],
+) -> dict[str, str]:
+    """Return the requested kinds that the machine or the system rules out, each with the reason."""
+    asked = selection.requested(options.nemesis, registry)
+    lacks = _lacks(options, system, network, _needs(asked, registry))
+    fitting = [name for name in asked if options.replicas >= registry[name].nodes_min]
+    return {name: why for name in fitting if (why := why_not_kind(registry[name], lacks))}
 
 
 def _network_for(

@@ -223,8 +223,9 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
     if blamed:
         fault_rows[0] = replace(fault_rows[0], rank=_Rank.CAUSE)
     elif everything:
+        nearby = ", so it shows those that were active meanwhile" if faults else ""
         remarks.append(
-            "gong saw no fault hit these calls. `gong shrink` finds the faults that matter."
+            f"gong saw no fault hit these calls{nearby}. `gong shrink` finds the faults that matter."
         )
     return RequestStory(
         title=_title(subjects, tags),

@@ -46,12 +46,11 @@ def _faults(result: RunResult, missing: list[str]) -> str:
     injected = {name.partition(":")[0] for name in result.faults}
     bases = dict.fromkeys(name.partition(":")[0] for name in missing)
     kinds = [each for each in bases if each not in injected]
-    kinds.sort(key=lambda kind: "-" in kind)  # `kill` says more than its variant `kill-all`
-    first_for_reason: dict[str | None, str] = {}
-    for kind in kinds:
-        first_for_reason.setdefault(result.faults_skipped.get(kind), kind)
     # One reason, such as a single node, must not crowd out another, such as a lack of FUSE.
-    kinds.sort(key=lambda kind: kind not in first_for_reason.values())
+    plain_first = sorted(kinds, key=lambda kind: "-" in kind)  # `kill` says more than `kill-all`
+    best_for_reason = {result.faults_skipped.get(kind): kind for kind in reversed(plain_first)}
+    best = [kind for kind in kinds if kind in best_for_reason.values()]
+    kinds = list(dict.fromkeys([*best, *plain_first]))
     if kinds:
         return f"{', '.join(kinds[:_KINDS_MAX])} and other faults"
     return "faults at some targets" if missing else "other kinds of fault"

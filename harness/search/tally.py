@@ -35,6 +35,11 @@ _SIGNS_OF_EMPTY: Final = (FindingKind.NO_SUCCESS, FindingKind.NEVER_WORKED)
 _REMARKS_MAX: Final = 5
 
 
+def _first_line(message: str) -> str:
+    """Return the first line of a message, without the introduction to the log that it quotes."""
+    return re.sub(r": \S+ says:$", "", message.partition("\n")[0])
+
+
 def _shape(line: str) -> str:
     return re.sub(r"[\d.,]*\d", "0", line)
 
@@ -47,7 +52,7 @@ class _Remarks:
     examples: dict[str, tuple[int, str]] = field(default_factory=dict)
 
     def add(self, seed: int, messages: list[str]) -> None:
-        lines = [message.partition("\n")[0] for message in messages]
+        lines = [_first_line(message) for message in messages]
         for shape, line in {_shape(line): line for line in lines}.items():
             self.counts[shape] += 1
             self.examples.setdefault(shape, (seed, line))
@@ -247,7 +252,7 @@ class Tally:
         unused = [each for each in result.findings if each.kind == FindingKind.UNUSED_ROLE]
         roles = {each.subject for each in unused}
         self._never_used = roles if self._never_used is None else self._never_used & roles
-        self._about_unused |= {each.text.partition("\n")[0]: each.subject for each in unused}
+        self._about_unused |= {_first_line(each.text): each.subject for each in unused}
         self._warnings.forget(
             line for line, role in self._about_unused.items() if role not in self._never_used
         )

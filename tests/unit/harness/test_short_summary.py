@@ -61,8 +61,9 @@ def test_a_pass_names_its_system_and_says_in_one_line_what_it_did_not_test():
 
 def test_a_pass_names_a_fault_for_each_reason_to_leave_faults_out():
     skipped = dict.fromkeys(["slow", "lag", "lose"], "one node") | {"power-cut": "no FUSE"}
+    skipped |= {"membership": "no method", "upgrade": "one version"}
     result = RunResult(outcome="passed", run="runs/x", faults={"kill": 1}, faults_skipped=skipped)
-    assert "not tested   slow, power-cut, lag and other faults" in summary(result)
+    assert "not tested   slow, power-cut, membership and other faults" in summary(result)
 
 
 def test_a_pass_names_the_differences_from_its_compose_file():

@@ -32,6 +32,13 @@ def test_all_and_swarm_exclude_each_other():
         prepare({"nemesis": "all,swarm"})
 
 
+@pytest.mark.parametrize("seed", range(3))
+def test_a_run_of_a_search_names_the_faults_that_the_machine_rules_out(seed):
+    run = prepare({"vary": True, "seed": seed})
+    assert run.faults_skipped["power-cut"] == "no FUSE"
+    assert "pause" not in run.faults_skipped  # another run may draw it
+
+
 def test_all_says_why_it_has_no_crash_points():
     assert prepare({"nemesis": "all"}).faults_skipped["crash-points"] == "no FUSE"
 

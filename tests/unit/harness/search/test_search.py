@@ -118,11 +118,13 @@ def test_a_gap_in_one_run_is_reported_only_if_no_other_run_fills_it(runs, gong, 
 
 @pytest.mark.parametrize("used_in", [1, 2, None])
 def test_a_role_is_called_unused_only_if_no_run_has_used_it(runs, gong, used_in):
-    text = "cron never connected to another role"
+    text = "cron never connected to another role: cron.log says:\n    starting"
     found = {"level": "warning", "kind": "unused role", "subject": "cron", "text": text}
     found["quotes"] = {"cron.log": "starting"}
     runs.fields = lambda seed: {} if seed == used_in else {"warnings": [text], "findings": [found]}
-    assert (text in gong(*SEARCH, "--search=0.05").out) == (used_in is None)
+    out = gong(*SEARCH, "--search=0.05").out
+    assert ("cron never connected" in out) == (used_in is None)
+    assert "says:" not in out
 
 
 def test_later_runs_learn_what_earlier_ones_tried(runs, gong):
