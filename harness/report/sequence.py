@@ -224,9 +224,8 @@ def request_story(run: Path, history: History, judged: Mapping[str, Any]) -> Req
         fault_rows[0] = replace(fault_rows[0], rank=_Rank.CAUSE)
     elif everything:
         nearby = ", so it shows those that were active meanwhile" if faults else ""
-        remarks.append(
-            f"gong saw no fault hit these calls{nearby}. `gong shrink` finds the faults that matter."
-        )
+        advice = "`gong shrink` finds the faults that matter."
+        remarks.append(f"gong saw no fault hit these calls{nearby}. {advice}")
     return RequestStory(
         title=_title(subjects, tags),
         rows=sorted((*rows, *fault_rows), key=lambda row: row.at_s),

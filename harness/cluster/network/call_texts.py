@@ -24,7 +24,8 @@ _POSTGRES_START: Final = re.compile(rb"\0\0..\0\x03\0.", re.DOTALL)
 _PRINTABLE: Final = re.compile(rb"[ -~]{3,}")
 _LOGIN: Final = re.compile(r"(?i)(?<![\w/:\"-])(AUTH|(?:AMQ)?PLAIN|sasl\w+|IDENTIFIED) .*")
 _SECRET: Final = re.compile(
-    rf"""(?ix) ( (?:{SENSITIVE}) \w{{0,20}} (?:\\?["'])? (?:\s?[:=]\s?|\s(?=')) | \bname="\w*(?:{SENSITIVE})\w*"\s )
+    rf"""(?ix) ( (?:{SENSITIVE}) \w{{0,20}} (?:\\?["'])? (?:\s?[:=]\s?|\s(?='))
+    | \bname="\w*(?:{SENSITIVE})\w*"\s )
     (?: "(?:\\.|[^"\\])*"? | '[^']*'? | [^\s&,}}]+ )
     | ( ://[^\s:/@]*: ) [^\s/@]+ (?=@)"""
 )
