@@ -1,6 +1,6 @@
 """Say in one line what a run or a search that passed has not tested."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Final
 
 from gong.harness.formatting.plurals import count_of
@@ -46,11 +46,17 @@ def _faults(result: RunResult, missing: list[str]) -> str:
     injected = {name.partition(":")[0] for name in result.faults}
     bases = dict.fromkeys(name.partition(":")[0] for name in missing)
     kinds = [each for each in bases if each not in injected]
-    # One reason, such as a single node, must not crowd out another, such as a lack of FUSE.
-    plain_first = sorted(kinds, key=lambda kind: "-" in kind)  # `kill` says more than `kill-all`
-    best_for_reason = {result.faults_skipped.get(kind): kind for kind in reversed(plain_first)}
-    best = [kind for kind in kinds if kind in best_for_reason.values()]
-    kinds = list(dict.fromkeys([*best, *plain_first]))
     if kinds:
-        return f"{', '.join(kinds[:_KINDS_MAX])} and other faults"
+        named = _most_telling_first(kinds, result.faults_skipped)[:_KINDS_MAX]
+        return f"{', '.join(named)} and other faults"
     return "faults at some targets" if missing else "other kinds of fault"
+
+
+def _most_telling_first(kinds: list[str], reasons: Mapping[str, str]) -> list[str]:
+    """Begin with one kind for each reason, so that a single node does not hide a lack of FUSE."""
+    plain_first = sorted(kinds, key=lambda kind: "-" in kind)  # `kill` says more than `kill-all`
+    best_for_reason: dict[str | None, str] = {}
+    for kind in plain_first:
+        best_for_reason.setdefault(reasons.get(kind), kind)
+    best = [kind for kind in kinds if kind in best_for_reason.values()]
+    return best + [kind for kind in plain_first if kind not in best]
