@@ -7,6 +7,6 @@ servers, and `clients` records the operations of their clients.
 
 def __getattr__(name: str) -> object:
     """Offer the names that a module with this path had in version 0.1.0."""
-    from gong.old_names import find_renamed  # noqa: PLC0415 - few programs need it
+    from gong._compat.old_names import find_renamed  # noqa: PLC0415 - few programs need it
 
     return find_renamed(__name__, name)

@@ -9,6 +9,7 @@ from typing import Protocol
 
 import trio
 
+from gong._compat.old_members import with_old_members
 from gong.harness.cluster.clocks import Clock
 from gong.harness.cluster.disk.mount import Disk
 from gong.harness.cluster.interface import Node, System
@@ -23,7 +24,6 @@ from gong.harness.faults.traits import Traits
 from gong.harness.formatting.secret_values import Secrets
 from gong.harness.workloads.steering import Steering
 from gong.history import Recorder
-from gong.old_members import with_old_members
 
 
 @dataclass(slots=True)

@@ -142,7 +142,7 @@ class _MovedModules:
     def find_spec(name: str, *_: object) -> "ModuleSpec | None":
         if not name.startswith("gong."):
             return None
-        from gong.old_names import find_moved  # noqa: PLC0415 - few programs need it
+        from gong._compat.old_names import find_moved  # noqa: PLC0415 - few programs need it
 
         return find_moved(name)
 

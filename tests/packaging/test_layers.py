@@ -2,15 +2,16 @@
 
 import ast
 import re
-import tomllib
+from configparser import ConfigParser
 from pathlib import Path
 from typing import Final
 
 import pytest
 
 ROOT: Final = Path(__file__).parents[2]
-CONTRACTS: Final = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]
-LAYERS: Final = next(c["layers"] for c in CONTRACTS["contracts"] if c.get("containers") == ["gong"])
+RULES: Final = ConfigParser()
+RULES.read(ROOT / ".importlinter")
+LAYERS: Final = RULES["importlinter:contract:packages"]["layers"].strip().splitlines()
 DEPTHS: Final = {part.strip(): n for n, layer in enumerate(LAYERS) for part in layer.split("|")}
 """The layer of each package, counted from the top. Packages of one layer are independent."""
 

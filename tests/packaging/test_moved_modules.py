@@ -10,7 +10,7 @@ import sys
 from importlib import import_module
 
 import gong
-from gong.moved_modules import MOVED
+from gong._compat.moved_modules import MOVED
 
 assert MOVED
 for old, new in MOVED.items():
@@ -41,7 +41,7 @@ assert World is gong.harness.store.simulation.worlds.world.World
 if not sys.argv[1]:
     from harness.store import RunDirectory
 assert open_cluster is gong.harness.store.cluster.open_cluster
-assert KillLeader is gong.old_nemeses.KillLeader
+assert KillLeader is gong._compat.old_nemeses.KillLeader
 assert Toll is FaultStats
 assert partitions is sys.modules["gong.harness.cluster.network.partitions"]
 assert issubclass(etcd.System, System)

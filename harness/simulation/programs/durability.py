@@ -30,10 +30,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from gong._compat.old_members import with_old_members
 from gong.harness.cluster.disk.sectors import pieces
 from gong.harness.simulation.programs.draws import MILLION, Stream
 from gong.node.errors import StorageError
-from gong.old_members import with_old_members
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,6 +17,7 @@ from typing import Final, Protocol
 
 import trio
 
+from gong._compat.old_members import with_old_members
 from gong.harness.simulation.programs.agenda import Agenda
 from gong.harness.simulation.programs.clocks import HostClock
 from gong.harness.simulation.programs.disks import LifeDisk
@@ -25,7 +26,6 @@ from gong.harness.simulation.programs.durability import SimulatedDisk
 from gong.harness.simulation.programs.rates import Rates, sync_time
 from gong.harness.simulation.programs.scheduling import creation
 from gong.harness.simulation.programs.trace import Trace
-from gong.old_members import with_old_members
 
 CURRENT: Final[ContextVar["Life | None"]] = ContextVar("CURRENT", default=None)
 """The incarnation that the current task belongs to, or None outside a simulation."""

@@ -21,6 +21,7 @@ from weakref import WeakKeyDictionary
 import trio
 from trio.testing import MockClock
 
+from gong._compat.old_members import with_old_members
 from gong.checker.garbage import without_gc
 from gong.harness.simulation.programs.agenda import Agenda
 from gong.harness.simulation.programs.boundary import SharedStateWarning, watched
@@ -44,7 +45,6 @@ from gong.harness.simulation.programs.substitutes import substitutes
 from gong.harness.simulation.programs.trace import Trace
 from gong.harness.simulation.programs.watchdog import STEPS_MAX, STUCK_S, Hung, Watchdog
 from gong.node.runtime.nursery import bare_errors
-from gong.old_members import with_old_members
 
 T = TypeVar("T")
 

@@ -9,6 +9,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
+from gong._compat.old_nemeses import NEMESES, KillAll, KillLeader, KillOne
 from gong.harness.cluster.network.direct import Direct
 from gong.harness.faults import FaultStats, Target
 from gong.harness.faults.actions.process import DOWN_MIN_S, ELECTION_TIMEOUT_S
@@ -20,7 +21,6 @@ from gong.history import Recorder
 from gong.node.config import ClusterConfig, ReplicaConfig
 from gong.node.types import Address, ReplicaId
 from gong.node.wire.messages import StatusReply
-from gong.old_nemeses import NEMESES, KillAll, KillLeader, KillOne
 
 ONE, TWO, THREE = ReplicaId(1), ReplicaId(2), ReplicaId(3)
 CONFIG = ClusterConfig(

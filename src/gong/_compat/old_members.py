@@ -1,6 +1,6 @@
 """Keep the old names of attributes, methods and constructor arguments working.
 
-`gong.old_names` does the same for modules and the names in them.
+`gong._compat.old_names` does the same for modules and the names in them.
 """
 
 from typing import Any, Final, TypeVar
