@@ -29,6 +29,7 @@ class Release(NamedTuple):
     also run on an older Debian."""
     server: "Release | None" = None
     """The release of a server that a client library needs."""
+    is_shared_library: bool = False
 
     def __str__(self) -> str:
         return f"{self.source}-{self.package}-{self.version}"
@@ -63,7 +64,7 @@ class Release(NamedTuple):
             first["PYTHONPATH"] = [place]
         elif self.source == "npm":
             first["NODE_PATH"] = [place / "node_modules"]
-        elif (self.libraries and "libc6" not in self.libraries) or self.package.startswith("lib"):
+        elif (self.libraries and "libc6" not in self.libraries) or self.is_shared_library:
             first["LD_LIBRARY_PATH"] = [place / "lib", *place.glob("usr/lib/*-linux-gnu")]
         rest = self.server.environment(root) if self.server else dict(os.environ)
         return rest | {

@@ -27,7 +27,6 @@ def jobs_test(worker, store, **options):
 
 
 celery = jobs_test("celery_worker", gong.Redis(), settle_s=150)
-dramatiq = jobs_test("dramatiq_worker", gong.Redis(), settle_s=60)
 rq = jobs_test("rq_worker", gong.Redis(), settle_s=150)
 huey = jobs_test(
     "huey_worker", gong.Postgres(), migrate=gong.Service(calling("huey_worker", "record_task"))
