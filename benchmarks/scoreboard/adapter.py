@@ -6,6 +6,7 @@ docs/measurements.md cites the reports on which the bugs are modelled.
 """
 
 import json
+import os
 import socket
 import sys
 from collections.abc import Sequence
@@ -28,7 +29,9 @@ class Server(gong.System):
     def command(self, node: gong.Node) -> Sequence[str]:
         """Start the server with the addresses of its peers."""
         peers = [f"{other.name}={node.way_to(other)}" for other in node.others]
-        python = [sys.executable, "-S", "-P", "-m", f"benchmarks.scoreboard.{self.module}"]
+        # `conditions.py` sets this variable.
+        module = f"probed_{self.module}" if "SCOREBOARD_PROBES" in os.environ else self.module
+        python = [sys.executable, "-S", "-P", "-m", f"benchmarks.scoreboard.{module}"]
         return [*python, node.name, node.address(), self.bug, *peers]
 
     def environment(self, node: gong.Node) -> dict[str, str]:

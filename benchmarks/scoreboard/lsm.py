@@ -7,6 +7,7 @@ to a table and a new log begins. The manifest names the live tables and the firs
 import json
 import os
 import zlib
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
@@ -65,12 +66,9 @@ class Store:
         content = log.read_bytes()
         if self._bug == "headerless-log" and not content.startswith(HEADER):
             raise ValueError(f"{log.name} has no header")
-        for line in content[len(HEADER) :].splitlines():
-            checksum, _, record = line.partition(b" ")
-            if self._bug == "large-record":
-                record = record[:BUFFER_BYTES]
-            if checksum != _checksum(record):
-                break  # a crash tore the last record, which was never acknowledged
+        for record in intact_records(content[len(HEADER) :].splitlines()):
+            if self._bug == "large-record" and len(record) > BUFFER_BYTES:
+                break
             self._recent |= json.loads(record)
 
     def _flush(self) -> None:
@@ -106,6 +104,15 @@ class Store:
         descriptor = os.open(self._directory, os.O_RDONLY)
         os.fsync(descriptor)
         os.close(descriptor)
+
+
+def intact_records(lines: list[bytes]) -> Iterator[bytes]:
+    """Yield the records of a log, up to one that a crash has torn before it was acknowledged."""
+    for line in lines:
+        checksum, _, record = line.partition(b" ")
+        if checksum != _checksum(record):
+            return
+        yield record
 
 
 def _checksum(record: bytes) -> bytes:

@@ -29,9 +29,11 @@ class NoQuorumError(Exception):
 class Server(Node):
     """A proposer and an acceptor."""
 
+    store_type = Store
+
     def __init__(self, name: str, peers: list[str], bug: str) -> None:
         super().__init__(name, peers, bug)
-        self.store = Store(Path(), bug)
+        self.store = self.store_type(Path(), bug)
         self.counter = 0
         """The highest ballot number that this process has seen."""
         self.locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
