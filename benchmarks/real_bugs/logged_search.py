@@ -11,6 +11,7 @@ import shutil
 import sys
 from collections.abc import Callable
 from contextlib import suppress
+from itertools import count
 from pathlib import Path
 from typing import Final
 from unittest.mock import patch
@@ -35,8 +36,12 @@ def cpu_seconds(pid: int) -> float:
 
 def _search(log: Path) -> None:
     add: Callable[..., object] = Tally.add
+    numbers = count()
 
-    def log_and_add(tally: Tally, seed: int, result: RunResult, *more: object) -> object:
+    def log_and_add(tally: Tally, *arguments: object) -> object:
+        # Older gongs pass the seed first.
+        result = next(each for each in arguments if isinstance(each, RunResult))
+        seed = tally.first_seed + next(numbers)  # the search has one job
         entry = {name: getattr(result, name) for name in _LOGGED}
         entry |= {"seed": seed, "cpu_s": cpu_seconds(os.getpid())}
         choices = getattr(result, "choices", {})  # the scoreboard also measures older gongs
@@ -46,7 +51,7 @@ def _search(log: Path) -> None:
             shutil.copytree(result.run, entry["run"], symlinks=True, copy_function=os.link)
         with log.open("a") as lines:
             print(json.dumps(entry), file=lines)
-        return add(tally, seed, result, *more)
+        return add(tally, *arguments)
 
     with patch.object(Tally, "add", log_and_add):
         main()

@@ -78,21 +78,25 @@ class Server(paxos.Server):
         return response | {"state": response["state"] | {"damage": damage}}
 
     async def _round(self, kind: str, **fields: Any) -> list[Message]:  # noqa: ANN401
+        read = probes.begin_read(fields["key"]) if kind == "read" else None
         states = await super()._round(kind, **fields)
         damages = [state.pop("damage") for state in states]
         if kind == "accept":
             self._ballots[fields["key"]] = fields["state"]["ballot"]
-        elif kind == "read":
-            for bug in sorted({bug for damage in damages for bug in damage}):
-                probes.hit(f"{bug}: a read meets the damage")
-                pairs = zip(damages, states, strict=True)
-                seen = _newest(
-                    [damage.get(bug, state) or paxos.UNWRITTEN for damage, state in pairs]
-                )
-                if seen["value"] != _newest(states)["value"]:
-                    name = f"{bug}: a client would be told"
-                    probes.hit_if_stale(name, fields["key"], seen["ballot"])
+        elif read:
+            _report_read(read, states, damages)
         return states
+
+
+def _report_read(read: str, states: list[Message], damages: list[Message]) -> None:
+    ballots = {}
+    for bug in sorted({bug for damage in damages for bug in damage}):
+        probes.hit(f"{bug}: a read meets the damage")
+        pairs = zip(damages, states, strict=True)
+        seen = _newest([damage.get(bug, state) or paxos.UNWRITTEN for damage, state in pairs])
+        if seen["value"] != _newest(states)["value"]:
+            ballots[f"{bug}: a client would be told"] = seen["ballot"]
+    probes.hit_if_stale(read, ballots)
 
 
 def _newest(states: list[Message]) -> Message:

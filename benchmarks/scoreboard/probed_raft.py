@@ -1,5 +1,7 @@
 """The correct Raft server, which also reports when a bug would have mattered."""
 
+import asyncio  # noqa: TID251 - Trio would slow down every restart
+
 from benchmarks.scoreboard import probes, raft
 from benchmarks.scoreboard.network import Message
 
@@ -15,13 +17,18 @@ class Server(raft.Server):
         if not self.disk.term:
             probes.new_cluster()
 
+    async def execute(self, request: Message, client: asyncio.StreamReader) -> object:
+        if request["f"] == "get":
+            request["read"] = probes.begin_read(request["key"])
+        return await super().execute(request, client)
+
     def _on_submit(self, message: Message) -> None:
         request = message["request"]
         if self.leader == self.name and request["f"] == "get":
             is_new = self.disk.log[self.committed]["term"] < self.disk.term
             probes.hit("new-leader-reads: a read precedes the first commit", when=is_new)
             bug = "new-leader-reads" if is_new else "deposed-leader-reads"
-            probes.hit_if_stale(f"{bug}: a client would be told", request["key"], self.committed)
+            probes.hit_if_stale(request["read"], {f"{bug}: a client would be told": self.committed})
         super()._on_submit(message)
 
     def _apply(self, request: Message) -> object:

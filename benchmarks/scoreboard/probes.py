@@ -8,7 +8,7 @@ response would lack a write that another node has already acknowledged.
 import json
 import os
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from functools import cache
 from typing import Any, Final
 
@@ -26,9 +26,18 @@ def acknowledged(key: str, version: object) -> None:
     _append("acknowledged", key, version)
 
 
-def hit_if_stale(name: str, key: str, version: object) -> None:
-    """Report a condition that holds if a later version of the key has been acknowledged."""
-    _append("read", name, key, version)
+def begin_read(key: str) -> str:
+    """Report the start of a read, and return a name for it."""
+    _append("read", read := os.urandom(8).hex(), key)
+    return read
+
+
+def hit_if_stale(read: str, versions: Mapping[str, object]) -> None:
+    """Report the version that a read would return under each condition. Only its first report counts.
+
+    A condition holds if a later version was acknowledged before the read began.
+    """
+    _append("response", read, versions)
 
 
 def new_cluster() -> None:
@@ -38,15 +47,18 @@ def new_cluster() -> None:
 
 def count(lines: Iterable[str]) -> Counter[str]:
     """Return how often each condition has held."""
-    hits, newest = Counter[str](), dict[str, Any]()
+    hits, newest, expected = Counter[str](), dict[str, Any](), dict[str, Any]()
     for line in lines:
         match json.loads(line):
             case ["hit", name]:
                 hits[name] += 1
             case ["acknowledged", key, version]:
                 newest[key] = max(version, newest.get(key, version))
-            case ["read", name, key, version] if version < newest.get(key, version):
-                hits[name] += 1
+            case ["read", read, key] if key in newest:
+                expected[read] = newest[key]
+            case ["response", read, versions] if read in expected:
+                least = expected.pop(read)
+                hits.update(name for name, version in versions.items() if version < least)
             case ["new cluster"]:
                 newest.clear()
     return hits
