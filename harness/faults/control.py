@@ -225,14 +225,14 @@ class ClusterControl(FaultRecord):
 
     def send_reads(self, node: int, count: int, *, retries: int = 0) -> Burst:
         """Have the node's clients send reads of different keys at once, whatever the rate."""
-        return self.steering.send(self._clients_of(node), count, is_read=True, retries=retries)
+        return self.steering.send(self.clients_of(node), count, is_read=True, retries=retries)
 
     def send_writes(self, node: int, count: int, *, retries: int = 0) -> Burst:
         """Have the node's clients send writes at once, whatever the rate."""
-        return self.steering.send(self._clients_of(node), count, is_read=False, retries=retries)
+        return self.steering.send(self.clients_of(node), count, is_read=False, retries=retries)
 
-    def _clients_of(self, node: int) -> range:
-        """Clients are assigned to the nodes in turn. If the node has none, any client will do."""
+    def clients_of(self, node: int) -> range:
+        """Return the numbers of the node's clients, or of all clients if it has none."""
         clients = range(self._run.clients)
         return clients[node - 1 :: len(self.nodes)] or clients
 

@@ -41,6 +41,8 @@ class Need(Enum):
     """gong can also stop a thread at an instruction that makes no system call."""
     MAINTENANCE = auto()
     """The adapter declares `varied_maintenance`."""
+    REQUESTS = auto()
+    """The fault sends requests of its own, and gets the run's write-once keys for them."""
 
 
 Needs: TypeAlias = tuple[Need | Ability, ...]
@@ -100,6 +102,8 @@ class Placement(Enum):
     """A run with second crashes begins with it, if it has the kind of which this is a variant."""
     AFTER_CATCHING_UP = auto()
     """In a run with staggered outages, it makes the node that has just caught up the leader."""
+    DRILL = auto()
+    """Without other kinds, it is repeated without a gap. A search gives it runs of its own."""
 
 
 class Traits:

@@ -186,6 +186,7 @@ def plan_for(
         preceding=_preceding(options, kinds),
         is_paced=options.vary and options.nemesis_interval_s is None,
         may_end_early=not options.progress_within_s,
+        trials=options.trials,
         tried=frozenset(Memory(options.already_tried).tries(FAULT)) if options.vary else None,
     )
     planner = _SEQUENCES.get(options.fault_order, planner)

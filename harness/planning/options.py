@@ -338,6 +338,8 @@ class RunOptions(Options):
     """The kinds that a varied run injects in addition to the named ones, instead of a whole mix."""
     fault_order: FaultOrder | None = None
     """The special order or timing of a varied run's faults, if its recipe has one."""
+    trials: int | None = None
+    """How often a varied run repeats its drill. The load then ends, even before the time limit."""
     writes_per_key: int | None = None
     """After about so many writes, a varied run replaces a key. By default, the workload decides."""
     read_all_share: float | None = None
@@ -435,6 +437,7 @@ class PartialOptions(TypedDict, total=False):
     fault_files: tuple[str, ...]
     drawn_faults: tuple[str, ...]
     fault_order: FaultOrder | None
+    trials: int | None
     writes_per_key: int | None
     read_all_share: float | None
     maintenance: tuple[str, ...]

@@ -32,6 +32,8 @@ class Drawn:
     drawn_faults: tuple[str, ...]
     """If there are none, the run injects whatever `nemesis` says."""
     fault_order: FaultOrder | None = None
+    trials: int | None = None
+    replicas: int | None = None
     start_time: str | None = None
     nemesis: tuple[str, ...] | None = None
     workload: str | None = None

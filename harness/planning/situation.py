@@ -106,7 +106,7 @@ def _is_for_searches(kind: Kind, exclusions: Sequence[str]) -> bool:
     """Return whether a search may inject a kind that no mix has, because it needs a special run."""
     if is_left_out(kind, exclusions):
         return False
-    if Placement.OWN_RUNS in kind.placement and kind.links:
+    if Placement.DRILL in kind.placement or (Placement.OWN_RUNS in kind.placement and kind.links):
         return True
     return Need.VIRTUAL_TIME in kind.needs or Need.MAINTENANCE in kind.needs
 

@@ -274,7 +274,8 @@ class _Run:
         all_injected = trio.Event()
         async with trio.open_nursery() as injecting:
             injecting.start_soon(self._inject_faults, end + overtime_s, all_injected)
-            await trio.sleep_until(min(end, early_end))
+            with trio.move_on_at(min(end, early_end)):
+                await (all_injected.wait() if self._options.trials else trio.sleep_forever())
             if overtime_s:
                 with trio.move_on_after(overtime_s):
                     await all_injected.wait()

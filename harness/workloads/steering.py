@@ -4,9 +4,10 @@ A request that arrives at the moment of a fault is far more likely to expose a b
 The others can even hide one, because each write that a majority stores repairs the nodes' logs.
 """
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from itertools import count
 from typing import Any, Final
 
 import trio
@@ -24,11 +25,14 @@ from gong.harness.workloads.load import (
     load_of,
 )
 from gong.harness.workloads.pace import Paced
-from gong.history import MISMATCH, Fail, Ok
+from gong.harness.workloads.workload import Workload
+from gong.history import MISMATCH, Fail, Ok, Response
 
 _DRAWS_MAX: Final = 12
 """The number of requests that are generated in search of one that suits a burst."""
 _LOOK_AGAIN_S: Final = 1.0
+_REREAD_KEYS: Final = 40
+"""The final reads ask every node, so they repeat only this many of the reads of a drill."""
 
 
 class ServedBefore(Fail, frozen=True, kw_only=True):
@@ -36,6 +40,12 @@ class ServedBefore(Fail, frozen=True, kw_only=True):
 
     A fault that waits for the request goes on as it did there.
     """
+
+
+def is_served(response: Response) -> bool:
+    """Return whether the system has executed the request."""
+    is_mismatch = isinstance(response, Fail) and response.error == MISMATCH
+    return isinstance(response, Ok | ServedBefore) or is_mismatch
 
 
 @dataclass(slots=True, eq=False)
@@ -51,6 +61,11 @@ class Burst:
     """The keys of the requests so far."""
     is_served: trio.Event = field(default_factory=trio.Event)
     """Set when the system has executed one of the requests."""
+    request: Request | None = None
+    """What to send, if the load is not to generate it."""
+    answered: Answered | None = None
+    has_ended: trio.Event = field(default_factory=trio.Event)
+    """Set at the first response, which is `answered`, or when no request will be sent."""
 
     def suits(self, request: Request, accesses: Accesses) -> bool:
         """Return whether the request is of the right kind. Reads also spread over the keys."""
@@ -59,18 +74,85 @@ class Burst:
         return not self.is_read
 
 
+@dataclass(slots=True)
+class DrillKeys:
+    """The keys that the drills of a run may write, and those that they have written."""
+
+    unused: list[Any] = field(default_factory=list)
+    value_bytes_max: int = 0
+    own: list[Any] = field(default_factory=list)
+    """The keys that have been taken from `unused`. The load knows nothing of them."""
+    written: dict[Any, None] = field(default_factory=dict)
+    """These and the load's keys, in the order of a drill's latest write to each."""
+    read_back: set[Any] = field(default_factory=set)
+    """The keys that a drill has read since then."""
+    numbers: Iterator[int] = field(default_factory=lambda: count(1))
+    """They make the values unique."""
+
+    def note_written(self, request: Request) -> None:
+        """Make the keys of a write the latest."""
+        for key in request.keys:
+            self.written[key] = self.written.pop(key, None)
+            self.read_back.discard(key)
+
+    def for_final_reads(self, used: Iterable[Any]) -> tuple[Any, ...]:
+        """Return the used keys, without most of those that a drill has written and read back."""
+        done = [key for key in self.own if key in self.read_back]
+        skipped = {*done} - {*done[:: len(done) // _REREAD_KEYS + 1]}
+        return tuple(key for key in used if key not in skipped)
+
+
 class Steering:
     """What the faults of a run ask of its load."""
+
+    workload: Workload
+    """The workload that is being played."""
 
     def __init__(self) -> None:
         self.bursts: list[Burst] = []
         self.in_flight: dict[int | None, Burst] = {}
         """The burst to which each client's request belongs."""
-        self.is_quiet = False
+        self.is_quiet = self.is_playing = False
+        self.keys = DrillKeys()
+        self._sent: Collection[str] = ()
         self.accesses = Accesses()
         """Those of the workload that is being played."""
         self.wake: Callable[[], None] = lambda: None
         """Makes the player ask its load for a request. The player sets it."""
+
+    @contextmanager
+    def playing(self, workload: Workload, sent: Collection[str]) -> Iterator[None]:
+        """Accept orders during the block. `sent` has the operations that the load has sent so far."""
+        self.workload, self.accesses, self._sent = workload, workload.accesses, sent
+        self.is_playing = True
+        try:
+            yield
+        finally:
+            self.is_playing = False
+            self.drop_bursts()
+
+    def is_ordinary_read(self, request: Request) -> bool:
+        """Return whether the request changes nothing, and the load sends such requests too."""
+        is_usual = request.f in self._sent or request.f in self.workload.operations
+        return is_usual and self.accesses.is_read(request.f, request.value)
+
+    async def order(
+        self, clients: Collection[int], request: Request | None, *, is_read: bool
+    ) -> Answered | None:
+        """Have one of these clients send a request, and wait for it. Return None if the load has ended.
+
+        If this is cancelled, a request that has been sent goes on.
+        """
+        if not self.is_playing:
+            await trio.lowlevel.checkpoint()
+            return None
+        burst = self.send(clients, 1, is_read=is_read)
+        burst.request = request
+        try:
+            await burst.has_ended.wait()
+        finally:
+            self.bursts = [each for each in self.bursts if each is not burst]
+        return burst.answered
 
     def send(
         self, clients: Collection[int], count: int, *, is_read: bool, retries: int = 0
@@ -82,6 +164,8 @@ class Steering:
 
     def drop_bursts(self) -> None:
         """Give up the requests that are still waiting for a free client."""
+        for burst in self.bursts:
+            burst.has_ended.set()
         self.bursts = []
 
     @contextmanager
@@ -134,19 +218,21 @@ class _Steered(Around):
         return Around.next(self, context)
 
     def update(self, answered: Answered, context: Context) -> Load:
-        burst, response = (
-            self.steering.in_flight.pop(answered.request.client, None),
-            answered.response,
-        )
-        is_mismatch = isinstance(response, Fail) and response.error == MISMATCH
-        if burst and (isinstance(response, Ok | ServedBefore) or is_mismatch):
-            burst.is_served.set()
-        elif burst and burst.retries and not burst.is_served.is_set():
-            burst.retries, burst.unsent = burst.retries - 1, burst.unsent + 1
-            burst.keys.remove(answered.request.key)
+        if burst := self.steering.in_flight.pop(answered.request.client, None):
+            burst.answered = burst.answered or answered
+            burst.has_ended.set()
+            if burst.request is not None:
+                return self  # the load has not generated the request
+            if is_served(answered.response):
+                burst.is_served.set()
+            elif burst.retries and not burst.is_served.is_set():
+                burst.retries, burst.unsent = burst.retries - 1, burst.unsent + 1
+                burst.keys.remove(answered.request.key)
         return Around.update(self, answered, context)
 
     def _draw(self, burst: Burst, context: Context) -> Step:
+        if burst.request is not None:
+            return replace(burst.request, client=context.free[0], at=context.time), self.load.load
         step = None
         for _ in range(self.draws):
             step = self.load.load.next(context)

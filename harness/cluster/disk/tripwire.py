@@ -26,6 +26,12 @@ _NAMES_MAX: Final = 32
 _NUMBER: Final = re.compile(r"(?<![a-z])(?=[a-f]*\d)[\da-f]+(?![\da-z])|\d+", re.IGNORECASE)
 
 
+def operations_at(point: str) -> tuple[str, str]:
+    """Return the operations before and after a crash point, such as `write log` and `fsync log`."""
+    previous, _, following = point.removesuffix(IN_RECOVERY).partition("` and before `")
+    return previous.removeprefix("after `"), following.removesuffix("`")
+
+
 def follows_metadata(point: str) -> bool:
     """Return whether the operation before a crash point changed a name or a length."""
     return not point.startswith(("after `write ", "after `fsync "))

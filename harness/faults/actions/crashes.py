@@ -35,7 +35,7 @@ async def crash(
         return
     coverage = cluster.stats.crash_points
     if point:
-        coverage.tried[point] += 1
+        coverage.note_fault(how.replace(" ", "-"), point)
     coverage.unrecovered = f"{how} {point}{', soon after a recovery' if is_relapse else ''}".strip()
     cluster.begin(*nodes, details={"crash_point": coverage.unrecovered})
     await (cluster.kill(*nodes) if how == "kill" else cluster.cut_power(*nodes))

@@ -1,15 +1,40 @@
 """The crash points that a run has seen and tried, and which of them to try next."""
 
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Iterable
+from dataclasses import dataclass, field
 from random import Random
 from typing import Any, Final
 
-from gong.harness.cluster.disk.tripwire import IN_RECOVERY, follows_metadata, uneventful
+from gong.harness.cluster.disk.tripwire import (
+    IN_RECOVERY,
+    follows_metadata,
+    operations_at,
+    uneventful,
+)
 from gong.harness.faults.coverage.points import PointCoverage
 from gong.harness.formatting.plurals import count_of
 
 _CHOICES_MIN: Final = 4
 """A recovery aims at several points, because some come up only after certain crashes."""
+_CREATIONS: Final = ("create", "mkdir", "link", "symlink", "fallocate")
+_CHANGES: Final = (*_CREATIONS, "write", "fsync", "truncate", "remove", "rename")
+POINT_FAULTS: Final = {
+    "kill": _CHANGES,
+    "power-cut": _CHANGES,
+    "torn-write": ("fsync",),
+    "disk-write-error": ("write",),
+    "disk-sync-error": ("fsync",),
+    "disk-read-error": ("read",),
+    "disk-full": (*_CREATIONS, "write"),
+}
+"""The faults that can strike at a crash point, each with the operations before which it has an effect."""
+
+
+def faults_at(point: str) -> list[str]:
+    """Return the faults that have an effect at a crash point."""
+    call = operations_at(point)[1].partition(" ")[0]
+    return [fault for fault, calls in POINT_FAULTS.items() if call in calls]
 
 
 @dataclass(slots=True)
@@ -20,6 +45,26 @@ class CrashCoverage(PointCoverage):
     recoveries: int = 0
     unrecovered: str = ""
     """A description of the last crash, until its nodes are healthy again."""
+    met: Counter[tuple[str, str]] = field(default_factory=Counter)
+    """How often this run has injected each of the `POINT_FAULTS` at each point."""
+    met_earlier: Counter[tuple[str, str]] = field(default_factory=Counter)
+
+    def note_fault(self, fault: str, point: str) -> None:
+        """Count one of the `POINT_FAULTS` at a point."""
+        self.tried[point] += 1
+        self.met[fault, point] += 1
+
+    def remember(self, already_tried: Iterable[str]) -> None:
+        """Take the points and their faults from `RunOptions.already_tried`."""
+        names = list(already_tried)
+        PointCoverage.remember(self, names)
+        cells = (name.partition(f" at {self.kind}: ") for name in names)
+        self.met_earlier = Counter((f, point) for f, _, point in cells if f in POINT_FAULTS)
+
+    def tried_names(self) -> list[str]:
+        """Return an entry for each try of a point, and another that also names the fault."""
+        cells = [f"{fault} at {self.kind}: {point}" for fault, point in self.met.elements()]
+        return [*PointCoverage.tried_names(self), *cells]
 
     def delays_under_load_s(self) -> dict[str, float]:
         """Return `delays_s` for the known points outside recoveries."""
@@ -57,7 +102,12 @@ class CrashCoverage(PointCoverage):
     def as_json(self) -> dict[str, Any] | None:
         """Return the field `crash_points` of a result, with the rarest points first."""
         points = [
-            {"point": point, "seen": count, "tried": self.tried[point]}
+            {
+                "point": point,
+                "seen": count,
+                "tried": self.tried[point],
+                "actions": {fault: self.met[fault, point] for fault in faults_at(point)},
+            }
             for point, count in reversed(self.seen.most_common())
         ]
         return {"seen": len(points), "tried": len(self.tried), "points": points} if points else None

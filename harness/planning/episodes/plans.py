@@ -7,6 +7,7 @@ that overlap.
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import count, cycle, islice, takewhile
+from math import ceil
 from random import Random
 from typing import Final, TypeVar
 
@@ -58,6 +59,8 @@ class Settings:
     """Whether most faults of a paced plan also end soon after their failovers."""
     tried: frozenset[str] | None = None
     """In a search, the kinds that earlier runs have injected."""
+    trials: int | None = None
+    """How often a drill is repeated. By default, the time limit ends it."""
 
 
 def plan_of(
@@ -73,6 +76,10 @@ def plan_of(
         Placement.CONTINUOUS in registry[name].placement for name in kinds
     ):
         return _continuous(kinds, settings)
+    if settings.interval_s is None and all(
+        Placement.DRILL in registry[name].placement for name in kinds
+    ):
+        return _trials(kinds, settings)
     limit_s, scale = settings.time_limit_s, 1.0
     if settings.interval_s is None:
         # Squeeze the plan if the time limit leaves no room for the faults that must be injected.
@@ -101,6 +108,21 @@ def _continuous(kinds: Sequence[str], settings: Settings) -> Plan:
             kind=name, start_s=round(at, 3), length_s=_TURN_S, seed=random.randrange(1_000_000)
         )
         for at, name in zip(starts, cycle(kinds))
+    )
+
+
+def _trials(kinds: Sequence[str], settings: Settings) -> Plan:
+    """Repeat drills. A trial lasts as long as it needs, and the next one follows at once."""
+    random, first_s = stream(settings.seed, "plan"), min(FAILOVER_S, settings.time_limit_s / 4)
+    trials = settings.trials or ceil(settings.time_limit_s / _TURN_S)
+    return tuple(
+        PlannedFault(
+            kind=name,
+            start_s=round(first_s + number * MOMENT_S, 3),
+            length_s=MOMENT_S,
+            seed=random.randrange(1_000_000),
+        )
+        for number, name in enumerate(islice(cycle(kinds), trials))
     )
 
 

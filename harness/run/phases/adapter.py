@@ -330,8 +330,8 @@ class AdapterRun(Loading):
             await self._check_recovery()
             if self.workload.settles:
                 await trio.sleep(self._system.settle_s + self._backoff_s)
-        once = [key for key in self._write_once_keys(self.workload) if key in self.played.keys]
-        busy = [key for key in self._keys if key not in once]
+        keys, write_once = self._keys, {*self._write_once_keys(self.workload)}
+        once, busy = [k for k in keys if k in write_once], [k for k in keys if k not in write_once]
         if has_faults:
             await self._read_healthy_nodes(clients, read_all, limit_s)
             observed.final_reads = None

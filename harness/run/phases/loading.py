@@ -12,13 +12,14 @@ from gong.harness.cluster.interface import System
 from gong.harness.concurrency.waiting import note_disturbance
 from gong.harness.faults.cues import Cues
 from gong.harness.faults.interface import ClientBarrier
+from gong.harness.faults.traits import Need
 from gong.harness.run.observations import FinalReads
 from gong.harness.run.stored.changes import filtering_requests
 from gong.harness.run.system_under_test import RunContext
 from gong.harness.run.user_tests.references import PYTEST
 from gong.harness.streams import stream
 from gong.harness.workloads import Gate, Load, Played, Request, Worker, Workload, play, stagger
-from gong.harness.workloads.steering import steered
+from gong.harness.workloads.steering import DrillKeys, steered
 from gong.harness.workloads.write_once import VALUE_BYTES, positions, with_writes, writes_of
 from gong.history import MISMATCH, Fail, Info, Ok, Response
 
@@ -52,8 +53,8 @@ class Loading:
 
     @property
     def _keys(self) -> tuple[Any, ...]:
-        """The keys that the load has used."""
-        return tuple(self.played.keys)
+        """The keys for the final reads."""
+        return self._gate.steering.keys.for_final_reads(self.played.keys)
 
     async def _play_load(
         self,
@@ -70,8 +71,10 @@ class Loading:
         keeps to the run's rate itself, and ignores the requests of faults for bursts.
         """
         context, observed = self._context, self._context.observed
-        self._gate.steering.accesses = workload.accesses
-        with self._filtered([*map(self._counted, workers)] if counts else workers) as filtered:
+        with (
+            self._gate.steering.playing(workload, self.played.sent),
+            self._filtered([*map(self._counted, workers)] if counts else workers) as filtered,
+        ):
             await play(
                 self._paced(load) if paces else load,
                 filtered,
@@ -122,6 +125,9 @@ class Loading:
         options, stats = self._context.options, self._context.observed.fault_stats
         keys, limit = self._write_once_keys(workload)[:-1], self._value_bytes_max
         if not keys or limit is None:
+            return load
+        if Need.REQUESTS in self._context.needs:
+            self._gate.steering.keys = DrillKeys(unused=keys[::-1], value_bytes_max=limit)
             return load
         read = workload.operations[0]
         sizes = stream(options.seed, "sizes").choices(VALUE_BYTES, k=len(keys))

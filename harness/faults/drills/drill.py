@@ -1,0 +1,42 @@
+"""The base class of drills."""
+
+from random import Random
+from typing import ClassVar
+
+from gong.harness.faults.control import ClusterControl
+from gong.harness.faults.drills.ledger import Ledger
+from gong.harness.faults.fault import Kind, Need, Needs, Placement, Strategy, variant
+
+
+class Drill(Strategy):
+    """A strategy that pauses the load, and sends the requests that it needs through its `ledger`.
+
+    Each injection is one trial, so explanations, shrinking and checks of fixes treat a trial like any
+    other fault. A replay does not call `propose`, so a step's options must hold all of its decisions.
+    """
+
+    needs: Needs = (Need.REQUESTS,)
+    placement = (Placement.DRILL, Placement.ALONE)
+    chooses_moment = splits_replicas = True
+    in_all = tests_failover = False
+    optional: ClassVar[tuple[str, ...]] = ()
+    """The kinds of fault whose effects the drill has, unless a test leaves them out."""
+    left_out: tuple[str, ...] = ()
+    """Those of the `optional` kinds that this run leaves out."""
+    ledger: Ledger
+
+    @classmethod
+    def without(cls, kind: str) -> Kind | None:
+        """Return the drill without the steps that have the effect of this kind."""
+        return variant(cls, left_out=(*cls.left_out, kind)) if kind in cls.optional else None
+
+    async def inject(self, cluster: ClusterControl, random: Random) -> None:
+        """Perform one trial, and undo it."""
+        self.ledger = Ledger(cluster)
+        with cluster.steering.taken_over(is_quiet=True):
+            await self.perform_trial(cluster, random)
+            await cluster.undo()
+
+    async def perform_trial(self, cluster: ClusterControl, random: Random) -> None:
+        """Perform the steps. Override this to add something that shrinking must not remove."""
+        await cluster.perform(self.propose(cluster, random))

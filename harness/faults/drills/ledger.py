@@ -1,0 +1,149 @@
+"""The requests of a drill: write at the moment that matters, and read before the damage is repaired.
+
+The load's clients send them, and the history records them, so the workload's usual checks give the
+verdict. With a key-value workload, a write goes to a new key, so that it hides the loss of no other.
+With any other workload, it is the next write that the load generates.
+"""
+
+from collections.abc import Sequence
+from itertools import cycle
+from random import Random
+from typing import Any, Final
+
+import trio
+
+from gong.harness.errors import UserCodeError
+from gong.harness.faults.control import ClusterControl
+from gong.harness.workloads import LoadError, Request, play
+from gong.harness.workloads.load import Answered
+from gong.harness.workloads.steering import is_served
+from gong.harness.workloads.write_once import value_of, writes_of
+from gong.history import Fail, Ok, Response
+from gong.node.runtime.nursery import bare_errors
+
+_DELETE_SHARE: Final = 0.1
+"""A faulty compaction may bring a deleted key back."""
+_RETRY_S: Final = 0.05
+"""The first pause after a request that failed. Each further pause is twice as long."""
+
+
+class Ledger:
+    """Sends requests through the clients of a chosen node. The keys are shared by all trials."""
+
+    def __init__(self, cluster: ClusterControl) -> None:
+        self._cluster, self._steering = cluster, cluster.steering
+        self.keys = cluster.steering.keys
+        self.timeout_s = cluster.system.operation_timeout_s
+        self.patience_s = 3 * self.timeout_s
+        """The time for a failover. One request may hang at the old leader, and one in the election."""
+
+    async def send(
+        self, node: int, request: Request | None = None, *, is_read: bool = False
+    ) -> Answered | None:
+        """Send this request, or else the load's next read or write. Return None if that was impossible.
+
+        A load of the user's own decides by itself which kind of request comes next.
+        """
+        clients = self._cluster.clients_of(node)
+        with trio.move_on_after(self.patience_s):
+            return await self._steering.order(clients, request, is_read=is_read)
+        return None
+
+    async def write(self, node: int, random: Random, *, size: int = 0) -> bool:
+        """Write a new key with a value of up to `size` bytes, and return whether that was served."""
+        if not self.keys.unused:
+            return await self.overwrite(node, random, size=size)
+        key, number = self.keys.unused.pop(), next(self.keys.numbers)
+        self.keys.own.append(key)
+        operations, size = self._steering.workload.operations, min(size, self.keys.value_bytes_max)
+        if "cas" in operations and number % 4 >= 2:  # if it is applied twice, its result changes
+            requests = [Request("cas", key, (None, value_of(number, size)))]
+        else:
+            requests = writes_of(key, number, size, operations)
+        for request in requests:
+            if not await self._write(node, request):
+                return False
+        return True
+
+    async def overwrite(self, node: int, random: Random, *, size: int = 0) -> bool:
+        """Replace or delete an earlier value, which gives a compaction something to discard."""
+        # Every second key keeps its first value, so that the system always has old data.
+        if not (replaceable := self.keys.own[::2]):
+            return await self.write_from_load(node)
+        key, operations = random.choice(replaceable), self._steering.workload.operations
+        if "delete" in operations and random.random() < _DELETE_SHARE:
+            return await self._write(node, Request("delete", key))
+        value = value_of(next(self.keys.numbers), min(size, self.keys.value_bytes_max))
+        return await self._write(node, Request(operations[1], key, value))
+
+    async def write_from_load(self, node: int) -> bool:
+        """Send the load's next write, and return whether it was served."""
+        return await self._write(node, None)
+
+    async def _write(self, node: int, request: Request | None) -> bool:
+        if request is not None:  # it may take effect even if this task is cancelled
+            self.keys.note_written(request)
+        answered = await self.send(node, request)
+        if answered and request is None:
+            self.keys.note_written(answered.request)
+        return answered is not None and is_served(answered.response)
+
+    async def find_server(
+        self, nodes: Sequence[int], random: Random, *, is_read: bool
+    ) -> int | None:
+        """Try the nodes in turn until one serves a request. Return None if none does in time."""
+        pause_s = _RETRY_S
+        with trio.move_on_after(self.patience_s):
+            for node in cycle(nodes):
+                if not self._steering.is_playing:
+                    break
+                if await (self.read_from_load(node) if is_read else self.write(node, random)):
+                    return node
+                await trio.sleep(pause_s)
+                pause_s = min(2 * pause_s, self.timeout_s / 10)
+        return None
+
+    async def read_from_load(self, node: int) -> bool:
+        """Send the load's next read, and return whether it was served."""
+        answered = await self.send(node, is_read=True)
+        return answered is not None and is_served(answered.response)
+
+    def sample(self, random: Random, count: int) -> list[Any]:
+        """Return about `count` keys: the latest that were written, the oldest, and some between."""
+        keys = list(self.keys.written)
+        if len(keys) <= count:
+            return keys[::-1]
+        latest = max(1, count // 2)
+        between = random.sample(keys[1:-latest], max(0, count - latest - 1))
+        return [*reversed(keys[-latest:]), keys[0], *between]
+
+    async def read(self, node: int, keys: Sequence[Any], random: Random) -> None:
+        """Read these keys, or else send as many reads of the load. Give up if the node does not serve."""
+        workload = self._steering.workload
+        # An invariant may assume that the final reads come last.
+        if not workload.invariants and await self._send_final_reads(node, keys, random):
+            return
+        for _ in range(max(len(keys), len(self._cluster.clients_of(node)))):
+            if not await self.read_from_load(node):
+                break
+
+    async def _send_final_reads(self, node: int, keys: Sequence[Any], random: Random) -> bool:
+        """Return False if the workload has no final reads that are also ordinary reads of its load."""
+        steering, has_sent = self._steering, False
+
+        async def perform(request: Request) -> Response:
+            nonlocal has_sent
+            answered = None
+            if steering.is_ordinary_read(request):
+                has_sent, answered = True, await self.send(node, request)
+            if answered is None:
+                reading.cancel()
+            elif is_served(answered.response):
+                reading.relative_deadline = self.timeout_s
+                self.keys.read_back.update(request.keys)
+                return Ok(process=0, f=request.f, value=answered.response.value)
+            return Fail(process=0, f=request.f)
+
+        with trio.move_on_after(self.timeout_s) as reading, bare_errors(LoadError, UserCodeError):
+            await play(steering.workload.final(keys), [perform], random=random)
+        return has_sent
