@@ -27,8 +27,8 @@ from gong.clients import ClientError, KvClient, open_client
 from gong.history.analysis import nearest_rank
 from gong.node.settings import MIB
 from gong.node.types import Address
+from tests.support.node.scraping import scrape
 from tests.support.processes import Running, resident_mb, running_cluster
-from tests.support.scraping import scrape
 
 LIMITS = f"""
 [limits]

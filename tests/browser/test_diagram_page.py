@@ -12,14 +12,14 @@ from gong.harness.store.simulation.showing.story import Story, tell
 from gong.harness.store.simulation.worlds.world import Size
 from tests.browser.chromium import find_chromium, open_page
 from tests.browser.hands import Hands, open_hands
-from tests.support.toy_simulator import draw_world
+from tests.support.harness.toy_simulator import draw_world
 
 pytestmark = [
     pytest.mark.browser,
     pytest.mark.skipif(find_chromium() is None, reason="chromium is not installed"),
 ]
 
-TOY = "tests.support.toy_simulator"
+TOY = "tests.support.harness.toy_simulator"
 FAILING = 3
 CTRL = 2
 ROOT = "document.documentElement.dataset"

@@ -4,7 +4,7 @@ import pytest
 
 from gong.harness.overview.page import render_overview
 from tests.browser.chromium import find_chromium, open_page
-from tests.support.many_runs import HOSTILE, write_runs
+from tests.support.harness.many_runs import HOSTILE, write_runs
 
 pytestmark = [
     pytest.mark.browser,

@@ -9,7 +9,7 @@ from gong.harness.report.history_page import write_report
 from gong.history import load
 from tests.browser.chromium import find_chromium
 from tests.browser.hands import open_hands
-from tests.support.scripted_run import ScriptedRun
+from tests.support.harness.scripted_run import ScriptedRun
 
 pytestmark = [
     pytest.mark.browser,

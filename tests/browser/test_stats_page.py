@@ -5,8 +5,8 @@ import pytest
 from gong.harness.cli.stats import measure_all, write_html
 from gong.harness.stats.comparison import groups_of
 from tests.browser.chromium import find_chromium, open_page
-from tests.support.generated_runs import generate
-from tests.support.many_runs import HOSTILE
+from tests.support.harness.generated_runs import generate
+from tests.support.harness.many_runs import HOSTILE
 
 pytestmark = [
     pytest.mark.browser,

@@ -17,7 +17,7 @@ from tempfile import TemporaryDirectory
 from urllib.parse import quote
 
 from tests.generated.case import COMPOSED
-from tests.support.images import entry, write_image
+from tests.support.harness.images import entry, write_image
 
 SOURCE = Path(__file__).with_name("project")
 ESCAPE_CODES = ("\x1b]0;title\x07", "\x1b[38;5;99m", "\x9b2K", "\x1bM")

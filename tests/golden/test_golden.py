@@ -9,9 +9,9 @@ from gong.node.core.interface import Add, Remove
 from gong.node.core.multipaxos import Settings
 from gong.node.types import ClientId, Command, Query, ReplicaId, ReplicaInfo, RequestNumber
 from gong.node.wire.kv import Get, Put, encode_operation
-from tests.support.cluster import Cluster, Packet
 from tests.support.datadriven import Directive, run_file
-from tests.support.formatting import Printer, members_text, message_text, status_text
+from tests.support.node.cluster import Cluster, Packet
+from tests.support.node.formatting import Printer, members_text, message_text, status_text
 
 _FILES: Final = sorted((Path(__file__).parent / "testdata" / "multipaxos").glob("*.txt"))
 _TICKS: Final = {"election_timeout_ticks": 10, "heartbeat_ticks": 5, "batch_wait_ticks": 0}

@@ -12,7 +12,7 @@ from gong.node.core.interface import Propose, Received
 from gong.node.instances import instance_at, text_of
 from gong.node.types import ReplicaId
 from tests.support.datadriven import Directive, parse_directive, run_file
-from tests.support.exploration import KEY, Broken, Life, command
+from tests.support.node.exploration import KEY, Broken, Life, command
 
 TESTDATA = Path(__file__).parent / "testdata" / "epaxos"
 

@@ -6,7 +6,7 @@ from typing import Final
 import pytest
 
 from tests.support.datadriven import run_file
-from tests.support.shards_scene import Scene
+from tests.support.node.shards_scene import Scene
 
 _FILES: Final = sorted((Path(__file__).parent / "testdata" / "mdl").glob("*.txt"))
 

@@ -21,7 +21,7 @@ from gong.node.state_machine.ordering import Order, OrderedStateMachine
 from gong.node.state_machine.sessions import Told
 from gong.node.types import ClientId, RequestNumber
 from tests.support.datadriven import parse_directive
-from tests.support.shards_scene import Scene
+from tests.support.node.shards_scene import Scene
 
 _FILES: Final = Path(__file__).parent / "testdata" / "mdl"
 

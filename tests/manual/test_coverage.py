@@ -30,13 +30,13 @@ INSTALLATION = re.compile(r"(sudo )?(apt|apt-get|pip) install ")
 
 RUN_ELSEWHERE = {
     ("README.md", "redis-sentinel"): "manual/test_runs.py",
-    ("running/debugging.md", "gong explain"): "process/test_virtual_changes.py",
-    ("running/debugging.md", "gong inspect"): "process/test_virtual_changes.py",
+    ("running/debugging.md", "gong explain"): "process/virtual/test_shrink_and_branch.py",
+    ("running/debugging.md", "gong inspect"): "process/virtual/test_shrink_and_branch.py",
     ("databases/systems.md", "--faults power-cut"): "manual/test_runs.py",
-    ("databases/systems.md", "--system etcd"): "process/test_systems_etcd.py",
-    ("databases/systems.md", "--system nats"): "process/test_systems_nats.py",
-    ("databases/systems.md", "--system postgres"): "process/test_systems_postgres.py",
-    ("databases/systems.md", "--system zookeeper"): "process/test_systems_zookeeper.py",
+    ("databases/systems.md", "--system etcd"): "process/harness/adapters/test_etcd.py",
+    ("databases/systems.md", "--system nats"): "process/harness/adapters/test_nats.py",
+    ("databases/systems.md", "--system postgres"): "process/harness/adapters/test_postgres.py",
+    ("databases/systems.md", "--system zookeeper"): "process/harness/adapters/test_zookeeper.py",
 }
 """Commands in overviews, which the tests of another page or of an adapter already run."""
 

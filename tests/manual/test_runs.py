@@ -11,7 +11,7 @@ from gong.harness.adapters.programs import find_program
 from gong.harness.cluster.clocks import why_not
 from gong.harness.cluster.network import namespaces
 from gong.harness.cluster.network.ports import free_ports
-from tests.support.disks import need_disks
+from tests.support.harness.disks import need_disks
 from tests.support.needed import is_missing
 from tests.support.pages import FINDINGS, Step, blocks, follows, read
 from tests.support.processes import wait_until
@@ -28,7 +28,7 @@ NOT_RUN = {
     (
         "databases/remote-hosts.md",
         "--hosts",
-    ): "It needs other machines. See tests/support/remote_hosts.py.",
+    ): "It needs other machines. See tests/support/harness/remote_hosts.py.",
     ("measurements.md", "benchmarks.scoreboard"): "It is a benchmark with many long runs.",
     ("measurements.md", "benchmarks.real_bugs"): "It is a benchmark that takes hours.",
     ("measurements.md", "benchmarks.plain --crashes"): "It is a benchmark that takes minutes.",

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from gong.harness.virtual.supervisor import why_not
-from tests.support.images import write_image
+from tests.support.harness.images import write_image
 
 PAGE = "applications/test-templates.md"
 EXAMPLE = Path(__file__).parents[2] / "examples/test-templates"

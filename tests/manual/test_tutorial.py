@@ -2,7 +2,7 @@
 
 import re
 
-from tests.support.disks import need_disks
+from tests.support.harness.disks import need_disks
 from tests.support.pages import ROOT, Step, files, follows, read
 
 FILES = files(read("databases/tutorial.md"))

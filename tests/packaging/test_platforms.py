@@ -26,7 +26,7 @@ from gong.harness.errors import StartError
 from gong.harness.simulation import pytest_plugin
 from gong.node.runtime.network.handshake import keep_alive
 from gong.node.runtime.persistence.disk import sync_data
-from tests.support.small_store import System
+from tests.support.programs.small_store import System
 
 IMPORT_EVERYTHING: Final = """
 import fcntl, importlib, os, pathlib, select, socket, time

@@ -7,7 +7,7 @@ from gong.harness.store.mutants import Mutant
 from gong.node.core.multipaxos.messages import Accept, Heartbeat, HeartbeatReply, TransferLeadership
 from gong.node.wire.kv import Get, Put
 from tests.simulation.stage import Stage
-from tests.support.cluster import QUICK
+from tests.support.node.cluster import QUICK
 
 WITH_LEASES: Final = replace(QUICK, lease_ticks=QUICK.election_timeout_ticks)
 

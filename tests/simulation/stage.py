@@ -9,8 +9,8 @@ from gong.node.core.multipaxos import MultiPaxos, Settings
 from gong.node.errors import StorageError
 from gong.node.state_machine.sessions import SessionedStateMachine
 from gong.node.types import ReplicaId, ReplicaInfo
-from tests.support.cluster import QUICK, Cluster, Packet
-from tests.support.recording import Client, Journalist
+from tests.support.node.cluster import QUICK, Cluster, Packet
+from tests.support.node.recording import Client, Journalist
 
 
 class Stage:

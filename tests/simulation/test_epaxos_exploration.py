@@ -1,4 +1,4 @@
-"""All schedules of a small EPaxos group, as far as there is time; `python -m tests.support.exploration` goes further."""
+"""All schedules of a small EPaxos group, as far as there is time; `python -m tests.support.node.exploration` goes further."""
 
 import os
 
@@ -6,7 +6,7 @@ import pytest
 
 from gong.harness.store.mutants.epaxos import FastQuorumTooSmall, MissesConflicts, NoOpOverCommitted
 from gong.node.core.epaxos.replica import EPaxos
-from tests.support.exploration import Broken, Exploration, walks
+from tests.support.node.exploration import Broken, Exploration, walks
 
 pytestmark = pytest.mark.slow
 

@@ -18,7 +18,7 @@ from gong.node.core.ballot import Ballot
 from gong.node.core.interface import Role
 from gong.node.core.multipaxos import MultiPaxos
 from gong.node.types import ClientId, Command, ReplicaId, RequestNumber
-from tests.support.cluster import QUICK, Cluster
+from tests.support.node.cluster import QUICK, Cluster
 
 Link = tuple[int, int]
 

@@ -34,7 +34,7 @@ from gong.node.wire.messages import (
     Request,
 )
 from gong.node.wire.preface import Speaker, preface
-from tests.support.codecs import PEER_CODEC
+from tests.support.node.codecs import PEER_CODEC
 
 CALM = Rates(delay_min=100 * US, delay_mean=300 * US, sync_mean=1 * MS)
 

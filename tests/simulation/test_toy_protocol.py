@@ -16,7 +16,7 @@ from gong.node.types import ReplicaId
 
 pytestmark = pytest.mark.slow
 
-NAME = "tests.support.toy_protocol:TOY"
+NAME = "tests.support.node.toy_protocol:TOY"
 
 
 def run(seed: int, *, floor: str = "core") -> Outcome:

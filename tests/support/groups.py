@@ -1,43 +1,15 @@
 """A pytest plugin that divides the tests into the groups that `.ci/run` runs: `--group=NAME`.
 
-`group_of` gives every test exactly one group, so a new test cannot be left out of CI.
+`group_of` gives every test exactly one group, so a new test cannot be left out of CI. The folders of
+`tests/process` have the names of their groups.
 """
 
-from pathlib import Path
+from tests.support.paths import TESTS
 
-TESTS = Path(__file__).parents[1]
 GROUPS = (
     *("fast", "harness", "store", "virtual", "manual", "browser"),
     *("wheel", "slow-checker", "slow-other"),
 )
-
-STORE = frozenset(
-    f"process/test_{name}.py"
-    for name in (
-        *("any_replica", "backup", "divergence", "durability", "failed_start", "failpoints"),
-        *("flood", "full_disk", "fuzzed_ports", "gong_bench", "healing", "health"),
-        *("hostile_connections", "kv_command", "leadership_transfer", "master", "membership"),
-        *("one_replica", "open_files", "operations", "operators_mistakes", "reads"),
-        *("replicated_log", "shards", "snapshots", "tls", "turns", "values"),
-    )
-)
-"""The process tests of gong's own store."""
-VIRTUAL = frozenset(
-    f"process/test_{name}.py"
-    for name in (
-        *(
-            "compose",
-            "containers_in_real_time",
-            "fixes",
-            "lock_stalls",
-            "maelstrom_progress",
-            "stacks",
-            "varied_runs",
-        ),
-        *("virtual_changes", "virtual_embedded", "virtual_pytest"),
-    )
-)
-"""The costly tests that build on virtual time. A file in neither list runs for every commit."""
 
 
 def group_of(file, markers):
@@ -47,7 +19,7 @@ def group_of(file, markers):
     if "process" in markers:
         if file.startswith("manual/"):
             return "harness" if file == "manual/test_tutorial.py" else "manual"
-        return "store" if file in STORE else "virtual" if file in VIRTUAL else "harness"
+        return file.split("/")[1] if file.startswith("process/") else "harness"
     if "slow" not in markers:
         return "fast"
     if file == "packaging/test_wheel.py":

@@ -8,8 +8,9 @@ import sys
 
 import pytest
 
-from tests.support.groups import GROUPS, STORE, TESTS, VIRTUAL
+from tests.support.groups import GROUPS, group_of
 from tests.support.needed import is_missing
+from tests.support.paths import TESTS
 
 pytest_plugins = ["pytester"]
 
@@ -83,8 +84,9 @@ def test_unknown_arguments_are_refused(ci, arguments):
     assert (done.returncode, done.stdout) == (2, "")
 
 
-def test_the_files_that_the_groups_list_exist():
-    assert [file for file in STORE | VIRTUAL if not (TESTS / file).exists()] == []
+def test_every_process_test_is_in_the_folder_of_a_group():
+    files = [path.relative_to(TESTS).as_posix() for path in TESTS.glob("process/**/test_*.py")]
+    assert {group_of(file, {"process"}) for file in files} == {"harness", "store", "virtual"}
 
 
 @pytest.mark.slow

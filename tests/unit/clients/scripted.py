@@ -10,8 +10,9 @@ import trio
 
 from gong.clients import Client, open_client
 from gong.clients.attempt_timeout import ATTEMPT_TIMEOUT_S
+from gong.node.state_machine.kv import KeyValueStore
 from gong.node.types import OPEN_SESSION, Address, ClientId, Query
-from gong.node.wire.kv import Done, Result, encode_result
+from gong.node.wire.kv import Done, Put, Result, encode_result
 from gong.node.wire.messages import (
     NO_SPACE,
     Answer,
@@ -25,7 +26,7 @@ from gong.node.wire.messages import (
     Request,
     TooLarge,
 )
-from tests.support.streams import FakeNetwork, Talker
+from tests.support.node.streams import FakeNetwork, Talker
 
 A: Final = Address("replica-a", 1)
 B: Final = Address("replica-b", 2)
@@ -137,3 +138,10 @@ async def answer_late(talker: Talker) -> None:
         if isinstance(request, Request):
             await trio.sleep(1.05 * ATTEMPT_TIMEOUT_S)
             await talker.say(execute(request))
+
+
+def serving(keys: list[str]) -> Reaction:
+    store = KeyValueStore()
+    for key in keys:
+        store.apply(Put(key, key.upper()))
+    return lambda request: Executed(request.client, request.number, store.query(request.body))

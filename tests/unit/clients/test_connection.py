@@ -30,7 +30,7 @@ from gong.node.wire.messages import (
     StatusReply,
     StatusRequest,
 )
-from tests.support.streams import FakeNetwork, Talker, fake_network
+from tests.support.node.streams import FakeNetwork, Talker, fake_network
 from tests.unit.clients.scripted import MASTER, A
 
 STATUS = StatusReply(

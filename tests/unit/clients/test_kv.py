@@ -16,7 +16,7 @@ from gong.node.wire.kv import (
     Result,
     decode_operation,
 )
-from tests.support.streams import FakeNetwork, fake_network
+from tests.support.node.streams import FakeNetwork, fake_network
 from tests.unit.clients.scripted import ScriptedReplica, answers, client_of, opening
 
 

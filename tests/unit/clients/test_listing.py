@@ -7,24 +7,23 @@ from trio.testing import MockClock
 
 from gong.clients import KvClient, Rejected, open_client, shard_of
 from gong.node.state_machine import kv
-from gong.node.state_machine.kv import KeyValueStore
 from gong.node.types import Query
-from gong.node.wire.kv import Done, Invalid, Put, Result
-from gong.node.wire.messages import Executed
-from tests.support.streams import FakeNetwork, fake_network
-from tests.unit.clients.scripted import A, B, Reaction, ScriptedReplica, answers, client_of, hang_up
+from gong.node.wire.kv import Done, Invalid, Result
+from tests.support.node.streams import FakeNetwork, fake_network
+from tests.unit.clients.scripted import (
+    A,
+    B,
+    ScriptedReplica,
+    answers,
+    client_of,
+    hang_up,
+    serving,
+)
 
 
 @pytest.fixture
 def network(monkeypatch: pytest.MonkeyPatch) -> FakeNetwork:
     return fake_network(monkeypatch)
-
-
-def serving(keys: list[str]) -> Reaction:
-    store = KeyValueStore()
-    for key in keys:
-        store.apply(Put(key, key.upper()))
-    return lambda request: Executed(request.client, request.number, store.query(request.body))
 
 
 @pytest.mark.parametrize("protocol", ["multipaxos", "mdl"])

@@ -36,7 +36,7 @@ from gong.node.wire.messages import (
     Overloaded,
     Request,
 )
-from tests.support.streams import FakeNetwork, Talker, fake_network
+from tests.support.node.streams import FakeNetwork, Talker, fake_network
 
 A, B = "g", "a"
 """Keys: one on shard 0, one on shard 1."""

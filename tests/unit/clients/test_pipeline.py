@@ -12,7 +12,7 @@ from gong.clients import Indeterminate, Rejected
 from gong.clients.pipeline import Pipeline
 from gong.node.readers import Readers
 from gong.node.wire.messages import Request
-from tests.support.streams import FakeNetwork, Talker, fake_network
+from tests.support.node.streams import FakeNetwork, Talker, fake_network
 from tests.unit.clients.scripted import (
     A,
     B,

@@ -23,7 +23,7 @@ from gong.node.wire.kv import (
     Result,
 )
 from gong.node.wire.messages import Answer, Request
-from tests.support.streams import FakeNetwork, fake_network
+from tests.support.node.streams import FakeNetwork, fake_network
 from tests.unit.clients.scripted import (
     Reaction,
     ScriptedReplica,

@@ -19,7 +19,7 @@ from gong.node.wire.messages import (
     Request,
     Shards,
 )
-from tests.support.streams import FakeNetwork, Talker, fake_network
+from tests.support.node.streams import FakeNetwork, Talker, fake_network
 from tests.unit.clients.scripted import (
     MASTER,
     A,

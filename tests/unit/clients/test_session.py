@@ -12,7 +12,7 @@ from gong.clients.session import PATIENT_ATTEMPTS, Session
 from gong.node.types import OPEN_SESSION, ClientId, Query, RequestNumber
 from gong.node.wire.kv import Done, decode_result
 from gong.node.wire.messages import COMMAND_BYTES_MAX, NO_SPACE, Request
-from tests.support.streams import FakeNetwork, Talker, fake_network
+from tests.support.node.streams import FakeNetwork, Talker, fake_network
 from tests.unit.clients.scripted import (
     A,
     Reaction,

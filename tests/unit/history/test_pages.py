@@ -7,7 +7,7 @@ from typing import Final
 import pytest
 
 import gong
-from tests.unit.history.test_objects_example import example
+from tests.support.history.examples import example
 
 DOCS: Final = Path(__file__).parents[3] / "docs"
 

@@ -26,7 +26,7 @@ from gong.node.wire.messages import (
     Register,
     Shards,
 )
-from tests.support.streams import FakeNetwork, Talker, fake_network
+from tests.support.node.streams import FakeNetwork, Talker, fake_network
 
 KEPT = b'{"cluster": "test", "epoch": 1, "ballot_round": 1, "ballot_replica": 1, "leader": 1}'
 MASTER = Address("master", 1)

@@ -26,7 +26,15 @@ from gong.harness.containers.images.streams import zstd
 from gong.harness.errors import InputError
 from gong.harness.virtual.supervised import VARIABLE
 from tests.support.command_line import caller
-from tests.support.images import MTIME, configuration, digest, entry, symlink, tar, write_archive
+from tests.support.harness.images import (
+    MTIME,
+    configuration,
+    digest,
+    entry,
+    symlink,
+    tar,
+    write_archive,
+)
 
 pytestmark = pytest.mark.usefixtures("image_cache")
 LAYER = tar(entry("file", "text"))

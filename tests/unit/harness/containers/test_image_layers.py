@@ -8,7 +8,7 @@ import pytest
 
 from gong.harness.containers.images import Wanted, find_images, layers
 from gong.harness.errors import InputError
-from tests.support.images import MTIME, entry, hard_link, symlink, tar, write_archive
+from tests.support.harness.images import MTIME, entry, hard_link, symlink, tar, write_archive
 
 pytestmark = pytest.mark.usefixtures("image_cache")
 

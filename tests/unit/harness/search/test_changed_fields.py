@@ -10,7 +10,7 @@ import gong
 from gong.harness.adapters.settings import Configurable
 from gong.harness.run.preparation import prepare_job
 from gong.harness.run.user_tests.references import load_reference
-from tests.support import small_store
+from tests.support.programs import small_store
 
 
 class Store(Configurable, small_store.System):

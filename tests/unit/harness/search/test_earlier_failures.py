@@ -16,9 +16,9 @@ from gong.harness.run.result import RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import Scenario, _hurried, _overtime_s
-from tests.support import small_store
 from tests.support.command_line import caller
 from tests.support.pages import blocks, read
+from tests.support.programs import small_store
 
 SYSTEM = f"{small_store.__file__}:System"
 SEARCH = ("run", "--system", SYSTEM, "--no-virtual-time", "--no-vary", "--failures=failures")

@@ -16,8 +16,8 @@ from gong.harness.run.preparation import prepare
 from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.tally import Tally
-from tests.support import small_store
 from tests.support.command_line import caller
+from tests.support.programs import small_store
 
 SYSTEM = f"{small_store.__file__}:System"
 SEARCH = ("run", "--system", SYSTEM, "--seed=1", "--no-virtual-time", "--jobs=1")

@@ -1,1 +1,1 @@
-"""Tests of the simulator."""
+"""Unit tests of `gong.harness.simulation`."""

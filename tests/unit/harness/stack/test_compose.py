@@ -12,7 +12,7 @@ from gong.harness.stack.compose.interpolation import Interpolation
 from gong.harness.stack.compose.model import Container
 from gong.harness.stack.dependencies import _Database
 from gong.harness.stack.references import filled
-from tests.support.images import write_archive
+from tests.support.harness.images import write_archive
 
 API = "services:\n  api: {image: python, command: sh, %s}\n"
 

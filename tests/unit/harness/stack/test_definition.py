@@ -1,29 +1,12 @@
 """A stack derives its links, its start order and its addresses from its references."""
 
 import re
-from pathlib import Path
 
 import pytest
 
 import gong
 from gong import Postgres, Redis, Service, Stack
-
-
-def nodes_of(stack):
-    """Node n listens on port 100n, and its link from node m on 900m."""
-    nodes = []
-    for number, name in enumerate(stack.layout.names, start=1):
-        node = gong.Node(
-            number=number,
-            name=name,
-            host="127.0.0.1",
-            data=Path("/a b") / name,
-            ports=lambda _, number=number: 1000 + number,
-            links=lambda source, target, _: f"127.0.0.1:9{source.number}0{target.number}",
-            group=lambda: nodes,
-        )
-        nodes.append(node)
-    return {node.name: node for node in nodes}
+from tests.support.harness.stack_nodes import nodes_of
 
 
 def test_services_start_after_the_roles_that_they_call():

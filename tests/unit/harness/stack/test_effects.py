@@ -15,17 +15,9 @@ from gong.harness.run.phases.quiet import Patience, patience_for, wait_quiet
 from gong.harness.workloads.order import until_ok
 from gong.harness.workloads.simulating import simulate
 from gong.history.history import history_of
+from tests.support.harness.effects import events_of
 
 EXACTLY_ONCE = gong.exactly_once("order", "charges")
-
-
-def events_of(orders, charges=None, first=0):
-    recorder = gong.Recorder(None, keep_events=True)
-    for process, (value, ending) in enumerate(orders, start=first):
-        getattr(recorder, ending)(recorder.invoke(process, "order", value), value)
-    if charges is not None:
-        recorder.ok(recorder.invoke(99, "charges"), charges)
-    return recorder.events
 
 
 def check(orders, charges, invariant=EXACTLY_ONCE, quiet=None):

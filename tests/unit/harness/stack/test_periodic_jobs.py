@@ -13,7 +13,7 @@ from gong.harness.run.result import RunResult
 from gong.harness.run.topology import REPLICAS
 from gong.harness.search.tally import Tally
 from gong.history.history import history_of
-from tests.unit.harness.stack.test_effects import events_of
+from tests.support.harness.effects import events_of
 
 ORDERS = events_of([(number, "ok") for number in range(100)])
 PATIENCE = Patience(holds_s=10, broken_s=100, drain_limit_s=200, advances_s=(3600,))

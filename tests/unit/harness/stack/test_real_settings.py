@@ -10,7 +10,7 @@ import pytest
 import gong
 from gong.harness.cluster.network.call_names import Namer, Vocabulary
 from gong.harness.stack.handles import _read
-from tests.unit.harness.stack.test_definition import nodes_of
+from tests.support.harness.stack_nodes import nodes_of
 
 WORDS = [f"item{a}{b}" for a, b in product("abcdef", repeat=2)]
 

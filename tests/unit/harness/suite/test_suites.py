@@ -12,8 +12,8 @@ import trio
 from gong.harness.run.job import Job
 from gong.harness.run.result import RunResult
 from gong.harness.workers.on_cluster import portable_job
-from tests.support import small_store
 from tests.support.command_line import caller
+from tests.support.programs import small_store
 
 GOOD, BAD = (f"{small_store.__file__}:{name}" for name in ("System", "Stale"))
 

@@ -1,1 +1,1 @@
-"""Workloads: what clients ask, tried without any system."""
+"""Unit tests of `gong.harness.workloads`."""

@@ -1,0 +1,1 @@
+"""The public names, flags and stored formats of released versions keep working."""

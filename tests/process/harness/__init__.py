@@ -1,0 +1,1 @@
+"""Process tests of `gong.harness`, which run for every commit: the group `harness`."""

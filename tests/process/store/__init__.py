@@ -1,0 +1,1 @@
+"""Process tests of gong's own store: the group `store`."""

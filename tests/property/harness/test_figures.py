@@ -1,0 +1,179 @@
+"""The figures of a history equal those of a naive calculation, and are the same in every output."""
+
+import re
+from collections import Counter
+from dataclasses import replace
+from itertools import pairwise
+from math import ceil, inf
+
+import pytest
+
+from gong.clients.shards import shard_of
+from gong.harness.planning.options import RunOptions
+from gong.harness.report import write_run_report
+from gong.harness.run.observations import Observed
+from gong.harness.run.result import RunResult
+from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.timeline.figures import Figures
+from gong.harness.timeline.timeline import Timeline
+from gong.history import load
+from tests.support.harness.generated_runs import MS, generate
+from tests.support.harness.prepared import result_of_run
+
+THRESHOLD = 200 * MS
+
+
+class Naive:
+    """The definitions of the manual, applied to one row after another."""
+
+    def __init__(self, generated):
+        rows = generated.rows
+        self.faults = generated.faults
+        self.start = min(row.call for row in rows)
+        self.end = generated.load_end or max(row.end or row.call for row in rows)
+        self.rows = [row for row in rows if row.call <= self.end]
+        successes = [row.end for row in rows if row.outcome == "ok"]
+        self.counted_from = min(successes) if generated.load_end else self.start
+
+    def performance(self, rows):
+        took = sorted((row.end - row.call) / MS for row in rows if row.outcome == "ok")
+        outcomes = Counter(row.outcome for row in rows)
+        return (
+            [outcomes[name] for name in ("ok", "fail", "info")],
+            pytest.approx(len(took) * 1e9 / (self.end - self.start)),
+            [took[ceil(len(took) * p / 100) - 1] for p in (50, 90, 99, 100)] if took else None,
+        )
+
+    def waits(self, rows):
+        successes = sorted(row.end for row in rows if row.outcome == "ok")
+        last = max(row.end or max(row.call, self.end) for row in rows)
+        found = []
+        for left, right in pairwise([-inf, *successes, inf]):
+            waiting = [row for row in rows if (row.end or inf) > left and row.call < right]
+            start = max(left, min((row.call for row in waiting), default=inf))
+            if min(right, last) - start > THRESHOLD:
+                found.append((start, min(right, last), right != inf))
+        return found
+
+    def outages(self, rows):
+        parts = [(max(a, self.counted_from), min(b, self.end)) for a, b, _ in self.waits(rows)]
+        return [(a - self.start, b - self.start) for a, b in parts if b - a > THRESHOLD]
+
+    def recoveries(self, rows):
+        def may_cause(fault, wait):
+            if not fault[0] - THRESHOLD <= wait[0] <= max(fault[1], fault[0] + THRESHOLD):
+                return False
+            has_served = any(  # all generated faults are pauses
+                row.outcome == "ok" and fault[0] + 1000 * MS < row.end <= wait[0] for row in rows
+            )
+            outlasts = wait[0] < fault[1] - THRESHOLD and (wait[1] >= fault[1] or not wait[2])
+            return outlasts or not has_served
+
+        found, waits = [], self.waits(rows)
+        for fault in self.faults:
+            start = fault[0]
+            later = [other for other in self.faults if other[0] > start + THRESHOLD]
+            begun = [
+                wait
+                for wait in waits
+                if may_cause(fault, wait)
+                and (wait[0] <= start + THRESHOLD or not any(may_cause(f, wait) for f in later))
+            ]
+            ongoing = [wait for wait in waits if wait[0] < start < wait[1]]
+            _, end, has_ended = [*begun, *ongoing, (start, start, True)][0]
+            found.append((end - start) / 1e9 if has_ended else None)
+        return found
+
+    def availability(self, rows):
+        kinds = {kind: [row for row in rows if row.kind == kind] for kind in ("reads", "writes")}
+        return {k: (self.outages(own), self.recoveries(own)) for k, own in kinds.items() if own}
+
+
+def performance(found):
+    counts, latency = found.counts, found.latency
+    percentiles = latency and [latency.p50, latency.p90, latency.p99, latency.max]
+    return [counts.ok, counts.fail, counts.unknown], found.throughput, percentiles
+
+
+def windows(outages):
+    assert outages.total_s == sum(window.seconds for window in outages.windows)
+    assert outages.longest_s == max((window.seconds for window in outages.windows), default=0)
+    return [(round(each.begin_s * 1e9), round(each.end_s * 1e9)) for each in outages.windows]
+
+
+def availability(kinds):
+    return {kind: (windows(each.outages), each.recoveries_s) for kind, each in kinds.items()}
+
+
+def compare(figures, generated):
+    naive = Naive(generated)
+    rows = naive.rows
+    assert figures.counts.total == len(generated.rows)
+    assert performance(figures.overall) == naive.performance(rows)
+    for field, groups in (("f", figures.by_operation), ("node", figures.by_node)):
+        assert {name: performance(each) for name, each in groups.items()} == {
+            name: naive.performance([row for row in rows if getattr(row, field) == name])
+            for name in {getattr(row, field) for row in rows}
+        }
+    assert windows(figures.outages) == naive.outages(rows)
+    assert availability(figures.by_kind) == naive.availability(rows)
+    assert {shard: availability(kinds) for shard, kinds in figures.by_shard.items()} == {
+        str(shard): naive.availability([row for row in rows if shard_of(row.key, 2) == shard])
+        for shard in {shard_of(row.key, 2) for row in rows}
+    }
+    assert figures.leader_changes == sum(
+        after[0] >= naive.start and after[2] != before[2]
+        for shard in range(2)
+        for before, after in pairwise(each for each in generated.leaders if each[1] == shard)
+    )
+    answered = [row for row in rows if row.end]
+    assert figures.most_in_flight == max(
+        sum(other.call <= row.call < other.end for other in answered) for row in answered
+    )
+    responses = sum(sum(rates) for rates in figures.rates(7).values()) * figures.load.seconds / 7
+    assert round(responses) == sum(row.end <= naive.end for row in answered)
+
+
+@pytest.mark.slow
+def test_the_figures_equal_a_naive_calculation(tmp_path):
+    seen = set()
+    for seed in range(120):
+        generated = generate(path := tmp_path / f"seed-{seed}.jsonl", seed)
+        history = load(path)
+        if seed % 2:  # as objects, and not in the order of their calls
+            history = replace(history, operations=list(history.operations)[::-1], columns=None)
+        figures = Figures(Timeline(history))
+        try:
+            compare(figures, generated)
+        except AssertionError as error:
+            error.add_note(f"seed {seed}")
+            raise
+        for each in figures.by_kind.values():
+            seen.update(seconds and "ended" for seconds in each.recoveries_s)
+    assert seen == {0, "ended", None}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [2, 5, 11])
+def test_the_result_and_the_report_of_a_run_have_these_figures(tmp_path, seed):
+    options = RunOptions(seed=seed, out=tmp_path)
+    directory = RunDirectory.create(options)
+    generate(directory.history, seed)
+    figures = Figures(Timeline(load(directory.history)))
+    result, _ = result_of_run(options, directory, Observed())
+    expected = {
+        "seconds": round(figures.load.seconds, 3),
+        "throughput": round(figures.overall.throughput, 1),
+        "unavailable_s": round(figures.outages.total_s, 3),
+        "leader_changes": figures.leader_changes,
+    }
+    assert {name: result[name] for name in expected} == expected
+    assert result["latency_ms"]["p99"] == round(figures.overall.latency.p99, 3)
+
+    directory.write_result(RunResult.of(result | dict.fromkeys(expected, 987)))
+    page = write_run_report(directory.path).read_text()
+    shown = dict(re.findall(r"<dt>([^<]*)</dt><dd>([\d.]+)", page))
+    names = ("load", "throughput", "unavailable", "leader changes")
+    assert [float(shown[name]) for name in names] == pytest.approx(
+        [*expected.values()], rel=0.05, abs=0.05
+    )

@@ -1,0 +1,1 @@
+"""Small servers and applications that the tests start, and their adapters."""

@@ -1,0 +1,69 @@
+"""The benchmarks that need clusters put invented measurements into the right cells of the manual."""
+
+import shutil
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from benchmarks import conflicts, peers, protocols
+from tests.support.paths import ROOT
+
+PAGE = ROOT / "docs/measurements.md"
+
+
+@pytest.fixture
+def write(monkeypatch, tmp_path):
+    """Run a benchmark twice on a copy of the page, and return the lines that are new."""
+
+    def write(benchmark):
+        copy = Path(shutil.copy(PAGE, tmp_path))
+        monkeypatch.setattr(sys, "argv", ["benchmark", str(tmp_path), f"--write={copy}"])
+        benchmark.main()
+        first = copy.read_text()
+        benchmark.main()
+        assert copy.read_text() == first
+        old = PAGE.read_text().splitlines()
+        return [line for line in first.splitlines() if line not in old]
+
+    return write
+
+
+def test_gong_is_compared_with_etcd(write, monkeypatch):
+    runs = {
+        "gong": lambda *_: peers.Figures(3000, 1, 2, 70),
+        "etcd": lambda *_: peers.Figures(1000, 4, 5, 90),
+    }
+    monkeypatch.setattr(peers, "systems", lambda _: runs)
+    assert write(peers)[0] == "| 1 | 1 | 3,000 | 1,000 | 3.0 | 1.00 | 4.00 |"
+
+
+def test_the_comparison_is_refused_without_etcd(write, monkeypatch, capsys):
+    monkeypatch.setattr(peers, "systems", lambda _: {"gong": peers.gong})
+    with pytest.raises(SystemExit):
+        write(peers)
+    assert "--write needs etcd" in capsys.readouterr().err
+
+
+def test_throughput_is_relative_to_multipaxos(write, monkeypatch):
+    async def measure(options, _directory):
+        return SimpleNamespace(
+            ops_per_s=100 if options.protocol == "multipaxos" else 40,
+            latency_ms=SimpleNamespace(p50=options.clients, p99=60),
+            cpu_us_per_op=SimpleNamespace(replicas=70),
+        )
+
+    monkeypatch.setattr(protocols, "measure", measure)
+    monkeypatch.setattr(protocols, "crash", lambda *_: 0.5)
+    assert "| `epaxos` | 1.00 | 0.40 | 50.0, 60.0 | 70 | 0.50 |" in write(protocols)
+
+
+def test_conflicts_are_shown_for_the_smallest_cluster_in_a_wide_area(write, monkeypatch):
+    def run(place, replicas, *_):
+        if replicas > 3 or place not in conflicts.WIDE:
+            return 0, 0, 0
+        return [(9, 3, 4, 1, 2), (9, 5, 6), (9, 7, 8)][conflicts.WIDE.index(place)]
+
+    monkeypatch.setattr(conflicts, "run", run)
+    assert write(conflicts)[0] == "| 0 % | 1, 2 | 3, 4 | 5, 6 | 7, 8 |"

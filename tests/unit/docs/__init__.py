@@ -1,0 +1,1 @@
+"""The README and the manual agree with the code."""

@@ -1,0 +1,24 @@
+"""The README has a short history and real make targets. tests/manual runs its commands."""
+
+import re
+from typing import Final
+
+import pytest
+
+from tests.support.paths import ROOT
+
+README: Final = (ROOT / "README.md").read_text()
+
+
+def blocks(language: str) -> list[str]:
+    return re.findall(rf"^```{language}\n(.*?)^```$", README, re.MULTILINE | re.DOTALL)
+
+
+def test_its_history_is_the_file_that_it_checks() -> None:
+    assert blocks("jsonl") == [(ROOT / "examples" / "paint.jsonl").read_text()]
+
+
+@pytest.mark.parametrize("target", ["demo", "test"])
+def test_its_two_commands_are_targets_of_make(target: str) -> None:
+    assert f"make {target} " in README
+    assert re.search(rf"^{target}:", (ROOT / "Makefile").read_text(), re.MULTILINE)

@@ -1,1 +1,0 @@
-"""Tests of planted bugs that no cluster of cores can show."""

@@ -1,1 +1,0 @@
-"""Links between nodes, and faults of them."""

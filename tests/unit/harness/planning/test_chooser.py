@@ -1,0 +1,208 @@
+"""How a search spends its time: its first runs, the turns of its recipes and the sizes of its runs."""
+
+import platform
+from collections import Counter
+from functools import partial
+
+import pytest
+
+import gong
+from gong.harness.cluster.network.interface import Ability
+from gong.harness.planning.costs import Costs, Load, Usage, costs_of
+from gong.harness.planning.memory import Experience, with_injected
+from gong.harness.run.job import Job
+from gong.harness.run.preparation import prepare, prepare_job
+from gong.harness.run.result import RunResult
+from gong.harness.run.stored.replay import restated
+from gong.harness.search.tally import Tally
+from tests.support.harness.varied_systems import (
+    Declaring,
+    Server,
+    capable_machine,
+    is_aimed_at_elections,
+    needs,
+)
+
+__all__ = ["capable_machine"]
+
+USUAL = Costs()
+
+
+def usual_cpu_s(run, operation_s=USUAL.operation_s):
+    options = run.options
+    idle_s = options.replicas * (USUAL.start_s + options.time_limit_s * USUAL.node_second_s)
+    return idle_s + options.rate * options.time_limit_s * operation_s
+
+
+def search(system, count, *, first_seed=0, jobs=1, cpu_s=usual_cpu_s, **given):
+    """Return the runs of a search in which `jobs` runs overlap. No server is started."""
+    tally, runs, results = Tally(first_seed=first_seed, limit_s=1), [], []
+    test = gong.Test() if system is None else gong.Test(system)
+    for seed in range(first_seed, first_seed + count):
+        options = {"vary": True, "virtual_time": True, "already_tried": tuple(tally.tried)}
+        job = Job(options=options | given | {"seed": seed}, experience=tally.start_new_run())
+        runs.append(run := prepare_job(job, test))
+        results.append(result_of(run, cpu_s(run)))
+        if len(results) == jobs:
+            tally.add_cost(results[0])
+            tally.add(results.pop(0))
+    return runs
+
+
+def result_of(run, cpu_s):
+    options = run.options
+    return RunResult(
+        outcome="passed",
+        choices=with_injected(dict(options.choices), run.kinds),
+        operations=round(options.rate * options.time_limit_s),
+        seconds=options.time_limit_s,
+        cluster_size=options.replicas,
+        cpu_s=cpu_s,
+    )
+
+
+def recipes(run, *, chosen=(True,)):
+    choices = run.options.choices
+    return {name for name, was in choices if name.startswith("focus: ") and was in chosen}
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_the_first_run_of_the_own_store_kills_the_leader_and_cuts_it_off(seed):
+    (run,) = search(None, 1, first_seed=seed)
+    assert {fault.kind for fault in run.plan[:2]} == {"kill-leader", "partition-leader"}
+    assert run.plan[1].start_s < run.options.time_limit_s
+    assert run.options.replicas == 3
+
+
+def test_a_kind_of_run_that_costs_more_becomes_rarer():
+    def elections(cost_s):
+        runs = search(None, 40, cpu_s=lambda run: cost_s if is_aimed_at_elections(run) else 1)
+        return sum(map(is_aimed_at_elections, runs))
+
+    assert 0 < 2 * elections(10) < elections(1)
+
+
+@pytest.mark.parametrize("jobs", [1, 2])
+def test_a_search_opens_with_the_basic_faults_and_a_burst(jobs):
+    first, second = search(Server, 2, jobs=jobs)
+    assert set(first.kinds) == {"kill-leader", "partition-leader"}
+    assert second.options.clients > first.options.clients
+    assert second.options.rate > first.options.rate
+    assert second.options.time_limit_s < first.options.time_limit_s
+
+
+def test_the_opening_respects_the_faults_of_the_test():
+    assert set(search(Server, 1, nemesis=("all", "-partition"))[0].kinds) == {"kill-leader"}
+    assert {kind for run in search(Server, 2, nemesis=("pause",)) for kind in run.kinds} == {
+        "pause"
+    }
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("jobs", [1, 2])
+@pytest.mark.parametrize("workload", ["kv", "txn-list-append"])
+def test_each_recipe_gets_an_early_run(jobs, workload):
+    runs = search(Declaring, 28, jobs=jobs, replicas=3, workload=workload)
+    possible = set().union(*(recipes(run, chosen=(True, False)) for run in runs))
+    assert set().union(*map(recipes, runs)) == possible
+
+
+class Store:
+    def get(self, key):
+        raise NotImplementedError
+
+
+class Library(gong.Embedded):
+    store = Store
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("given", [{}, {"nemesis": ("all",)}])
+def test_an_embedded_store_gets_no_fault_of_the_connection_to_gong(given):
+    runs = search(Library, 25, **given)
+    assert set(runs[0].kinds) == {"kill", "power-cut"}
+    assert not [need for run in runs for need in needs(run) if isinstance(need, Ability)]
+    assert not [name for run in runs for name, _ in run.options.choices if name == "fault: break"]
+    assert "break" in search(Library, 1, nemesis=("break",))[0].kinds
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(platform.machine() != "x86_64", reason="only x86-64 has breakpoints")
+def test_runs_with_stalls_at_locks_have_transactions_that_read_all_keys():
+    runs = search(Declaring, 6, workload="txn-list-append")
+    reading_all = [run for run in runs if run.options.read_all_share]
+    assert {kind for run in reading_all for kind in run.kinds} == {"stall-locks"}
+
+
+def test_large_clusters_get_no_more_than_their_share_of_the_cpu_time():
+    class Scalable(Server):
+        cluster_sizes = (3, 5)
+
+    def cpu_s(run):
+        return 10 if run.options.replicas == 5 else 1
+
+    runs = search(Scalable, 40, cpu_s=cpu_s)
+    large = [run for run in runs if run.options.replicas == 5]
+    assert sum(map(cpu_s, large)) / sum(map(cpu_s, runs)) == pytest.approx(1 / 2, abs=0.1)
+
+
+def test_runs_that_need_the_main_workload_do_not_take_it_away_from_the_others():
+    class Weighted(Declaring):
+        varied_workloads = ("kv", "set", "set", "counter")
+
+    def is_usual(run):
+        return is_aimed_at_elections(run) or set(run.kinds) == {"crash-points"}
+
+    runs = search(Weighted, 60, replicas=3, cpu_s=lambda run: 1)
+    workloads = Counter(run.options.workload for run in runs if is_usual(run))
+    assert workloads["set"] > max(workloads["kv"], workloads["counter"])
+
+
+def test_costly_operations_make_later_runs_smaller():
+    def operations(runs):
+        return sum(run.options.rate * run.options.time_limit_s for run in runs[2:])
+
+    costly = search(Server, 8, cpu_s=partial(usual_cpu_s, operation_s=0.1))
+    assert operations(costly) < operations(search(Server, 8)) / 2
+
+
+def test_a_replay_keeps_the_size_that_the_costs_have_decided():
+    options, test = {"vary": True, "seed": 1}, gong.Test(Server)
+    costly = Experience(number=0, costs=Costs(operation_s=1))
+    run = prepare_job(Job(options=options, experience=costly), test)
+    assert run.options.rate < 10
+    assert prepare(restated(run.options, {}), test=test).options == run.options
+
+
+def test_the_rate_and_the_length_of_the_test_are_kept_at_any_cost():
+    costly = partial(usual_cpu_s, operation_s=1)
+    for run in search(Server, 4, cpu_s=costly, rate=50.0, time_limit_s=40.0):
+        assert (run.options.rate, run.options.time_limit_s) == (50, 40)
+
+
+@pytest.mark.parametrize(("operation_s", "start_s"), [(0.1, 0.3), (0.003, 6.0)])
+def test_the_estimate_tells_costly_operations_from_costly_restarts(operation_s, start_s):
+    def usage(operations, restarts, seconds):
+        cpu_s = operations * operation_s + (3 + restarts) * start_s + 3 * seconds * 0.03
+        return Usage(cpu_s, operations, 3, restarts, seconds)
+
+    costs = costs_of([usage(250, 2, 10), usage(200, 0, 1), usage(900, 9, 15), usage(60, 8, 20)])
+    wanted = Load(rate=50, length_s=20)
+    fitted = costs.fit(wanted, least=Load(1, 8), nodes=3, has_restarts=True)
+    if operation_s > USUAL.operation_s:
+        assert fitted.rate < 10
+        assert fitted.length_s > 12
+    else:
+        assert fitted.rate > 25
+        assert fitted.length_s == 8
+
+
+def test_a_long_search_affords_full_runs_again():
+    wanted, least = Load(rate=50, length_s=20), Load(1, 8)
+    costs = Costs(operation_s=0.1, spent_s=3600)
+    assert costs.fit(wanted, least=least, nodes=3, has_restarts=True) == wanted
+
+
+def test_a_run_that_broke_says_nothing_about_costs():
+    assert costs_of([Usage(cpu_s=9, operations=0, nodes=0, restarts=0, seconds=0)]) == USUAL
+    assert costs_of([Usage(cpu_s=9, operations=5, nodes=0, restarts=0, seconds=3)]) == USUAL

@@ -1,0 +1,153 @@
+"""The runs of a search that need an order of faults or a time of day."""
+
+from datetime import UTC, date, datetime
+from itertools import groupby
+from random import Random
+
+import pytest
+
+import gong
+from gong.harness.errors import InputError
+from gong.harness.faults.execution.full_minutes import wait_for_full_minute_s
+from gong.harness.faults.kinds import KINDS
+from gong.harness.planning import variation
+from gong.harness.planning.episodes.sequences import is_crash
+from gong.harness.planning.recipes import calendar, sequences
+from gong.harness.run.job import Job
+from gong.harness.run.preparation import prepare, prepare_job
+from gong.harness.run.result import RunResult
+from gong.harness.search.planning import try_out
+from gong.harness.search.tally import Tally
+from gong.harness.virtual import supervisor
+from tests.support.harness.varied_systems import Server, capable_machine  # noqa: F401 - a fixture
+
+STACK = gong.Stack(api=gong.Service("serve {port}"), client=gong.StackClient)
+LOAD = gong.Workload(lambda _: gong.Request("order"), invariants=lambda _: True)
+
+
+@pytest.fixture
+def drawn(monkeypatch):
+    """Return a function that prepares the run of a recipe, or returns None if it does not suit."""
+
+    def draw(recipe, seed=0, test=None, **given):
+        def choose(_, situation):
+            if not recipe.suits(situation):
+                raise LookupError
+            return recipe
+
+        monkeypatch.setattr(variation, "choose", choose)
+        options = {"vary": True, "virtual_time": True, "seed": seed, **given}
+        try:
+            return prepare(options, test=test or gong.Test(Server))
+        except LookupError:
+            return None
+
+    return draw
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+@pytest.mark.parametrize("seed", range(3))
+def test_writes_and_a_crash_of_the_same_nodes_follow_each_kind_of_damage(drawn, nodes, seed):
+    run = drawn(sequences.SecondCrashes(), seed, replicas=nodes)
+    faults, damages = iter(run.plan), set()
+    while len(damages) < (5 if nodes == 1 else 6):  # one node has no power-cut-all
+        damage, fault = [next(faults)], next(faults)
+        while not (fault.at and fault.at.skip):
+            damage.append(fault)
+            fault = next(faults)
+        hit = {each.target or 0 for each in damage}
+        assert is_crash(run.kinds[fault.kind])
+        assert fault.awaits_recovery
+        assert fault.target is None or hit == {fault.target} or nodes == 1
+        damages |= {each.kind for each in damage}
+    assert damages >= {"torn-write", "power-cut", "disk-full", "disk-error", "crash-points"}
+
+
+def test_no_power_is_cut_if_the_test_rules_that_out(drawn):
+    run = drawn(sequences.SecondCrashes(), nemesis="all,-power-cut")
+    assert {*run.kinds} == {"kill", "kill-all", "disk-full", "disk-error", "crash-points"}
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_node_that_has_just_returned_is_favoured_while_another_is_still_behind(drawn, seed):
+    plan = drawn(sequences.StaggeredOutages(), seed, replicas=5).plan
+    assert len(plan) >= 6
+    for first, second, star in zip(plan[::3], plan[1::3], plan[2::3], strict=True):
+        favoured, other = (first, second) if star.target == first.target else (second, first)
+        assert (star.kind, star.target) == ("partition-star", favoured.target)
+        assert other.target != favoured.target
+        assert first.start_s < second.start_s < favoured.end_s < star.start_s < other.end_s
+
+
+def test_staggered_outages_need_five_nodes_and_respect_exclusions(drawn):
+    assert drawn(sequences.StaggeredOutages()) is None
+    run = drawn(sequences.StaggeredOutages(), replicas=5, nemesis="all,-partition")
+    assert [name for name, _ in groupby(f.kind for f in run.plan[:3])] == ["kill", "kill-leader"]
+
+
+@pytest.mark.parametrize(
+    ("recipe", "test"),
+    [(calendar.PeriodicJobs(), gong.Test(STACK, LOAD)), (calendar.DailyMaintenance(), None)],
+)
+def test_some_runs_cross_midnight_but_keep_a_given_start_time(drawn, recipe, test):
+    for seed in range(4):
+        options = drawn(recipe, seed, test).options
+        hours, minutes, seconds = map(int, options.start_time.split(":"))
+        assert 0 < 86_400 - (hours * 3600 + minutes * 60 + seconds) < options.time_limit_s - 10
+    assert drawn(recipe, 0, test, start_time="02:59").options.start_time == "02:59"
+    assert drawn(recipe, 0, test, virtual_time=False) is None
+
+
+def test_a_search_of_a_stack_crosses_midnight_with_and_without_faults():
+    tally, fault_counts = Tally(first_seed=0, limit_s=1), []
+    for seed in range(24):
+        options = {"vary": True, "virtual_time": True, "already_tried": tuple(tally.tried)}
+        job = Job(options=options | {"seed": seed}, experience=tally.start_new_run())
+        run = prepare_job(job, gong.Test(STACK, LOAD))
+        tally.add(RunResult(outcome="passed", choices=dict(run.options.choices)))
+        if run.options.start_time:
+            fault_counts.append(len(run.plan))
+    assert min(fault_counts) == 0 < max(fault_counts)
+
+
+def test_a_search_with_a_start_time_is_in_virtual_time():
+    trial = try_out(Job(options={"start_time": "02:59"}), {}, gong.Test(STACK, LOAD))
+    assert trial.is_virtual
+    assert not trial.may_use_real_time
+
+
+def test_a_fault_waits_for_the_next_full_minute_unless_that_is_near():
+    def waits_s(kind, second):
+        return [wait_for_full_minute_s(6000 + second, KINDS[kind], Random(n)) for n in range(20)]
+
+    assert {*waits_s("pause", -1), *waits_s("kill", 4)} == {0}
+    assert all(27 <= each < 30 for each in waits_s("pause", 30))
+    assert all(30 < each <= 31 for each in waits_s("kill", 30))
+
+
+@pytest.mark.parametrize(
+    ("now", "start_time", "day"),
+    [("12:00", None, 2), ("00:00", None, 2), ("12:00", "23:59:30", 1), ("23:59:45", "23:59:30", 2)],
+)
+def test_a_run_never_starts_in_the_past_nor_more_than_a_day_ahead(
+    monkeypatch, now, start_time, day
+):
+    class Fixed(datetime):
+        @classmethod
+        def now(cls, zone):
+            return datetime.fromisoformat(f"2030-05-01T{now}").replace(tzinfo=UTC).astimezone(zone)
+
+    monkeypatch.setattr(supervisor, "datetime", Fixed)
+    assert supervisor.next_date(start_time) == date(2030, 5, day)
+
+
+@pytest.mark.parametrize(
+    ("given", "message"),
+    [
+        ({"start_time": "24:00", "virtual_time": True}, "time of day"),
+        ({"start_time": "02:59"}, "virtual"),
+    ],
+)
+def test_an_unusable_start_time_is_refused(given, message):
+    with pytest.raises(InputError, match=message):
+        prepare(given, test=gong.Test(Server))

@@ -1,0 +1,151 @@
+"""A majority must serve writes while the other nodes are still broken."""
+
+from types import SimpleNamespace
+
+import pytest
+import trio
+from trio.testing import MockClock
+
+from gong import load
+from gong.harness.faults.execution.progress import ProgressWait
+from gong.harness.planning.options import RunOptions
+from gong.harness.run.checks.findings import Level
+from gong.harness.run.checks.progress import check_progress
+from gong.harness.run.topology import Topology
+from gong.harness.timeline.timeline import Timeline
+from gong.history import Recorder
+from tests.support.harness.fault_schedule import Cluster, Run, fault
+
+NODES = ("n1", "n2", "n3")
+KILL = ("kill", {"node": "n1"})
+CONFINED = {"declares": {"is_confined": True}}
+
+
+@pytest.fixture
+def findings(tmp_path):
+    """Check a write per second to each node, with the faults in place from 2 s to 20 s."""
+
+    def check(*faults, stall=range(2, 20), nodes=("n2", "n3"), f="put", promised_s=5, **header):
+        path, second = tmp_path / "history.jsonl", 0
+        path.unlink(missing_ok=True)
+        with Recorder(path, lambda: second * 10**9, header={"nodes": 3} | header) as recorder:
+            for second in range(25):
+                for number, (name, value) in enumerate(faults, start=1):
+                    if second == 2:
+                        recorder.annotate("nemesis", name, value | {"starts": number})
+                    if second == 20:
+                        recorder.annotate("nemesis", "heal", {"ends": number})
+                if "other" in header:
+                    recorder.ok(recorder.invoke(0, header["other"], node="n2"), 7)
+                for node in nodes:
+                    request = recorder.invoke(0, f, value=second, node=node)
+                    if second in stall:
+                        recorder.fail(request, "no leader")
+                    else:
+                        recorder.ok(request, second)
+        options = RunOptions(progress_within_s=promised_s)
+        run = SimpleNamespace(
+            timeline=Timeline(load(path)), options=options, nodes=NODES, topology=Topology()
+        )
+        found = check_progress(run)
+        levels = {"failures": Level.FAILURE, "warnings": Level.WARNING, "notes": Level.NOTE}
+        return SimpleNamespace(
+            **{name: [f.text for f in found if f.level is level] for name, level in levels.items()}
+        )
+
+    return check
+
+
+@pytest.mark.parametrize(
+    "broken",
+    [
+        KILL,
+        ("pause", {"node": "n1"}),
+        ("partition", {"node": "n1", "cut": ["n2→n1", "n3→n1"]}),
+        ("mine", {"node": "n1", **CONFINED}),
+    ],
+)
+def test_a_stall_breaks_the_promise(findings, broken):
+    [failure] = findings(broken).failures
+    assert failure == (
+        f"no progress: no write succeeded for 18.0 s, starting at 2.0 s, although {broken[0]} on "
+        "n1 left 2 of 3 nodes up and connected; the promise is 5 s"
+    )
+
+
+def test_an_operation_of_unknown_kind_proves_no_progress(findings):
+    for f in "put", "deposit":
+        found = findings(KILL, f=f, other="balance")
+        assert (found.failures, found.notes) == ([], [])
+        assert "reads=" in found.warnings[0]
+        assert findings(KILL, f=f, other="balance", reads=["balance"]).failures
+
+
+def test_a_stall_after_the_first_writes_counts_too(findings):
+    assert "starting at 7.0 s" in findings(KILL, stall=range(8, 16)).failures[0]
+
+
+def test_a_stall_without_a_promise_is_a_warning(findings):
+    found = findings(KILL, promised_s=None)
+    assert not found.failures
+    assert "declare progress_within_s" in found.warnings[0]
+
+
+def test_a_failover_within_the_bound_keeps_the_promise(findings):
+    found = findings(KILL, stall=range(2, 6))
+    assert not found.failures + found.warnings
+    assert "during 1 of the 1 fault" in found.notes[0]
+
+
+@pytest.mark.parametrize(
+    ("faults", "options"),
+    [
+        ([], {}),
+        ([KILL, ("pause", {"node": "n2"})], {}),
+        ([KILL, ("lose", {})], {}),
+        ([("reelect-leader", {"node": "n1", "cut": ["n2→n1", "n3→n1"]})], {}),
+        ([("kill", {"node": "n1", "nemesis": "kill-voters"})], {}),
+        ([("kill", {"node": "n1", "declares": {"is_confined": False}})], {}),
+        ([KILL, ("mine", CONFINED)], {}),
+        ([("disk-slow", {"node": "n1"})], {}),
+        ([("partition", {"node": "n1", "cut": ["clients→n1"]})], {}),
+        ([KILL], {"nodes": ["n1", "n2"]}),
+        ([KILL], {"f": "get"}),
+    ],
+)
+def test_a_majority_that_was_disturbed_or_not_asked_is_not_accused(findings, faults, options):
+    found = findings(*faults, **options)
+    assert not found.failures
+    assert found.warnings[0].startswith("the promise of progress was not tested")
+
+
+def restarts(*plan, serves_from_s, promised_s=5, end=100):
+    def writes():
+        return max(trio.current_time(), serves_from_s)
+
+    async def perform():
+        wait = ProgressWait(
+            writes, promised_s=promised_s, timeout_s=1, spare_nodes=Topology().spare_nodes
+        )
+        run = Run(Cluster(), *plan, writes=writes, progress=wait)
+        await run.schedule.run(end)
+        return [round(time) for time, f, _ in run.events if f == "restart"]
+
+    return trio.run(perform, clock=MockClock(autojump_threshold=0))
+
+
+def test_a_fault_lasts_until_a_write_succeeds():
+    assert restarts(fault("kill", 1, 1, 2), serves_from_s=4) == [4]
+
+
+def test_only_the_first_stall_is_waited_for():
+    assert restarts(fault("kill", 1, 1, 2), fault("kill", 30, 1, 2), serves_from_s=99) == [9, 31]
+
+
+def test_the_wait_ends_at_the_time_limit():
+    assert restarts(fault("kill", 1, 1, 2), serves_from_s=99, end=6) == [6]
+
+
+def test_only_long_faults_are_prolonged_without_a_promise():
+    plan = fault("kill", 1, 1, 2), fault("kill", 5, 3, 2)
+    assert restarts(*plan, serves_from_s=11, promised_s=None) == [2, 11]

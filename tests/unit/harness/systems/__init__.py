@@ -1,1 +1,0 @@
-"""Systems by their adapters, without a process."""
