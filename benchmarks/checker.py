@@ -37,8 +37,8 @@ from gong.checker import (
     peak_resident_mb,
 )
 from gong.checker.budget import Meter
-from gong.checker.search.lowering import lower, native_search, run
-from gong.checker.search.prepare import prepare
+from gong.checker.linearizability.search.lowering import lower, native_search, run
+from gong.checker.linearizability.search.prepare import prepare
 from gong.history import History, Operation, Outcome, load
 from tests.support.strategies import ask_cas_register, ask_unique_register, atomic_history
 

@@ -16,10 +16,10 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.engines.interface import Accepted, Declined, Refuted
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+from gong.checker.linearizability.plan import key_engines
+from gong.checker.linearizability.witness import validate_order
 from gong.checker.model import Model
-from gong.checker.plan import key_engines
-from gong.checker.witness import validate_order
 from gong.history import Operation
 from tests.support.generators import KINDS, Kind, legal_history
 

@@ -19,7 +19,7 @@ from typing import Final
 from msgspec import structs
 
 from gong.checker import Action, Budget, Model, State, VerdictKind, check
-from gong.checker.search import lowering
+from gong.checker.linearizability.search import lowering
 from gong.checker.values import Value
 from gong.history import Operation, Outcome
 from tests.support.growing import Tags, model_of

@@ -18,9 +18,9 @@ from pathlib import Path
 
 from gong.checker import Budget, find_model
 from gong.checker.budget import Meter
-from gong.checker.engines.interface import Accepted, Refuted
-from gong.checker.orders import Order, validate_order
-from gong.checker.orders.judge import judge
+from gong.checker.linearizability.key_engine import Accepted, Refuted
+from gong.checker.sequential import Order, validate_order
+from gong.checker.sequential.decide import judge
 from gong.history import Operation, load
 from tests.support.bursts import bursting_history
 from tests.support.sessions import (

@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from gong.checker import UNKNOWN, Action, Model, find_model, peak_resident_mb
-from gong.checker.streaming.checker import StreamingChecker
+from gong.checker.linearizability.streaming.checker import StreamingChecker
 from gong.history import MISMATCH, Event, Fail, Info, Invocation, Ok
 from tests.support.strategies import ask_cas_register, ask_unique_register
 

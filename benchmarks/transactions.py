@@ -34,7 +34,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.tables import add_write_option, format_table, table_head, table_row, write_table
-from gong.checker.isolation import LEVELS
+from gong.checker.models.isolation import LEVELS
 from tests.support.predicates import SimulatedTable
 from tests.support.transactions import LISTS, REGISTERS, Database, Step
 from tests.support.transactions_agreement import compare

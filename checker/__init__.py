@@ -1,7 +1,8 @@
 """Check whether a history is linearizable with respect to a model.
 
 Start with `check`, the entry point, and `pipeline`, which runs the stages of a check. `model`
-defines specifications, `verdict` the results, and `plan` the engines that each model uses.
+defines specifications, and `verdict` the results. `linearizability`, `sequential`, `causal`,
+`transactions`, `mvcc` and `guarantees` each decide one kind of guarantee.
 """
 
 from typing import TYPE_CHECKING
@@ -36,7 +37,14 @@ if TYPE_CHECKING:
         Explanation as Explanation,
         TimelineStep as TimelineStep,
     )
+    from gong.checker.follow_up.weaker_orders import with_weaker_orders as with_weaker_orders
     from gong.checker.guarantee import GuaranteeModel as GuaranteeModel
+    from gong.checker.linearizability.shrink.cut_down import cut_down as cut_down
+    from gong.checker.linearizability.streaming.checker import (
+        StreamingChecker as StreamingChecker,
+        StreamingVerdict as StreamingVerdict,
+    )
+    from gong.checker.linearizability.streaming.one_object import Alarm as Alarm
     from gong.checker.model import (
         ANYWHERE as ANYWHERE,
         ILLEGAL as ILLEGAL,
@@ -48,13 +56,6 @@ if TYPE_CHECKING:
     )
     from gong.checker.models.by_name import find_model as find_model
     from gong.checker.models.catalogue import MODELS as MODELS
-    from gong.checker.orders import with_weaker_orders as with_weaker_orders
-    from gong.checker.shrink.cut_down import cut_down as cut_down
-    from gong.checker.streaming.checker import (
-        StreamingChecker as StreamingChecker,
-        StreamingVerdict as StreamingVerdict,
-    )
-    from gong.checker.streaming.one_object import Alarm as Alarm
     from gong.checker.verdict import (
         Counterexample as Counterexample,
         Findings as Findings,
@@ -80,13 +81,13 @@ else:
             "errors": "CheckerError ModelError ModelWarning OperationError UndecidedError "
             "UnsupportedError",
             "explain.explanation": "Anomaly Explanation TimelineStep",
-            "shrink.cut_down": "cut_down",
+            "linearizability.shrink.cut_down": "cut_down",
             "guarantee": "GuaranteeModel",
             "lint": "lint",
             "model": "ANYWHERE ILLEGAL UNKNOWN Action Model State several",
-            "orders": "with_weaker_orders",
-            "streaming.checker": "StreamingChecker StreamingVerdict",
-            "streaming.one_object": "Alarm",
+            "follow_up.weaker_orders": "with_weaker_orders",
+            "linearizability.streaming.checker": "StreamingChecker StreamingVerdict",
+            "linearizability.streaming.one_object": "Alarm",
             "verdict": "Counterexample Findings Invalid Linearizable NotLinearizable Statistics "
             "Undecided Valid Verdict VerdictKind Witness",
         },

@@ -1,12 +1,12 @@
 # Type stubs for the compiled module, with one section for each folder of checker/native.
 
-# native/search/bindings.cpp, called by checker/search/lowering.py
+# native/search/bindings.cpp, called by checker/linearizability/search/lowering.py
 from typing import Any, TypeAlias
 
-from gong.checker.columnar.operations import View
 from gong.checker.limits import Watch
-from gong.checker.orders.native import Lowered as LoweredOrders, Step as StepOrders
-from gong.checker.search.lowering import MayBecome, Step
+from gong.checker.linearizability.columnar.operations import View
+from gong.checker.linearizability.search.lowering import MayBecome, Step
+from gong.checker.sequential.native import Lowered as LoweredOrders, Step as StepOrders
 
 def search(
     live_count: int,
@@ -24,7 +24,7 @@ def search(
     /,
 ) -> tuple[str, list[int], int, list[int], list[int], bool, int]: ...
 
-# native/zones/bindings.cpp, called by checker/columnar/
+# native/zones/bindings.cpp, called by checker/linearizability/columnar/
 
 # The result of the native zones. `operations` contradict each other; -1 marks an unused role.
 class RegistersFinding:
@@ -62,10 +62,10 @@ def search_registers(
     view: View, configurations: int, easy: int, watch: Watch, /
 ) -> RegistersSearched: ...
 
-# native/common/bindings.cpp, called by checker/columnar/replay.py
+# native/common/bindings.cpp, called by checker/linearizability/columnar/replay.py
 def replay(view: View, order: list[int], /) -> str: ...
 
-# native/orders/bindings.cpp, called by checker/orders/native.py
+# native/sequential/bindings.cpp, called by checker/sequential/native.py
 def search_orders(
     lowered: LoweredOrders,
     looks_ahead: bool,
@@ -83,7 +83,7 @@ def search_orders(
     int,
 ]: ...
 
-# native/exact/bindings.cpp, called by checker/engines/collections/exact_search.py
+# native/exact/bindings.cpp, called by checker/linearizability/specialized/collections/exact_search.py
 def search_collection(
     kind: str,
     roles: list[int],
@@ -97,7 +97,7 @@ def search_collection(
     /,
 ) -> tuple[str, list[int], int, int]: ...
 
-# native/exact/bindings.cpp, called by checker/engines/lists/equal_pieces.py
+# native/exact/bindings.cpp, called by checker/linearizability/specialized/lists/equal_pieces.py
 def search_text(
     roles: list[int],
     items: list[int],
@@ -113,7 +113,7 @@ def search_text(
     /,
 ) -> tuple[str, list[int], int, int]: ...
 
-# native/exact/bindings.cpp, called by checker/engines/counters/rising_sums.py
+# native/exact/bindings.cpp, called by checker/linearizability/specialized/counters/rising_sums.py
 def search_sum(
     roles: list[int],
     items: list[int],
@@ -127,7 +127,7 @@ def search_sum(
     /,
 ) -> tuple[str, list[int], int, int]: ...
 
-# native/exact/bindings.cpp, called by checker/engines/counters/rising_sums.py
+# native/exact/bindings.cpp, called by checker/linearizability/specialized/counters/rising_sums.py
 def repair_sum(
     roles: list[int],
     items: list[int],
@@ -141,7 +141,7 @@ def repair_sum(
     /,
 ) -> tuple[str, list[int], int, int]: ...
 
-# native/search/bindings.cpp, called by checker/search/guided.py
+# native/search/bindings.cpp, called by checker/linearizability/search/guided.py
 def search_guided(
     live_count: int,
     classes: list[int],
@@ -157,7 +157,7 @@ def search_guided(
     /,
 ) -> tuple[int, list[int]]: ...
 
-# native/exact/bindings.cpp, called by checker/engines/set/few_elements.py
+# native/exact/bindings.cpp, called by checker/linearizability/specialized/set/few_elements.py
 def search_set(
     roles: list[int],
     items: list[int],
@@ -170,7 +170,7 @@ def search_set(
     /,
 ) -> tuple[str, list[int], int, int]: ...
 
-# native/sweeps/bindings.cpp, called by checker/columnar/sweeps.py
+# native/sweeps/bindings.cpp, called by checker/linearizability/columnar/sweeps.py
 class Swept:
     @property
     def order(self) -> bytes: ...
@@ -234,7 +234,7 @@ class TransactionAnalysis:
         self, reads: int, visible: int | None, ordering: int, steps_max: int, watch: Watch, /
     ) -> tuple[bytes | None, _EdgeLists, _EdgeLists]: ...
 
-# native/versions/bindings.cpp, called by checker/versioned/native.py
+# native/versioned/bindings.cpp, called by checker/linearizability/versioned/native.py
 
 # The replayed order of the objects that have one, their number, and the operations of the others.
 class OrderedByVersions:
@@ -254,7 +254,7 @@ def replay_versions(
     view: View, first: int, shares_versions: bool, order: list[tuple[int, int]], /
 ) -> bool: ...
 
-# native/revisions/bindings.cpp, called by checker/ranges/native.py
+# native/mvcc/bindings.cpp, called by checker/mvcc/native.py
 
 # The fields of `Coverage` if a log of writes explains the history, and otherwise None. `partial` has the
 # JSON of what each watch that broke had delivered.

@@ -24,7 +24,7 @@ class Answer(Enum):
     DONE = "null, true, or the argument; record an operation that had no effect as fail"
     """The operation took effect, and the model ignores anything else in the result."""
     SUM = "null, true, the argument, or a sum; record an operation that had no effect as fail"
-    """The operation took effect, and `gong.checker.variants.counter_sums` checks the numbers."""
+    """The operation took effect, and `gong.checker.linearizability.variants.counter_sums` checks the numbers."""
     CHANGED = "true, or false if it changed nothing"
     """The result says whether the operation changed anything, and the model checks that."""
     REMOVED = "true or the previous value, or false if there was no value"

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Final
 from gong.checker import pipeline
 from gong.checker.budget import Budget, sharing_memory, with_memory_limit
 from gong.checker.errors import ModelWarning, UnsupportedError
-from gong.checker.indices import indices_of
 from gong.checker.input.arguments import validate_arguments, validate_budget
+from gong.checker.linearizability.search import NATIVE, REFERENCE
 from gong.checker.model import Model
-from gong.checker.native_part import native_part, no_native_engine
-from gong.checker.search import NATIVE, REFERENCE
+from gong.checker.support.indices import indices_of
+from gong.checker.support.native_part import native_part, no_native_engine
 from gong.checker.values import Value
 from gong.checker.verdict import Linearizable, Verdict
 from gong.history import Operation

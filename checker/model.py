@@ -33,9 +33,9 @@ from msgspec import Struct
 
 from gong.checker.answers import Answers, problem as answer_problem, understood
 from gong.checker.errors import ModelError, StepError, UnsupportedError
-from gong.checker.initial_states import UnknownFormError, state_like
 from gong.checker.limits import LimitReached, check_time
-from gong.checker.user_code import place_of_definition
+from gong.checker.support.initial_states import UnknownFormError, state_like
+from gong.checker.support.user_code import place_of_definition
 from gong.checker.values import Value, show, token, value_of
 from gong.history import Operation, Outcome
 
@@ -191,7 +191,7 @@ class Model(ABC):
         """Return a state in which `action` is illegal, if `only_in` names none; or `ANYWHERE`.
 
         For example, a cas mismatch is legal in every state but the expected value. When several
-        objects are checked together (`gong.checker.orders`), this optional hint tells the search
+        objects are checked together (`gong.checker.sequential`), this optional hint tells the search
         that the action must come before that value is written or after it is overwritten.
         """
         del action

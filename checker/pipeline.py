@@ -2,7 +2,7 @@
 
     validate -> run the plan -> replay the order -> reject ambiguous input -> shrink -> confirm -> explain
 
-`gong.checker.plan` says which engines run, and `gong.checker.engine` what they may return.
+`gong.checker.linearizability.plan` says which engines run, and `gong.checker.linearizability.engine` what they may return.
 
 Most histories are decided on columns. The Python engines, the searches and the shrinker are a hundred
 more modules, so they are imported only when a history needs them.
@@ -19,10 +19,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from msgspec import Struct, structs
 
-from gong.checker import plan
 from gong.checker.budget import Budget, Meter, is_resident_below
-from gong.checker.columnar.operations import columns_for, picked
-from gong.checker.engine import Engine, Ordered, Progress, Result, Task, Violated
 from gong.checker.errors import ModelError, OperationError
 from gong.checker.explain.explanation import Anomaly
 from gong.checker.guarantee import GuaranteeModel
@@ -32,6 +29,10 @@ from gong.checker.input.scope import judged, nothing_judged, place_of_incomparab
 from gong.checker.input.suspect_answers import reject_ambiguous_results
 from gong.checker.input.unkeyed import ObjectNames
 from gong.checker.limits import LimitReached, is_over, limited, watched
+from gong.checker.linearizability import plan
+from gong.checker.linearizability.columnar.operations import columns_for, picked
+from gong.checker.linearizability.engine import Engine, Ordered, Progress, Result, Task, Violated
+from gong.checker.linearizability.witness import interleave, validate_order
 from gong.checker.model import CAUSAL, Model, defines
 from gong.checker.models.built_in import is_built_in, load, traits_of
 from gong.checker.values import IncomparableError
@@ -44,7 +45,6 @@ from gong.checker.verdict import (
     Verdict,
     Witness,
 )
-from gong.checker.witness import interleave, validate_order
 from gong.history import History, Operation, Outcome
 from gong.history.columns import OUTCOMES
 from gong.history.files.columnar import columns_of
@@ -149,12 +149,12 @@ def _check_guarantee(
 def _start_meter(budget: Budget, model: Model, options: Options) -> Meter:
     if budget.time_limit_s is not None:  # the limit is for checking, not for imports
         plan.preload(model)
-        load("shrink.cut_down:cut_down_within")
-        load("localize.later_results:with_later_results")
+        load("linearizability.shrink.cut_down:cut_down_within")
+        load("linearizability.excerpts.later_results:with_later_results")
         if not options.allows_columns:
-            load("proposed:verified")
+            load("sequential.proposed:verified")
         if not is_built_in(model):
-            load("confirmation:confirmed")
+            load("linearizability.confirmation:confirmed")
             load("input.model_mistakes:refuse_mistakes")
     return Meter(budget)
 
@@ -243,7 +243,7 @@ def _without_engines(
     is valid, and a consistency model other than linearizability.
     """
     if (reason := nothing_judged(history)) is not None:
-        from gong.checker.search.prepare import validate_against_model  # noqa: PLC0415 - see above
+        from gong.checker.linearizability.search.prepare import validate_against_model  # noqa: PLC0415 - see above
 
         operations = _listed(history)
         validate_against_model(operations, model)
@@ -264,7 +264,7 @@ def _without_engines(
         linearize = partial(recheck, model, meter, consistency="linearizable", shrink=False)
         return check_causal(_listed(history), model, options.engine, linearize)
     if options.proposed is not None:
-        from gong.checker.proposed import verified  # noqa: PLC0415 - see above
+        from gong.checker.sequential.proposed import verified  # noqa: PLC0415 - see above
 
         verdict = verified(_listed(history), model, options.proposed, options.consistency)
         if verdict is not None:
@@ -278,8 +278,8 @@ def _check_process_order(
     history: History | list[Operation], model: Model, meter: Meter, options: Options
 ) -> Verdict:
     """Check sequential consistency or multi-dispatch linearizability, in which keys are not independent."""
-    from gong.checker import orders  # noqa: PLC0415 - see above
-    from gong.checker.proposed import verified_stamps  # noqa: PLC0415
+    from gong.checker import sequential  # noqa: PLC0415 - see above
+    from gong.checker.sequential.proposed import verified_stamps  # noqa: PLC0415
 
     reject_ambiguous_results(history, model)
     operations, consistency = _listed(history), options.consistency
@@ -299,8 +299,10 @@ def _check_process_order(
             history, options, model, Meter(share), shrink=wants_core, consistency="linearizable"
         )
 
-    order = orders.Order(consistency)
-    return orders.check(operations, model, order, meter, engine=options.engine, linearize=linearize)
+    order = sequential.Order(consistency)
+    return sequential.check(
+        operations, model, order, meter, engine=options.engine, linearize=linearize
+    )
 
 
 # Run the plan
@@ -467,9 +469,9 @@ def shrink(decision: Verdict | Unshrunk, options: Options) -> Verdict:
     verdict = NotLinearizable(found.counterexample, found.statistics)
     if not (options.shrink or (excerpt is not None and excerpt.shrink_now)):
         return verdict
-    from gong.checker.localize.later_results import with_later_results  # noqa: PLC0415 - see above
-    from gong.checker.localize.latest_write import with_latest_write  # noqa: PLC0415 - see above
-    from gong.checker.shrink.cut_down import cut_down_within  # noqa: PLC0415 - see above
+    from gong.checker.linearizability.excerpts.later_results import with_later_results  # noqa: PLC0415 - see above
+    from gong.checker.linearizability.excerpts.latest_write import with_latest_write  # noqa: PLC0415 - see above
+    from gong.checker.linearizability.shrink.cut_down import cut_down_within  # noqa: PLC0415 - see above
 
     meter, model, started = task.meter, task.model, perf_counter()
     if excerpt is not None:
@@ -503,7 +505,7 @@ def _confirmed(
     meter: Meter,
 ) -> Verdict:
     """Question a pass or a violation of linearizability, for a model that gong has no tests of."""
-    from gong.checker import confirmation  # noqa: PLC0415 - see above
+    from gong.checker.linearizability import confirmation  # noqa: PLC0415 - see above
 
     if isinstance(verdict, Linearizable):
         return confirmation.with_caveat(verdict, _listed(history), model, meter)
@@ -524,7 +526,7 @@ def _with_refused_write(
 ) -> NotLinearizable | Invalid:
     if verdict.counterexample.anomaly != Anomaly.NEVER_WRITTEN:
         return verdict
-    from gong.checker.localize.refused_write import with_refused_write  # noqa: PLC0415 - see above
+    from gong.checker.linearizability.excerpts.refused_write import with_refused_write  # noqa: PLC0415 - see above
 
     try:
         with limited(meter.rest()):

@@ -21,9 +21,9 @@ from typing import Any, ClassVar, Literal, NoReturn, Protocol, Self
 
 from gong.checker.errors import ModelError, UndecidedError
 from gong.checker.explain.explanation import Anomaly, Explanation, TimelineStep
-from gong.checker.hard_keys import HardKey, Suspicion, advice, suspicion_among
-from gong.checker.indices import index_of, indices_of
-from gong.checker.steps import Step
+from gong.checker.explain.hard_keys import HardKey, Suspicion, advice, suspicion_among
+from gong.checker.support.indices import index_of, indices_of
+from gong.checker.support.shrink_steps import Step
 from gong.history import Operation, Outcome
 
 

@@ -12,7 +12,7 @@ endfunction()
 
 # -O2 compiles faster, and the searches, which mostly wait for memory, run as fast with it. Code that loops over
 # columns (the readers, zones, the sweeps and the replay) is a quarter to a third slower without the inlining of -O3.
-set(searches exact search orders transactions versions revisions)
+set(searches exact search sequential transactions versioned mvcc)
 
 # GCC stops inlining when a large unit has grown by 40 %, which in a unity build leaves even `push_back` as a call.
 set(keep_inlining $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=300>)
@@ -20,7 +20,7 @@ set(keep_inlining $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=300>)
 # The checker's engines do not include Python's headers, so ccache shares them between Python versions.
 set(engines)
 set(bindings checker/native/bindings.cpp checker/native/common/watch.cpp)
-foreach(folder sweeps exact search orders zones transactions versions revisions common)
+foreach(folder sweeps exact search sequential zones transactions versioned mvcc common)
   file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} checker/native/${folder}/*.cpp)
   if(checker/native/${folder}/bindings.cpp IN_LIST sources)
     list(APPEND bindings checker/native/${folder}/bindings.cpp)

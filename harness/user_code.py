@@ -9,7 +9,7 @@ from pathlib import Path
 from traceback import walk_tb
 from typing import Any, Final
 
-from gong.checker.user_code import described, place_in_user_code, place_of_definition
+from gong.checker.support.user_code import described, place_in_user_code, place_of_definition
 from gong.harness.errors import UserCodeError
 
 _CALLERS: Final = {"gong", "outcome", "trio", *sys.stdlib_module_names}

@@ -10,9 +10,9 @@ from gong.checker.explain.wording.phrases import count_of
 from gong.checker.explain.wording.timeline import place
 from gong.checker.guarantees.tally import Tally
 from gong.checker.limits import watched
+from gong.checker.linearizability.search.prepare import validate_against_model
 from gong.checker.model import CAUSAL, Model
 from gong.checker.models.built_in import is_built_in
-from gong.checker.search.prepare import validate_against_model
 from gong.checker.transactions.found import Proof
 from gong.checker.transactions.graph import RW
 from gong.checker.transactions.rw_register import causal_violation

@@ -11,7 +11,7 @@ from typing import Final
 
 from gong.checker.limits import watched
 from gong.checker.model import Model
-from gong.checker.orders.chains import chains
+from gong.checker.sequential.chains import chains
 from gong.checker.values import token
 from gong.history import Operation, Outcome
 from gong.history.operation import READS

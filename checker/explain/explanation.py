@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from enum import StrEnum
 
-from gong.checker.indices import index_of
+from gong.checker.support.indices import index_of
 
 
 class Anomaly(StrEnum):

@@ -36,9 +36,9 @@ from gong.checker.input.unkeyed import ObjectNames, refuse_unkeyed
 from gong.checker.input.value_flow import Flow, flow_of, has_rows_in_map, may_update
 from gong.checker.model import Model
 from gong.checker.models.built_in import traits_of
+from gong.checker.models.versioned_store import VersionedStore
 from gong.checker.values import Value, show, token
 from gong.checker.verdict import Counterexample
-from gong.checker.versioned.stores import VersionedStore
 from gong.history import History, Operation, Outcome
 
 _ACKNOWLEDGED: Final = frozenset({"add", "broadcast", "enqueue", "transfer"})

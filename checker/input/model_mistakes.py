@@ -20,7 +20,7 @@ from msgspec import Struct, structs
 from gong.checker.errors import ModelError, StepError
 from gong.checker.limits import LimitReached, watched
 from gong.checker.model import ILLEGAL, Action, Model, Several, State, as_written
-from gong.checker.user_code import place_of_definition
+from gong.checker.support.user_code import place_of_definition
 from gong.history import Operation, Outcome
 
 _TRIALS_PER_KIND: Final = 10

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 from gong.checker.input.beginning import Row
 from gong.checker.model import Model
 from gong.checker.models.built_in import load, record_of
-from gong.checker.predicates import RowReader
+from gong.checker.models.predicates import RowReader
 from gong.checker.values import Value
 from gong.history import Operation
 from gong.history.operation import READS, is_transaction

@@ -15,8 +15,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from gong.checker.model import Model
+from gong.checker.models.routes import OF_ITEMS, OF_LOCKS, OF_REGISTERS, OF_SUMS, OF_TEXTS, Plan
 from gong.checker.models.traits import Traits
-from gong.checker.routes import OF_ITEMS, OF_LOCKS, OF_REGISTERS, OF_SUMS, OF_TEXTS, Plan
 
 
 class Record(Struct, frozen=True):
@@ -78,7 +78,9 @@ BUILT_IN: Final = {
         "models.set:Set",
         _elementary(is_set=True, has_elements=True, alternates=True),
         Plan(
-            OF_ITEMS, ("set-elements", "set-reads", "few-elements"), "variants.silent_adds:choose"
+            OF_ITEMS,
+            ("set-elements", "set-reads", "few-elements"),
+            "linearizability.variants.silent_adds:choose",
         ),
     ),
     "mutex": Record(
@@ -89,7 +91,11 @@ BUILT_IN: Final = {
     "counter": Record(
         "models.counter:Counter",
         _elementary(is_counter=True),
-        Plan(OF_SUMS, ("equal-steps", "different-steps"), "variants.counter_sums:choose"),
+        Plan(
+            OF_SUMS,
+            ("equal-steps", "different-steps"),
+            "linearizability.variants.counter_sums:choose",
+        ),
     ),
     "append-list": Record(
         "models.append_list:AppendList",
@@ -98,13 +104,13 @@ BUILT_IN: Final = {
     ),
     # Writes that return a result
     "versioned-kv": Record(
-        "versioned.versioned_kv:VersionedKeys", _VERSIONED, _BY_VERSIONS, flow="VERSIONS"
+        "models.versioned_kv:VersionedKeys", _VERSIONED, _BY_VERSIONS, flow="VERSIONS"
     ),
     "revisioned-kv": Record(
-        "versioned.revisioned_kv:RevisionedKeys", _VERSIONED, _BY_VERSIONS, flow="VERSIONS"
+        "models.revisioned_kv:RevisionedKeys", _VERSIONED, _BY_VERSIONS, flow="VERSIONS"
     ),
     "offset-log": Record(
-        "versioned.offset_log:OffsetLog",
+        "models.offset_log:OffsetLog",
         Traits(reads_take_argument=True, updates_have_results=True),
         _BY_VERSIONS,
         flow="ELEMENTS",
@@ -115,10 +121,10 @@ BUILT_IN: Final = {
         flow="SWAPS",
     ),
     # Ranges of keys
-    "range-kv": Record("ranges.range_kv:RangeStore", flow="RANGES"),
-    "mvcc-kv": Record("ranges.mvcc_kv:MvccStore", _REVISIONED, flow="REVISIONS"),
+    "range-kv": Record("mvcc.range_kv:RangeStore", flow="RANGES"),
+    "mvcc-kv": Record("mvcc.mvcc_kv:MvccStore", _REVISIONED, flow="REVISIONS"),
     "watch": Record(
-        "ranges.watch:ChangeFeed", _REVISIONED, flow="REVISIONS", aliases=("change-feed",)
+        "mvcc.watch:ChangeFeed", _REVISIONED, flow="REVISIONS", aliases=("change-feed",)
     ),
     # Weaker guarantees
     "at-least-once-queue": Record(
@@ -165,9 +171,9 @@ _VARIANTS: Final = (
     replace(BUILT_IN["counter"], place="models.counter:Unanswered"),
     Record("models.counter:SumAfter", _elementary()),
     Record("models.counter:SumBefore", _elementary()),
-    Record("search.coupled_keys:CoupledKeys"),
-    Record("search.silent_set:_Element"),
-    Record("shrink.counting:Tallied"),
+    Record("linearizability.search.coupled_keys:CoupledKeys"),
+    Record("linearizability.variants.silent_set:_Element"),
+    Record("linearizability.shrink.counting:Tallied"),
 )
 """The models that the checker chooses or builds itself."""
 

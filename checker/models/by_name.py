@@ -9,8 +9,8 @@ from typing import Any, Final
 from gong.checker.errors import ModelError
 from gong.checker.model import Model, as_written
 from gong.checker.models.built_in import BUILT_IN, is_built_in, load
-from gong.checker.spelling import closest
-from gong.checker.user_code import described, module_from_file, place_in_user_code
+from gong.checker.support.spelling import closest
+from gong.checker.support.user_code import described, module_from_file, place_in_user_code
 
 BUILT_IN_NAMES: Final = tuple(BUILT_IN)
 

@@ -2,7 +2,7 @@
 
 An `add` that returned false found the element present, and a `remove` that returned false found it
 absent, so both are observers. Many recorders record no result, or the element again.
-`gong.checker.variants.silent_adds` checks such histories, in which a change may have had no effect.
+`gong.checker.linearizability.variants.silent_adds` checks such histories, in which a change may have had no effect.
 """
 
 from collections import Counter

@@ -10,7 +10,7 @@ from itertools import islice
 from typing import Final
 
 from gong.checker.limits import watched
-from gong.checker.predicates import Deleted, Table
+from gong.checker.models.predicates import Deleted, Table
 from gong.checker.transactions.found import BadRow
 from gong.checker.transactions.graph import RW, WR, Edge
 from gong.checker.transactions.parsing import UNSURE, Micro, Scan, Transactions

@@ -15,8 +15,8 @@ from collections.abc import Iterator, Sequence
 from itertools import product
 from typing import Final
 
-from gong.checker.isolation import CycleClass, Ordering
 from gong.checker.limits import watched
+from gong.checker.models.isolation import CycleClass, Ordering
 from gong.checker.transactions.found import EXAMPLES_MAX, Found, Proof
 from gong.checker.transactions.graph import (
     DATA,

@@ -16,8 +16,8 @@ from typing import Final
 from msgspec import structs
 
 from gong.checker.budget import Budget, Meter
-from gong.checker.isolation import Claim
 from gong.checker.limits import LimitReached, current_meter, limited, watched
+from gong.checker.models.isolation import Claim
 from gong.checker.transactions.found import Analysis, BadRow, Proof, Sighting
 from gong.checker.transactions.graph import NOBODY
 from gong.checker.transactions.results import examples_of, members_of

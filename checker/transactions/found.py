@@ -5,8 +5,8 @@ from enum import IntEnum
 from typing import Final, NamedTuple, Protocol
 
 from gong.checker.explain.wording.phrases import count_of
-from gong.checker.isolation import CycleClass, KeyRule, Level
 from gong.checker.limits import current_meter
+from gong.checker.models.isolation import CycleClass, KeyRule, Level
 from gong.checker.transactions.graph import Edge
 from gong.checker.transactions.parsing import Transaction
 from gong.checker.values import show

@@ -9,8 +9,8 @@ from collections.abc import Hashable, Iterator, Sequence
 from itertools import product
 from typing import NamedTuple
 
-from gong.checker.isolation import KeyRule
 from gong.checker.limits import watched
+from gong.checker.models.isolation import KeyRule
 from gong.checker.transactions.found import Given, Sighting
 from gong.checker.transactions.graph import NOBODY, RW, WW, Edge
 from gong.checker.transactions.inference import Inferred

@@ -7,9 +7,9 @@ rows that it should return. After a repair, it rewinds only as far as the repair
 from collections.abc import Hashable, Iterator, Sequence
 from math import inf
 
-from gong.checker.isolation import Base, Level
 from gong.checker.limits import check_limits
-from gong.checker.predicates import Deleted, Row
+from gong.checker.models.isolation import Base, Level
+from gong.checker.models.predicates import Deleted, Row
 from gong.checker.transactions.absences import is_version, table_of
 from gong.checker.transactions.found import Assumption, Miss
 from gong.checker.transactions.graph import RW, WR, Edge

@@ -5,9 +5,16 @@ from functools import partial
 from time import monotonic
 
 from gong.checker.errors import UnsupportedError
-from gong.checker.garbage import without_gc
 from gong.checker.guarantee import GuaranteeModel
-from gong.checker.isolation import DEFAULT_LEVEL, LEVEL_NAMES, Claim, KeyRule, Ordering, claim_named
+from gong.checker.models.isolation import (
+    DEFAULT_LEVEL,
+    LEVEL_NAMES,
+    Claim,
+    KeyRule,
+    Ordering,
+    claim_named,
+)
+from gong.checker.support.garbage import without_gc
 from gong.checker.transactions.earliest import prefer_early_example
 from gong.checker.transactions.found import Analysis
 from gong.checker.transactions.native import native_analysis

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 from msgspec.structs import replace
 
-from gong.checker.isolation import Base, CycleClass, Level, Ordering
 from gong.checker.limits import Watch, is_over, watched
-from gong.checker.native_part import native_part
+from gong.checker.models.isolation import Base, CycleClass, Level, Ordering
+from gong.checker.support.native_part import native_part
 from gong.checker.transactions.cycles import simplified
 from gong.checker.transactions.found import (
     UNLIMITED,

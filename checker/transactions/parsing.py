@@ -9,7 +9,7 @@ from msgspec import Struct
 from gong.checker.errors import OperationError
 from gong.checker.explain.wording.timeline import place
 from gong.checker.limits import watched
-from gong.checker.predicates import (
+from gong.checker.models.predicates import (
     PREDICATE_EXAMPLES,
     Deleted,
     Predicate,

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator, Sequence
 
-from gong.checker.isolation import VISIBILITY_LEVELS, CycleClass, Level
+from gong.checker.models.isolation import VISIBILITY_LEVELS, CycleClass, Level
 from gong.checker.transactions.cycles import classify
 from gong.checker.transactions.found import Assumption, Found, Proof
 from gong.checker.transactions.graph import NOBODY, WR, WW, Edge

@@ -5,7 +5,7 @@ from functools import cached_property
 from typing import Final
 
 from gong.checker.errors import UnsupportedError
-from gong.checker.isolation import VISIBILITY_LEVELS, Base, CycleClass, KeyRule, Level
+from gong.checker.models.isolation import VISIBILITY_LEVELS, Base, CycleClass, KeyRule, Level
 from gong.checker.transactions.absences import Absences
 from gong.checker.transactions.cycles import find_cycles
 from gong.checker.transactions.found import (

@@ -8,8 +8,8 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.checker.explain.wording.phrases import all_of, count_of
-from gong.checker.isolation import ANOMALIES, LEVELS, Claim, KeyRule, Level
-from gong.checker.predicates import initial_rows
+from gong.checker.models.isolation import ANOMALIES, LEVELS, Claim, KeyRule, Level
+from gong.checker.models.predicates import initial_rows
 from gong.checker.transactions.found import Assumption, BadRow, Proof, Sighting
 from gong.checker.transactions.graph import NOBODY
 from gong.checker.transactions.row_wording import label

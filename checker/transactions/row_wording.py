@@ -3,7 +3,7 @@
 from collections.abc import Callable, Collection, Hashable
 from typing import Final
 
-from gong.checker.predicates import Deleted, Predicate
+from gong.checker.models.predicates import Deleted, Predicate
 from gong.checker.transactions.found import BadRow, Miss
 from gong.checker.transactions.graph import RW, Edge
 from gong.checker.transactions.parsing import Scan, Transaction

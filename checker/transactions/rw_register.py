@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from gong.checker.isolation import CAUSAL, CycleClass
+from gong.checker.models.isolation import CAUSAL, CycleClass
 from gong.checker.transactions.found import Effort, Found, Open
 from gong.checker.transactions.model import TransactionModel
 from gong.checker.transactions.parsing import RW_REGISTER

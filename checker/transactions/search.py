@@ -16,8 +16,8 @@ import heapq
 from collections.abc import Hashable, Iterator, Sequence
 from itertools import pairwise
 
-from gong.checker.isolation import Base, CycleClass, Level
 from gong.checker.limits import check_limits, watched
+from gong.checker.models.isolation import Base, CycleClass, Level
 from gong.checker.transactions.cycles import Search, simplified
 from gong.checker.transactions.found import Assumption, Proof
 from gong.checker.transactions.graph import (

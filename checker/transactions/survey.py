@@ -3,7 +3,8 @@
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from gong.checker.isolation import (
+from gong.checker.limits import LimitReached
+from gong.checker.models.isolation import (
     ANOMALIES,
     CYCLES,
     LEVELS,
@@ -13,7 +14,6 @@ from gong.checker.isolation import (
     Level,
     Ordering,
 )
-from gong.checker.limits import LimitReached
 from gong.checker.transactions.found import Analysis, Effort, Found, Open, Scheduled
 
 SURVEYED_MAX: Final = 10_000

@@ -9,8 +9,8 @@ level holds exactly if these forced orders form no cycle with the known dependen
 from collections.abc import Hashable, Iterator, Sequence
 from typing import Final, NamedTuple
 
-from gong.checker.isolation import Base, Level
 from gong.checker.limits import watched
+from gong.checker.models.isolation import Base, Level
 from gong.checker.transactions.cycles import simplified
 from gong.checker.transactions.found import Proof
 from gong.checker.transactions.graph import (

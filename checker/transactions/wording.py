@@ -7,8 +7,8 @@ from typing import Final
 
 from gong.checker.explain.explanation import Explanation, TimelineStep
 from gong.checker.explain.wording.timeline import place
-from gong.checker.isolation import CYCLES, MISSED_WRITES, PHANTOMS, Base, CycleClass, KeyRule
-from gong.checker.predicates import Deleted
+from gong.checker.models.isolation import CYCLES, MISSED_WRITES, PHANTOMS, Base, CycleClass, KeyRule
+from gong.checker.models.predicates import Deleted
 from gong.checker.transactions.found import BadRow, Given, Proof, Sighting
 from gong.checker.transactions.graph import NOBODY, PROCESS, REALTIME, RW, WR, WW, Edge
 from gong.checker.transactions.parsing import LIST_APPEND, Micro, Scan, Transaction, parse

@@ -1,8 +1,8 @@
 """The verifier's conditions for cumulative operations on locks, sets, counters, lists and strings.
 
 This module is part of `gong.checker.verifier.conditions`. It too is written from the rules in
-`gong.checker.steps`, independently of the shrinker. The soundness arguments are in
-`gong.checker.shrink.counting` and `gong.checker.shrink.appended`.
+`gong.checker.support.shrink_steps`, independently of the shrinker. The soundness arguments are in
+`gong.checker.linearizability.shrink.counting` and `gong.checker.linearizability.shrink.appended`.
 """
 
 from collections.abc import Collection, Hashable, Iterable

@@ -15,7 +15,7 @@ from math import inf
 
 from gong.checker.limits import check_limits
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, State
-from gong.checker.source.projection import Projection
+from gong.checker.models.source.projection import Projection
 from gong.checker.values import token
 from gong.checker.verifier.conditions import Rest
 from gong.checker.verifier.items import Item

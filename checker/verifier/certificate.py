@@ -15,8 +15,8 @@ import msgspec
 from msgspec import UNSET, Struct, UnsetType
 
 from gong.checker.errors import CheckerError
-from gong.checker.steps import Step
-from gong.checker.trusted_models import remember
+from gong.checker.models.trusted_files import remember
+from gong.checker.support.shrink_steps import Step
 from gong.checker.verdict import (
     Invalid,
     Linearizable,

@@ -1,6 +1,6 @@
 """Check that each shrinking step of a certificate is sound, and apply it.
 
-The conditions are written from the rules in `gong.checker.steps` and from the sequential
+The conditions are written from the rules in `gong.checker.support.shrink_steps` and from the sequential
 specifications, independently of the shrinker, so a bug would have to occur in both to go unnoticed.
 Each rule has one function, which either returns why the step is not allowed or deletes the
 operations.
@@ -11,7 +11,7 @@ from math import inf
 from typing import Final
 
 from gong.checker.model import ANYWHERE, ILLEGAL, UNKNOWN, Action, Model, Several, State
-from gong.checker.steps import Rule, Step
+from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.values import token
 from gong.checker.verifier import additions
 from gong.checker.verifier.items import Item

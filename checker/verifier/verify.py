@@ -13,9 +13,9 @@ For linearizability, the verifier trusts:
 - the model, including its declarations of which actions are observers, are legal in only one state,
   or overwrite the state;
 - the independence of the objects that the model's `partition` defines;
-- for the rule `PART`, what `gong.checker.source` derives from the source of a user's `step`, which is tested
+- for the rule `PART`, what `gong.checker.models.source` derives from the source of a user's `step`, which is tested
   against `step` on one order;
-- the soundness arguments in `gong.checker.shrink.deletions`.
+- the soundness arguments in `gong.checker.linearizability.shrink.deletions`.
 """
 
 from collections.abc import Hashable, Iterable, Sequence
@@ -29,9 +29,9 @@ from gong.checker.errors import StepError
 from gong.checker.input.scope import without_remarks
 from gong.checker.limits import LimitReached, limited, watched
 from gong.checker.model import ILLEGAL, Model, Running
-from gong.checker.source.projection import Projection, Traces
-from gong.checker.source.tracing import UntraceableError
-from gong.checker.steps import Part, Rule
+from gong.checker.models.source.projection import Projection, Traces
+from gong.checker.models.source.tracing import UntraceableError
+from gong.checker.support.shrink_steps import Part, Rule
 from gong.checker.verdict import VerdictKind
 from gong.checker.verifier.brute_force import has_order
 from gong.checker.verifier.certificate import Certificate, Core, Order, checksum_of, digest_of

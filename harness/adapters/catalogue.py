@@ -14,8 +14,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Final
 
-from gong.checker.spelling import suggestion
-from gong.checker.user_code import module_from_file
+from gong.checker.support.spelling import suggestion
+from gong.checker.support.user_code import module_from_file
 from gong.harness.adapters import System
 
 _DEFAULTS: Final = dict.fromkeys(("etcd", "redis-sentinel", "zookeeper"), "Varied")

@@ -18,7 +18,7 @@ from importlib.util import find_spec
 from types import NoneType
 from typing import Any, ClassVar, Final
 
-from gong.checker.predicates import Condition, predicate_of
+from gong.checker.models.predicates import Condition, predicate_of
 from gong.harness.adapters import DEFECTS, Node, StartError
 from gong.harness.adapters.settings import Configurable
 

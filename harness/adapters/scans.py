@@ -6,7 +6,7 @@ The store evaluates the range of a predicate, and gong filters the rows by the o
 from collections.abc import Sequence
 from typing import Any, Final
 
-from gong.checker.predicates import predicate_of
+from gong.checker.models.predicates import predicate_of
 from gong.harness.adapters import NotExecuted
 from gong.harness.adapters.json_lines import RemoteError
 

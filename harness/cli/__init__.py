@@ -123,7 +123,7 @@ class _LazyGroup(click.Group):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         if args[0] not in _COMMANDS and not args[0].startswith("-") and not ctx.resilient_parsing:
-            from gong.checker.spelling import suggestion  # noqa: PLC0415 - slow to import
+            from gong.checker.support.spelling import suggestion  # noqa: PLC0415 - slow to import
 
             hint = suggestion(args[0], _COMMANDS) or "; `gong -h` lists the commands"
             ctx.fail(f"there is no command {args[0]!r}{hint}")

@@ -21,10 +21,10 @@ from gong.checker import (
     lint,
     peak_resident_mb,
 )
-from gong.checker.garbage import without_gc
-from gong.checker.guarantee_lists import OUTCOMES, holds, worst
+from gong.checker.input.guarantee_lists import OUTCOMES, holds, worst
 from gong.checker.input.interpretation import interpreted
 from gong.checker.pipeline import tracing
+from gong.checker.support.garbage import without_gc
 from gong.harness.cli.models import Specification, reporting_errors_of
 from gong.harness.cli.verdict_text import as_json, in_words
 from gong.harness.errors import as_input_error
@@ -160,7 +160,7 @@ def _with_extent(
 ) -> NotLinearizable:
     """Add whether a weaker guarantee holds, and how many keys have a violation."""
     from gong.checker import with_weaker_orders  # noqa: PLC0415 - only for a violation
-    from gong.checker.other_keys import with_violated_keys  # noqa: PLC0415
+    from gong.checker.follow_up.other_keys import with_violated_keys  # noqa: PLC0415
 
     model, consistency = specified.model, specified.consistency
     if consistency != "sequential":
@@ -188,7 +188,7 @@ def _warnings(history: History, model: Model, verdict: Verdict, guarantees: list
             "or parses strings"
         )
     if isinstance(verdict, Linearizable | Valid) and guarantees != ["linearizable"]:
-        from gong.checker.final_state import loss_warnings  # noqa: PLC0415 - only if needed
+        from gong.checker.follow_up.final_state import loss_warnings  # noqa: PLC0415 - only if needed
 
         warnings += loss_warnings(interpreted(history, model), model, guarantees)
     if history.annotations and isinstance(verdict, Linearizable | Valid):

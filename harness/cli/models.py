@@ -10,11 +10,11 @@ import click
 import msgspec
 
 from gong.checker import CheckerError, Model, ModelError, UnsupportedError, find_model
-from gong.checker.guarantee_lists import guarantees
+from gong.checker.input.guarantee_lists import guarantees
 from gong.checker.model import as_written
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.by_name import ALIASES, BUILT_IN_NAMES
-from gong.checker.user_code import described, place_in_user_code
+from gong.checker.support.user_code import described, place_in_user_code
 from gong.harness.cli import InputError
 from gong.harness.errors import as_input_error
 from gong.history.nesting import TOO_DEEP, is_too_deep

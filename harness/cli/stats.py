@@ -10,7 +10,7 @@ from typing import Any, Final
 import click
 import msgspec
 
-from gong.checker.garbage import without_gc
+from gong.checker.support.garbage import without_gc
 from gong.harness.cli import ExitCode
 from gong.harness.cli.common_options import file_option
 from gong.harness.cli.files import (

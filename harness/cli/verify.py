@@ -7,7 +7,8 @@ from typing import Final
 import click
 from msgspec import UNSET
 
-from gong.checker import CheckerError, Model, ModelError, find_model, trusted_models
+from gong.checker import CheckerError, Model, ModelError, find_model
+from gong.checker.models import trusted_files
 from gong.checker.models.by_name import ALIASES
 from gong.checker.verifier.certificate import Certificate, CertificateError, Core, Order, read
 from gong.checker.verifier.transactions.evidence import BadReads, Cycles, Schedule
@@ -111,7 +112,7 @@ def command(
 def _model_of(certificate: Certificate, named: str | None) -> Model:
     """Return the model. A certificate is data, so it cannot choose the code that gong runs."""
     stored = certificate.model
-    if not trusted_models.names_user_code(stored):
+    if not trusted_files.names_user_code(stored):
         if named is None:
             return find_model(stored)
         if (model := named_model(named)).name != ALIASES.get(stored, stored) and named != stored:
@@ -119,16 +120,16 @@ def _model_of(certificate: Certificate, named: str | None) -> Model:
         return model
     if named is not None:
         model = named_model(named)
-        trusted_models.remember(named)
+        trusted_files.remember(named)
         return model
-    if not trusted_models.is_remembered(stored):
+    if not trusted_files.is_remembered(stored):
         shown = shlex.quote(stored) if stored.isprintable() else repr(stored)
         raise ModelError(
             "the certificate's model is Python code that you have not named, or that has changed "
             f"since; if you trust it, add --model {shown[:300]}"
         )
     # `named_model` also imports from the current directory, which may hold the sender's files.
-    is_here = trusted_models.files_of(stored)[0].is_relative_to(Path.cwd())
+    is_here = trusted_files.files_of(stored)[0].is_relative_to(Path.cwd())
     return named_model(stored) if is_here else find_model(stored)
 
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from random import SystemRandom
 from typing import Any, Final
 
-from gong.checker.predicates import RowReader, predicate_of
+from gong.checker.models.predicates import RowReader, predicate_of
 from gong.checker.values import value_of
 from gong.harness.cluster.interface import Node, System
 from gong.harness.workloads import Request

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, get_args
 
-from gong.checker.spelling import closest
+from gong.checker.support.spelling import closest
 from gong.harness.cluster.network.interface import Ability
 from gong.harness.errors import InputError
 from gong.harness.faults.fault import Fault, Kind, Need, Role, Strategy, instance_of, variant

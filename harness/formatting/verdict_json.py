@@ -6,7 +6,7 @@ from typing import Any
 
 from gong.checker import Counterexample, Invalid, NotLinearizable, Undecided, Valid, Verdict
 from gong.checker.explain.explanation import TimelineStep
-from gong.checker.hard_keys import HardKey, advice
+from gong.checker.explain.hard_keys import HardKey, advice
 
 
 def explanation_json(found: Counterexample) -> dict[str, Any]:

@@ -15,7 +15,7 @@ from typing import Any, Final
 import msgspec
 from msgspec import Struct, field
 
-from gong.checker.predicates import RowReader, predicate_of
+from gong.checker.models.predicates import RowReader, predicate_of
 from gong.checker.values import value_of
 from gong.harness.formatting.text import name_text, visible
 from gong.harness.report.drawing import CHARACTER

@@ -13,9 +13,9 @@ from typing import Any, Final, TypeAlias
 import msgspec
 
 from gong.checker import Budget, CheckerError, Linearizable, Model, Verdict, check, find_model
+from gong.checker.follow_up.key_orders.orders import KeyOrder, key_orders
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.suspect_answers import placeholders_as_values
-from gong.checker.linearization.orders import KeyOrder, key_orders
 from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.harness.files.stored_json import read_json
 from gong.harness.formatting.text import log_text, visible

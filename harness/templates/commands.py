@@ -7,7 +7,7 @@ from pathlib import PurePosixPath
 from random import Random
 from typing import Final
 
-from gong.checker.spelling import suggestion
+from gong.checker.support.spelling import suggestion
 from gong.harness.errors import InputError
 
 DIRECTORY: Final = PurePosixPath("/opt/antithesis/test/v1")

@@ -8,8 +8,8 @@ from math import inf
 from typing import Any, Final, TypeVar
 
 from gong.checker import Counterexample, Model, Verdict
-from gong.checker.damage import with_damage
-from gong.checker.lost_writes import Recovery
+from gong.checker.follow_up.damage import with_damage
+from gong.checker.follow_up.lost_writes import Recovery
 from gong.harness.formatting.plurals import count_of, duration
 from gong.harness.timeline.faults import Fault, faults_of
 from gong.history import History, Operation, Outcome

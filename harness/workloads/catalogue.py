@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Final, Literal
 
-from gong.checker.spelling import closest
+from gong.checker.support.spelling import closest
 from gong.harness.workloads.keys import Keys, uniform
 from gong.harness.workloads.load import (
     NOTHING,

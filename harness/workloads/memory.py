@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, Final
 
-from gong.checker.predicates import predicate_of
+from gong.checker.models.predicates import predicate_of
 from gong.harness.workloads.load import Request
 from gong.harness.workloads.ordered_memory import OrderedStore
 

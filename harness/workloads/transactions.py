@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final, Literal
 
-from gong.checker.predicates import Predicate, predicate_of
+from gong.checker.models.predicates import Predicate, predicate_of
 from gong.harness.formatting.plurals import count_of
 from gong.harness.timeline.access import Accesses
 from gong.harness.workloads.keys import Keys

@@ -18,13 +18,16 @@ HISTORY = """
 HEAVY = {
     "cbor2", "concurrent.futures", "fractions", "jinja2", "json", "logging", "rich", "tempfile",
     "trio",
-    "gong.checker.models.catalogue", "gong.checker.engines", "gong.checker.shrink",
-    "gong.checker.per_key", "gong.checker.orders", "gong.checker.search.general",
-    "gong.checker.search.prepare", "gong.checker.variants", "gong.checker.streaming",
-    "gong.checker.localize", "gong.clients", "gong.harness.cli.outputs", "gong.harness.report",
-    "gong.history.formats.cbor_codec", "gong.history.schema.dialects", "gong.history.formats.edn",
-    "gong.history.formats.tables", "gong.history.pairing", "gong.history.recording.recorder",
-    "gong.history.schema.records", "gong.history.formats.merge", "gong.node",
+    "gong._compat.old_names", "gong.checker.models.catalogue",
+    "gong.checker.linearizability.specialized", "gong.checker.linearizability.shrink",
+    "gong.checker.linearizability.per_key", "gong.checker.sequential",
+    "gong.checker.linearizability.search.general", "gong.checker.linearizability.search.prepare",
+    "gong.checker.linearizability.variants", "gong.checker.linearizability.streaming",
+    "gong.checker.linearizability.excerpts", "gong.clients", "gong.harness.cli.outputs",
+    "gong.harness.report", "gong.history.formats.cbor_codec", "gong.history.schema.dialects",
+    "gong.history.formats.edn", "gong.history.formats.tables", "gong.history.pairing",
+    "gong.history.recording.recorder", "gong.history.schema.records", "gong.history.formats.merge",
+    "gong.node",
 }  # fmt: skip
 
 
@@ -46,7 +49,7 @@ def test_checking_a_small_register_imports_no_engines_or_heavy_modules(tmp_path:
     history.write_text(HISTORY)
     arguments = ["check", str(history), "--model", "register"]
     loaded = imported_by(f"from gong.harness.cli import main; main({arguments})")
-    assert "gong.checker.columnar" in loaded
+    assert "gong.checker.linearizability.columnar" in loaded
     assert loaded & HEAVY == set()
 
 

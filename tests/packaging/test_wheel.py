@@ -272,6 +272,6 @@ def test_renamed_names_resolve_and_removed_names_are_reported(gong: Path, tmp_pa
         [gong.parent / "python", program], cwd=tmp_path, capture_output=True, text=True, check=False
     )
     assert done.stdout == (
-        "gong.checker.search.culprit CoupledKeys ShardConnection SimulateSeeds\n"
+        "gong.checker.linearizability.search.culprit CoupledKeys ShardConnection SimulateSeeds\n"
     )
     assert "latency_buckets has been removed: group operations by" in done.stderr

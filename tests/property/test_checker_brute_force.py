@@ -7,7 +7,7 @@ import pytest
 from hypothesis import event, given, settings, strategies as st
 
 from gong.checker import Linearizable, Model, VerdictKind, check, find_model
-from gong.checker.witness import validate_order
+from gong.checker.linearizability.witness import validate_order
 from gong.history import Operation, Outcome
 from tests.support.brute_force import brute_force
 from tests.support.strategies import (

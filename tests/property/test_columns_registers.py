@@ -13,12 +13,13 @@ from typing import Any
 
 import pytest
 
-from gong.checker import Linearizable, Model, NotLinearizable, check, columnar, find_model
-from gong.checker.columnar import replay
-from gong.checker.columnar.operations import columns_for
+from gong.checker import Linearizable, Model, NotLinearizable, check, find_model
+from gong.checker.linearizability import columnar
+from gong.checker.linearizability.columnar import replay
+from gong.checker.linearizability.columnar.operations import columns_for
+from gong.checker.linearizability.witness import validate_order
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
-from gong.checker.witness import validate_order
 from gong.history import History, Operation, Outcome
 from gong.history.formats import operations
 from tests.support.brute_force import brute_force

@@ -13,12 +13,13 @@ from typing import Any
 import pytest
 from msgspec import structs
 
-from gong.checker import Linearizable, Model, NotLinearizable, check, columnar, find_model
-from gong.checker.columnar import search
+from gong.checker import Linearizable, Model, NotLinearizable, check, find_model
+from gong.checker.linearizability import columnar
+from gong.checker.linearizability.columnar import search
+from gong.checker.linearizability.witness import validate_order
 from gong.checker.verdict import Verdict
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
-from gong.checker.witness import validate_order
 from gong.history import Operation, Outcome
 from tests.support.brute_force import brute_force, exhaustive
 from tests.support.engines import on_columns

@@ -17,14 +17,14 @@ import pytest
 from benchmarks.grid_histories import OBJECTS, Cell, history_of
 from gong.checker import Model, NotLinearizable, check, cut_down, find_model
 from gong.checker.budget import Budget, Meter
-from gong.checker.columnar import IS_NATIVE, replay, sweeps
-from gong.checker.columnar.sweeps import Way
-from gong.checker.localize import windows
+from gong.checker.linearizability.columnar import IS_NATIVE, replay, sweeps
+from gong.checker.linearizability.columnar.sweeps import Way
+from gong.checker.linearizability.excerpts import windows
+from gong.checker.linearizability.witness import validate_order
 from gong.checker.verifier.brute_force import has_order
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.conditions import Rest
 from gong.checker.verifier.verify import verify
-from gong.checker.witness import validate_order
 from gong.history import History, Operation, Outcome
 from gong.history.columns import Columns
 from gong.history.files.columnar import columns_of

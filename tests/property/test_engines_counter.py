@@ -12,12 +12,12 @@ import pytest
 from msgspec import structs
 
 from gong.checker import Model, check, find_model
-from gong.checker.engines.counters import rising_sums
-from gong.checker.engines.counters.different_steps import DifferentSteps
-from gong.checker.engines.counters.equal_steps import EqualSteps
-from gong.checker.engines.interface import Accepted, Declined, KeyEngine, Refuted
-from gong.checker.search.lowering import native_search
-from gong.checker.witness import validate_order
+from gong.checker.linearizability.key_engine import Accepted, Declined, KeyEngine, Refuted
+from gong.checker.linearizability.search.lowering import native_search
+from gong.checker.linearizability.specialized.counters import rising_sums
+from gong.checker.linearizability.specialized.counters.different_steps import DifferentSteps
+from gong.checker.linearizability.specialized.counters.equal_steps import EqualSteps
+from gong.checker.linearizability.witness import validate_order
 from gong.history import Operation
 from tests.support.brute_force import exhaustive
 from tests.support.generators import subset

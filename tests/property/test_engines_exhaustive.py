@@ -12,14 +12,14 @@ import pytest
 from msgspec import structs
 
 from gong.checker import Model, check, find_model
-from gong.checker.engines import lowered
-from gong.checker.engines.collections.exact_search import ExactCollectionSearch
-from gong.checker.engines.interface import Accepted, Declined, Refuted
-from gong.checker.engines.lists.equal_pieces import EqualPieces
-from gong.checker.engines.set.few_elements import FewElements
-from gong.checker.plan import key_engines
-from gong.checker.search.lowering import native_search
-from gong.checker.witness import validate_order
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+from gong.checker.linearizability.plan import key_engines
+from gong.checker.linearizability.search.lowering import native_search
+from gong.checker.linearizability.specialized import lowered
+from gong.checker.linearizability.specialized.collections.exact_search import ExactCollectionSearch
+from gong.checker.linearizability.specialized.lists.equal_pieces import EqualPieces
+from gong.checker.linearizability.specialized.set.few_elements import FewElements
+from gong.checker.linearizability.witness import validate_order
 from gong.history import Operation
 from tests.support.brute_force import exhaustive
 from tests.support.collections_tangled import NAMES, tangled

@@ -13,17 +13,17 @@ from msgspec import structs
 from benchmarks.grid_histories import Cell, history_of
 from gong.checker import Model, find_model
 from gong.checker.budget import Budget, Meter
-from gong.checker.engines.collections.exact_search import ExactCollectionSearch
-from gong.checker.engines.interface import Accepted, Declined, KeyEngine, Refuted
-from gong.checker.engines.lists.equal_pieces import EqualPieces
-from gong.checker.per_key.one_key import Found
-from gong.checker.search import general
-from gong.checker.search.lowering import native_search
-from gong.checker.shrink.deletions import apply
-from gong.checker.shrink.recheck import remembering
-from gong.checker.shrink.work import Facts, Work
-from gong.checker.steps import Rule, Step
-from gong.checker.witness import validate_order
+from gong.checker.linearizability.key_engine import Accepted, Declined, KeyEngine, Refuted
+from gong.checker.linearizability.per_key.one_key import Found
+from gong.checker.linearizability.search import general
+from gong.checker.linearizability.search.lowering import native_search
+from gong.checker.linearizability.shrink.deletions import apply
+from gong.checker.linearizability.shrink.recheck import remembering
+from gong.checker.linearizability.shrink.work import Facts, Work
+from gong.checker.linearizability.specialized.collections.exact_search import ExactCollectionSearch
+from gong.checker.linearizability.specialized.lists.equal_pieces import EqualPieces
+from gong.checker.linearizability.witness import validate_order
+from gong.checker.support.shrink_steps import Rule, Step
 from gong.history import Operation
 
 pytestmark = [

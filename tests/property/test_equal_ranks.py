@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from gong.checker import VerdictKind, check
-from gong.checker.search.lowering import native_search
+from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
 from gong.history import Operation, Outcome

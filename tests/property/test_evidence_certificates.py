@@ -14,8 +14,8 @@ import pytest
 from msgspec.structs import replace
 
 from gong.checker import Model, NotLinearizable, VerdictKind, check
-from gong.checker.shrink.work import Facts, Work
-from gong.checker.steps import Rule, Step
+from gong.checker.linearizability.shrink.work import Facts, Work
+from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verifier.certificate import (
     Certificate,
     CertificateError,

@@ -8,10 +8,10 @@ import random
 
 import pytest
 
-from gong.checker.shrink.deletions import apply
-from gong.checker.shrink.shrinker import exactly
-from gong.checker.shrink.work import Facts, Tally, Work, is_optional
-from gong.checker.steps import Rule
+from gong.checker.linearizability.shrink.deletions import apply
+from gong.checker.linearizability.shrink.shrinker import exactly
+from gong.checker.linearizability.shrink.work import Facts, Tally, Work, is_optional
+from gong.checker.support.shrink_steps import Rule
 from gong.checker.verifier.conditions import Rest
 from gong.history import Operation
 from tests.support.deletions import (

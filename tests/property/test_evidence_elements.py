@@ -3,8 +3,8 @@
 import os
 import random
 
-from gong.checker.shrink.elements import only
-from gong.checker.steps import Rule, Step
+from gong.checker.linearizability.shrink.elements import only
+from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verifier.conditions import Rest
 from tests.support.brute_force import exhaustive
 from tests.support.generators import KINDS, histories

@@ -18,9 +18,8 @@ from typing import get_args
 import pytest
 from msgspec import structs
 
-from gong.checker import ILLEGAL, Anomaly, Model, NotLinearizable, check, columnar
+from gong.checker import ILLEGAL, Anomaly, Model, NotLinearizable, check
 from gong.checker.budget import Budget, Meter
-from gong.checker.engines.interface import Refuted
 from gong.checker.explain.diagnosis import diagnose
 from gong.checker.explain.findings import (
     Circle,
@@ -42,12 +41,14 @@ from gong.checker.explain.findings import (
     WronglyRefused,
 )
 from gong.checker.explain.wording import one_of
-from gong.checker.plan import key_engines
-from gong.checker.search import NATIVE, culprit, general
-from gong.checker.search.lowering import native_search
-from gong.checker.shrink import core_explanation
-from gong.checker.streaming.checker import StreamingChecker
-from gong.checker.streaming.recent import RecentOperations
+from gong.checker.linearizability import columnar
+from gong.checker.linearizability.key_engine import Refuted
+from gong.checker.linearizability.plan import key_engines
+from gong.checker.linearizability.search import NATIVE, culprit, general
+from gong.checker.linearizability.search.lowering import native_search
+from gong.checker.linearizability.shrink import core_explanation
+from gong.checker.linearizability.streaming.checker import StreamingChecker
+from gong.checker.linearizability.streaming.recent import RecentOperations
 from gong.checker.verdict import Counterexample
 from gong.checker.verifier.conditions import Rest
 from gong.checker.verifier.items import Item

@@ -6,7 +6,7 @@ import random
 import pytest
 
 from gong.checker import Budget, Linearizable, NotLinearizable, Undecided, check, with_weaker_orders
-from gong.checker.search.lowering import native_search
+from gong.checker.linearizability.search.lowering import native_search
 from tests.support.generated_models import DATA_TYPES, DECLARATIONS, generate
 
 HAS_NATIVE = native_search() is not None

@@ -19,11 +19,11 @@ import pytest
 
 from gong.checker import Budget, Model, StreamingChecker, VerdictKind, check, find_model
 from gong.checker.budget import Meter
-from gong.checker.engines.interface import Accepted, Declined, KeyEngine
+from gong.checker.follow_up.weaker_orders import with_weaker_orders
 from gong.checker.limits import LimitReached, limited
-from gong.checker.orders.ladder import with_weaker_orders
-from gong.checker.plan import key_engines
-from gong.checker.search.lowering import native_search
+from gong.checker.linearizability.key_engine import Accepted, Declined, KeyEngine
+from gong.checker.linearizability.plan import key_engines
+from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.verdict import NotLinearizable, Verdict
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
@@ -52,27 +52,27 @@ ALL_KINDS: Final = KINDS | SPECIAL
 FAMILIES: Final = (*ALL_KINDS, *(f"equal {name}" for name in NAMES), "few elements", "equal pieces")
 
 STEP_LIMITS: Final = (
-    "columnar.search._CONFIGURATIONS",
-    "columnar.search._CONFIGURATIONS_PER_OPERATION",
-    "engines.counters.different_steps._RISE_MAX",
-    "engines.counters.different_steps._WAYS_MAX",
-    "engines.dive._CHOICES_MAX",
-    "engines.dive._TURNS_MIN",
-    "engines.lowered._EASY",
-    "engines.lowered._EASY_MIN",
-    "engines.lowered._PROBE",
-    "engines.lowered._PROBED_MAX",
-    "engines.registers.recurring._TRIED_MAX",
-    "engines.collections.greedy_matching._DETOURS_MIN",
-    "engines.collections.greedy_matching._WAYS_MAX",
-    "engines.set.reads._FLIPS_MAX",
-    "engines.set.reads._LOOKED_AT_MAX",
-    "engines.set.reads._ROUNDS_MAX",
-    "engines.set.schedule._DEPTH_MAX",
-    "engines.collections.unknown_removals._SETS_MAX",
-    "engines.toggles._TRIED_MAX",
-    "search.culprit._QUESTIONS_MAX",
-    "search.reachability._TRIALS_MAX",
+    "linearizability.columnar.search._CONFIGURATIONS",
+    "linearizability.columnar.search._CONFIGURATIONS_PER_OPERATION",
+    "linearizability.specialized.counters.different_steps._RISE_MAX",
+    "linearizability.specialized.counters.different_steps._WAYS_MAX",
+    "linearizability.specialized.dive._CHOICES_MAX",
+    "linearizability.specialized.dive._TURNS_MIN",
+    "linearizability.specialized.lowered._EASY",
+    "linearizability.specialized.lowered._EASY_MIN",
+    "linearizability.specialized.lowered._PROBE",
+    "linearizability.specialized.lowered._PROBED_MAX",
+    "linearizability.specialized.registers.recurring._TRIED_MAX",
+    "linearizability.specialized.collections.greedy_matching._DETOURS_MIN",
+    "linearizability.specialized.collections.greedy_matching._WAYS_MAX",
+    "linearizability.specialized.set.reads._FLIPS_MAX",
+    "linearizability.specialized.set.reads._LOOKED_AT_MAX",
+    "linearizability.specialized.set.reads._ROUNDS_MAX",
+    "linearizability.specialized.set.schedule._DEPTH_MAX",
+    "linearizability.specialized.collections.unknown_removals._SETS_MAX",
+    "linearizability.specialized.toggles._TRIED_MAX",
+    "linearizability.search.culprit._QUESTIONS_MAX",
+    "linearizability.search.reachability._TRIALS_MAX",
 )
 """Every constant after which a search gives up."""
 
@@ -129,17 +129,17 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
     clock = SimpleNamespace(monotonic=fake.monotonic)
     for name, value in {
         "budget.time": clock,
-        "search.culprit.time": clock,
+        "linearizability.search.culprit.time": clock,
         "limits.monotonic": fake.monotonic,
-        "orders.judge.monotonic": fake.monotonic,
+        "sequential.decide.monotonic": fake.monotonic,
         "budget.resident_bound_mb": lambda: math.inf,
         "budget.resident_mb": fake.resident_mb,
         "budget._MEMORY_EVERY_S": 0.0,
         "limits._NATIVE_INTERVAL_NS": 0,
         "limits._NATIVE_BATCH_BYTES": 0,
         "limits._EVERY": 1,
-        "search.reference._POLL_EVERY": 1,
-        "orders.search._POLL_EVERY": 1,
+        "linearizability.search.wing_gong._POLL_EVERY": 1,
+        "sequential.search._POLL_EVERY": 1,
     }.items():
         patch(monkeypatch, name, value)
     return fake
@@ -243,7 +243,7 @@ def test_other_consistency_models(consistency: str, engine: str, machine: Machin
 @pytest.mark.usefixtures("machine")
 def test_step_limits(family: str, monkeypatch: pytest.MonkeyPatch) -> None:
     rng = random.Random(family)
-    patch(monkeypatch, "engines.lowered._PART_MIN", 1)
+    patch(monkeypatch, "linearizability.specialized.lowered._PART_MIN", 1)
     for case in cases(family, 3 * COUNT):
         part, model, is_linearizable = case
         for name in STEP_LIMITS:

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 import pytest
 
 from gong.checker import Linearizable, NotLinearizable, VerdictKind, check, find_model
-from gong.checker.search.lowering import native_search
-from gong.checker.witness import validate_order
+from gong.checker.linearizability.search.lowering import native_search
+from gong.checker.linearizability.witness import validate_order
 from gong.history import Operation
 from tests.support.brute_force import brute_force
 from tests.support.strategies import (

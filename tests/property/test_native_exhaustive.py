@@ -14,7 +14,7 @@ from itertools import combinations, permutations, product
 import pytest
 
 from gong.checker import Linearizable, check, find_model
-from gong.checker.search.lowering import native_search
+from gong.checker.linearizability.search.lowering import native_search
 from gong.history import Operation, Outcome
 
 pytestmark = pytest.mark.skipif(native_search() is None, reason="no native engine in this build")

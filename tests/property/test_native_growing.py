@@ -11,9 +11,9 @@ import pytest
 
 from gong.checker import Budget, Linearizable, VerdictKind, check
 from gong.checker.budget import Meter
-from gong.checker.search.lowering import Answer, lower, native_search, run
-from gong.checker.search.prepare import prepare
-from gong.checker.witness import validate_order
+from gong.checker.linearizability.search.lowering import Answer, lower, native_search, run
+from gong.checker.linearizability.search.prepare import prepare
+from gong.checker.linearizability.witness import validate_order
 from gong.history import Operation, Outcome
 from tests.property.test_native_brute_force import same_culprit, small_history
 from tests.support.brute_force import exhaustive

@@ -10,9 +10,9 @@ import pytest
 from msgspec.structs import replace
 
 from gong.checker import Valid, check
-from gong.checker.columnar.operations import IS_NATIVE
 from gong.checker.errors import OperationError
-from gong.checker.isolation import LEVEL_NAMES
+from gong.checker.linearizability.columnar.operations import IS_NATIVE
+from gong.checker.models.isolation import LEVEL_NAMES
 from gong.checker.transactions import survey
 from tests.support.predicates import SimulatedTable, concurrent, history_of, small_history
 from tests.support.predicates_agreement import certified

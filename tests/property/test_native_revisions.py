@@ -13,9 +13,9 @@ import pytest
 from msgspec.structs import replace
 
 import gong
-from gong.checker.columnar.operations import IS_NATIVE
 from gong.checker.errors import OperationError
-from gong.checker.ranges import mvcc_kv
+from gong.checker.linearizability.columnar.operations import IS_NATIVE
+from gong.checker.mvcc import mvcc_kv
 from gong.history.formats import jsonl
 from tests.support.range_histories import Store, history_of, with_wrong_result
 

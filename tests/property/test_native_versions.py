@@ -10,14 +10,14 @@ from msgspec.structs import replace
 
 import gong
 from gong.checker.budget import Budget
-from gong.checker.columnar.operations import IS_NATIVE, View
 from gong.checker.errors import OperationError
-from gong.checker.other_keys import with_violated_keys
-from gong.checker.search.partition import partition
-from gong.checker.versioned.native import order_natively
-from gong.checker.versioned.order import find_order
-from gong.checker.versioned.versions import Versions
-from gong.checker.witness import validate_order
+from gong.checker.follow_up.other_keys import with_violated_keys
+from gong.checker.linearizability.columnar.operations import IS_NATIVE, View
+from gong.checker.linearizability.search.partition import partition
+from gong.checker.linearizability.versioned.native import order_natively
+from gong.checker.linearizability.versioned.order import find_order
+from gong.checker.linearizability.versioned.versions import Versions
+from gong.checker.linearizability.witness import validate_order
 from gong.history import History
 from gong.history.columns import OperationsView
 from gong.history.files.columnar import columns_of

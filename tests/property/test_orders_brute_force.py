@@ -13,7 +13,6 @@ import pytest
 
 from gong.checker import Linearizable, Model, NotLinearizable, State, VerdictKind, check, find_model
 from gong.checker.budget import Budget, Meter
-from gong.checker.engines.interface import Refuted
 from gong.checker.explain.findings import (
     Circle,
     Finding,
@@ -27,9 +26,10 @@ from gong.checker.explain.findings import (
     Why,
 )
 from gong.checker.explain.wording import tell
-from gong.checker.orders import Order, validate_order
-from gong.checker.orders.judge import judge
-from gong.checker.search.lowering import native_search
+from gong.checker.linearizability.key_engine import Refuted
+from gong.checker.linearizability.search.lowering import native_search
+from gong.checker.sequential import Order, validate_order
+from gong.checker.sequential.decide import judge
 from gong.history import Operation, Outcome
 from tests.support.brute_force import is_legal, subsets
 from tests.support.brute_force_orders import (

@@ -10,8 +10,8 @@ import random
 import pytest
 
 from gong.checker import find_model
-from gong.checker.orders.native import native_orders
-from gong.checker.orders.problem import Order
+from gong.checker.sequential.native import native_orders
+from gong.checker.sequential.problem import Order
 from gong.history import Operation, Outcome
 from tests.property.test_orders_brute_force import SHAPES, in_session, sequential_spans, spans
 from tests.property.test_orders_native import decide

@@ -12,11 +12,11 @@ import pytest
 
 from gong.checker import Budget, Model, find_model
 from gong.checker.budget import Meter
-from gong.checker.engines.interface import Accepted, Refuted
-from gong.checker.orders.judge import judge
-from gong.checker.orders.native import native_orders
-from gong.checker.orders.problem import Order
-from gong.checker.orders.witness import validate_order
+from gong.checker.linearizability.key_engine import Accepted, Refuted
+from gong.checker.sequential.decide import judge
+from gong.checker.sequential.native import native_orders
+from gong.checker.sequential.problem import Order
+from gong.checker.sequential.witness import validate_order
 from gong.history import Operation, Outcome
 from tests.property.test_orders_brute_force import (
     LETTERS,

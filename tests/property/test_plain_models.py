@@ -11,21 +11,21 @@ from benchmarks import plain_models
 from benchmarks.plain_histories import WORKLOADS, Workload, history_of, stalls
 from gong.checker import ILLEGAL, Budget, Linearizable, Model, NotLinearizable, check
 from gong.checker.budget import Meter
-from gong.checker.search import attempts
-from gong.checker.search.few_states import with_proven_effects
-from gong.checker.search.greedy.search import Greedy
-from gong.checker.search.guessed_declarations import Guesser
-from gong.checker.search.guesses import GuessedSearch
-from gong.checker.search.like_collections import AsCollection
-from gong.checker.search.lowering import lower, native_search, run
-from gong.checker.search.prepare import prepare
-from gong.checker.search.reference import Found
-from gong.checker.search.rounds import FirstLook
-from gong.checker.search.windows import stuck_near
-from gong.checker.shrink import shrinker
-from gong.checker.shrink.recheck import look
-from gong.checker.steps import Rule
-from gong.checker.witness import validate_order
+from gong.checker.linearizability.search import attempts
+from gong.checker.linearizability.search.few_states import with_proven_effects
+from gong.checker.linearizability.search.greedy.search import Greedy
+from gong.checker.linearizability.search.guessed_declarations import Guesser
+from gong.checker.linearizability.search.guesses import GuessedSearch
+from gong.checker.linearizability.search.like_collections import AsCollection
+from gong.checker.linearizability.search.lowering import lower, native_search, run
+from gong.checker.linearizability.search.prepare import prepare
+from gong.checker.linearizability.search.rounds import FirstLook
+from gong.checker.linearizability.search.windows import stuck_near
+from gong.checker.linearizability.search.wing_gong import Found
+from gong.checker.linearizability.shrink import shrinker
+from gong.checker.linearizability.shrink.recheck import look
+from gong.checker.linearizability.witness import validate_order
+from gong.checker.support.shrink_steps import Rule
 from gong.history import Outcome
 from tests.support.brute_force import brute_force
 from tests.support.generated_models import generate
@@ -234,7 +234,9 @@ def test_a_stale_read_shrinks_to_one_burst_even_if_each_recheck_uses_up_its_time
         return found
 
     monkeypatch.setattr(shrinker, "look", slow_look)
-    monkeypatch.setattr(import_module("gong.checker.shrink.cut_down"), "SHRINKING_S_MAX", 120)
+    monkeypatch.setattr(
+        import_module("gong.checker.linearizability.shrink.cut_down"), "SHRINKING_S_MAX", 120
+    )
     verdict = check(stalls(420, every=30, is_stale=True), plain_models.DeclaredVersions())
     assert verdict.counterexample.core == tuple(range(360, 390))
 

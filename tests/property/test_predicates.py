@@ -11,8 +11,8 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from gong.checker import Invalid, Valid
-from gong.checker.isolation import ANOMALIES, PHANTOMS, level_named
-from gong.checker.predicates import Table, predicate_of
+from gong.checker.models.isolation import ANOMALIES, PHANTOMS, level_named
+from gong.checker.models.predicates import Table, predicate_of
 from gong.checker.transactions import absences
 from gong.checker.verifier.transactions.evidence import BadReads, Cycles, Schedule
 from gong.checker.verifier.transactions.verdicts import flaw_of

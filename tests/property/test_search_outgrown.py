@@ -12,10 +12,10 @@ import pytest
 
 from gong.checker import find_model
 from gong.checker.budget import Budget, Meter
-from gong.checker.search.lowering import Answer, lower, native_search, run
-from gong.checker.search.prepare import prepare
-from gong.checker.search.unread_strings import merge_unread_strings
-from gong.checker.witness import validate_order
+from gong.checker.linearizability.search.lowering import Answer, lower, native_search, run
+from gong.checker.linearizability.search.prepare import prepare
+from gong.checker.linearizability.search.unread_strings import merge_unread_strings
+from gong.checker.linearizability.witness import validate_order
 from gong.history import Outcome
 from tests.support.brute_force import exhaustive
 from tests.support.strategies import operation, timeline

@@ -13,10 +13,10 @@ from msgspec import structs
 
 from gong.checker import Budget, NotLinearizable, VerdictKind, check, find_model
 from gong.checker.budget import Meter
-from gong.checker.search import culprit
-from gong.checker.search.lowering import NO_STATE, Answer, lower, native_search, run
-from gong.checker.search.prepare import prepare
-from gong.checker.search.unobserved_states import merge_unobserved_states
+from gong.checker.linearizability.search import culprit
+from gong.checker.linearizability.search.lowering import NO_STATE, Answer, lower, native_search, run
+from gong.checker.linearizability.search.prepare import prepare
+from gong.checker.linearizability.search.unobserved_states import merge_unobserved_states
 from gong.harness.workloads import Imaginary, find_workload, simulate
 from gong.history import Operation, Outcome
 from tests.support.brute_force import exhaustive

@@ -12,7 +12,7 @@ import pytest
 from msgspec import UNSET, structs
 
 from gong.checker import Model, VerdictKind, check, find_model
-from gong.checker.streaming.checker import StreamingChecker, StreamingVerdict
+from gong.checker.linearizability.streaming.checker import StreamingChecker, StreamingVerdict
 from gong.history import MISMATCH, Event, Fail, Info, Invocation, Ok, Operation, Outcome, pair
 from tests.support.strategies import (
     CAS_LETTERS,

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from gong.checker import UNKNOWN, Action, Model, VerdictKind, check, find_model
-from gong.checker.streaming.checker import StreamingChecker
+from gong.checker.linearizability.streaming.checker import StreamingChecker
 from gong.history import MISMATCH, Event, Fail, Info, Invocation, Ok, pair
 
 Ask = Callable[[random.Random], tuple[str, Any]]

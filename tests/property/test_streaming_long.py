@@ -14,7 +14,7 @@ import pytest
 from msgspec import structs
 
 from gong.checker import Budget, Linearizable, Model, VerdictKind, check
-from gong.checker.streaming.checker import StreamingChecker
+from gong.checker.linearizability.streaming.checker import StreamingChecker
 from gong.history import Event, Operation, pair
 from tests.support.generators import KINDS, legal_history
 from tests.support.happening import events_of, spoilt

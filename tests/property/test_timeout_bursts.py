@@ -13,18 +13,18 @@ import pytest
 from benchmarks import shapes
 from benchmarks.grid_histories import Cell
 from gong.checker import UNKNOWN, Action, Budget, Model, check, find_model
-from gong.checker.engines.collections.exact_search import ExactCollectionSearch
-from gong.checker.engines.collections.retries import RetriedQueue
-from gong.checker.engines.counters.rising_sums import LoweredSums
-from gong.checker.engines.interface import Accepted, Declined
+from gong.checker.linearizability.key_engine import Accepted, Declined
+from gong.checker.linearizability.search.guided import guide_of, search_guided
+from gong.checker.linearizability.search.lowering import lower, native_search
+from gong.checker.linearizability.search.prepare import prepare
+from gong.checker.linearizability.search.wing_gong import Found
+from gong.checker.linearizability.specialized.collections.exact_search import ExactCollectionSearch
+from gong.checker.linearizability.specialized.collections.retries import RetriedQueue
+from gong.checker.linearizability.specialized.counters.rising_sums import LoweredSums
+from gong.checker.linearizability.variants.silent_set import SilentElements
+from gong.checker.linearizability.witness import validate_order
 from gong.checker.models.set import Unsaid
-from gong.checker.search.guided import guide_of, search_guided
-from gong.checker.search.lowering import lower, native_search
-from gong.checker.search.prepare import prepare
-from gong.checker.search.reference import Found
-from gong.checker.search.silent_set import SilentElements
 from gong.checker.values import Value
-from gong.checker.witness import validate_order
 from gong.history import Operation
 from tests.property.test_engines_exhaustive import assert_right_answer
 from tests.support.brute_force import exhaustive

@@ -11,7 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 import gong
-from gong.checker.steps import Rule, Step
+from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verdict import Counterexample
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify

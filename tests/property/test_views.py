@@ -9,10 +9,10 @@ from msgspec import structs
 from benchmarks.crash_histories import with_crashes
 from gong.checker import ANYWHERE, ILLEGAL, UNKNOWN
 from gong.checker.errors import StepError
-from gong.checker.source.projection import Projection, Traces, successors
-from gong.checker.source.terms import ANY
-from gong.checker.source.tracing import UntraceableError, trace
-from gong.checker.steps import Part, PartKind
+from gong.checker.models.source.projection import Projection, Traces, successors
+from gong.checker.models.source.terms import ANY
+from gong.checker.models.source.tracing import UntraceableError, trace
+from gong.checker.support.shrink_steps import Part, PartKind
 from gong.checker.values import scalars
 from gong.history import Outcome
 from tests.support.generated_models import generate

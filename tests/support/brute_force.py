@@ -55,7 +55,7 @@ def exhaustive(operations: Sequence[Operation], model: Model) -> bool:
     """Whether one object's history is linearizable: all orders, equal situations only once.
 
     A situation is the set of operations that took effect, and the state. Quick enough for a
-    dozen operations; shares nothing with `gong.checker.search.reference` or the engines but the model.
+    dozen operations; shares nothing with `gong.checker.linearizability.search.wing_gong` or the engines but the model.
     """
     happened = [o for o in operations if o.outcome is not Outcome.FAILED]
     actions = [model.action(o) for o in happened]

@@ -7,10 +7,10 @@ from typing import Any
 from msgspec.structs import replace
 
 from gong.checker import ILLEGAL, Model, State, find_model
-from gong.checker.shrink.deletions import apply
-from gong.checker.shrink.recheck import remembering
-from gong.checker.shrink.work import Facts, Work, is_optional
-from gong.checker.steps import Rule, Step
+from gong.checker.linearizability.shrink.deletions import apply
+from gong.checker.linearizability.shrink.recheck import remembering
+from gong.checker.linearizability.shrink.work import Facts, Work, is_optional
+from gong.checker.support.shrink_steps import Rule, Step
 from gong.history import Operation, Outcome
 from tests.support.strategies import CAS_LETTERS, KV_LETTERS, Letter, is_ambiguous, operation
 

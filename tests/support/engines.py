@@ -2,7 +2,7 @@
 
 from gong.checker import Budget, Model, Verdict, pipeline
 from gong.checker.budget import Meter
-from gong.checker.engine import Progress, Stuck, Task
+from gong.checker.linearizability.engine import Progress, Stuck, Task
 from gong.history import History, Operation
 
 

@@ -4,7 +4,7 @@ import random
 from collections.abc import Sequence
 
 from gong.checker import Invalid, Undecided, Valid, check
-from gong.checker.isolation import LEVEL_NAMES
+from gong.checker.models.isolation import LEVEL_NAMES
 from gong.checker.transactions.results import Isolation
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify

@@ -2,7 +2,7 @@
 
 from gong.checker import Model
 from gong.checker.budget import Budget, Meter
-from gong.checker.columnar import sweeps
+from gong.checker.linearizability.columnar import sweeps
 from gong.history.columns import Columns
 
 

@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from gong.checker import Findings, Invalid, Model, Undecided, Valid, check
-from gong.checker.columnar.operations import IS_NATIVE
-from gong.checker.isolation import CYCLES, LEVEL_NAMES, CycleClass
+from gong.checker.linearizability.columnar.operations import IS_NATIVE
+from gong.checker.models.isolation import CYCLES, LEVEL_NAMES, CycleClass
 from gong.checker.transactions.model import TransactionModel
 from gong.checker.transactions.results import Isolation
 from gong.checker.verifier.certificate import certify

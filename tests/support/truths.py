@@ -12,7 +12,7 @@ from msgspec import Struct, structs
 from gong.checker import ILLEGAL, Action, Model, State
 from gong.checker.explain import findings
 from gong.checker.explain.findings import Finding, Mention, Precedence
-from gong.checker.shrink.elements import only
+from gong.checker.linearizability.shrink.elements import only
 from gong.checker.values import Value, token
 from gong.checker.verifier.conditions import Rest
 from gong.checker.verifier.items import Item

@@ -7,15 +7,15 @@ from typing import Final
 
 from msgspec import structs
 
-from gong.checker.distance import Distance
 from gong.checker.errors import ModelError
 from gong.checker.explain.findings import Difference, Differs, Mention, mention
 from gong.checker.limits import watched
 from gong.checker.model import State
-from gong.checker.records import field_names, fields_of
-from gong.checker.source.comparisons import Comparisons, Mismatch
-from gong.checker.source.terms import ABSENT, ANY, field
-from gong.checker.steps import Part, PartKind
+from gong.checker.models.source.comparisons import Comparisons, Mismatch
+from gong.checker.models.source.terms import ABSENT, ANY, field
+from gong.checker.support.distance import Distance
+from gong.checker.support.records import field_names, fields_of
+from gong.checker.support.shrink_steps import Part, PartKind
 from gong.checker.values import Value, scalars, show, token
 from gong.history import Operation
 

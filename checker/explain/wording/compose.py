@@ -8,10 +8,10 @@ from gong.checker.explain.wording import (  # noqa: F401 - each registers its fi
     collections,
     counters,
     lists,
-    orders,
     own_models,
     registers,
     search,
+    sequential,
     sets_and_locks,
 )
 from gong.checker.explain.wording.phrases import all_of, sentences, words_for

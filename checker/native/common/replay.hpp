@@ -1,7 +1,7 @@
 // Replays an order against the model. No native engine's order is reported before it has passed.
 //
 // The replay reads only the columns, and nothing that an engine has computed from them. Its rules are those of
-// `checker/witness.py` and `checker/models`.
+// `checker/linearizability/witness.py` and `checker/models`.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // Exposes the exact searches to Python: for queues, stacks and priority queues with equal items, sets of few elements,
-// strings, and counters. Each is called by its own engine in `checker/engines`.
+// strings, and counters. Each is called by its own engine in `checker/linearizability/specialized`.
 #include <nanobind/nanobind.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/vector.h>
@@ -82,20 +82,20 @@ nb::tuple repair_amounts(const std::vector<int>& roles, const std::vector<Item>&
 void bind(nb::module_& m) {
   m.def("search_collection", &search_collection, nb::arg("kind"), nb::arg("roles"), nb::arg("items"), nb::arg("calls"),
         nb::arg("returns"), nb::arg("priorities"), nb::arg("most"), nb::arg("is_part"), nb::arg("watch"),
-        "Judge a collection with equal items; see checker/engines/collections/exact_search.py.");
+        "Judge a collection with equal items; see checker/linearizability/specialized/collections/exact_search.py.");
   m.def("search_set", &search_elements, nb::arg("roles"), nb::arg("items"), nb::arg("calls"), nb::arg("returns"),
         nb::arg("contents"), nb::arg("initial"), nb::arg("elements"), nb::arg("watch"),
-        "Judge a set of few elements; see checker/engines/set/few_elements.py.");
+        "Judge a set of few elements; see checker/linearizability/specialized/set/few_elements.py.");
   m.def("search_text", &search_pieces, nb::arg("roles"), nb::arg("items"), nb::arg("calls"), nb::arg("returns"),
         nb::arg("parents"), nb::arg("pieces"), nb::arg("piece_count"), nb::arg("initial"), nb::arg("most"),
         nb::arg("is_part"), nb::arg("watch"),
-        "Judge a text that is appended to and replaced; see checker/engines/lists/equal_pieces.py.");
+        "Judge a text that is appended to and replaced; see checker/linearizability/specialized/lists/equal_pieces.py.");
   m.def("search_sum", &search_amounts, nb::arg("roles"), nb::arg("items"), nb::arg("calls"), nb::arg("returns"),
         nb::arg("amounts"), nb::arg("sums"), nb::arg("initial"), nb::arg("most"), nb::arg("watch"),
-        "Judge a counter that only grows; see checker/engines/counters/rising_sums.py.");
+        "Judge a counter that only grows; see checker/linearizability/specialized/counters/rising_sums.py.");
   m.def("repair_sum", &repair_amounts, nb::arg("roles"), nb::arg("items"), nb::arg("calls"), nb::arg("returns"),
         nb::arg("amounts"), nb::arg("sums"), nb::arg("initial"), nb::arg("patience"), nb::arg("watch"),
-        "Look for an order of a counter that only grows; see checker/engines/counters/rising_sums.py.");
+        "Look for an order of a counter that only grows; see checker/linearizability/specialized/counters/rising_sums.py.");
 }
 
 }  // namespace gong::exact

@@ -4,7 +4,7 @@
 //
 // EACH ELEMENT ALONE. Project the history onto one element. A read then only says whether that element was present, and
 // any order of the whole history is an order of the projection. For one element, it suffices to do as little as
-// possible and to apply the change that returns first (`checker/engines/toggles.py` has the proof). One pass therefore
+// possible and to apply the change that returns first (`checker/linearizability/specialized/toggles.py` has the proof). One pass therefore
 // shows whether the pending and later changes can explain all remaining observations of the element. If they cannot,
 // the configuration has no continuation. Only the element that a move changed needs this check.
 #include <algorithm>

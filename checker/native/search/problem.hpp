@@ -22,7 +22,7 @@ constexpr std::uint32_t NONE = std::numeric_limits<std::uint32_t>::max();
 // A `growth` operation is legal in every state that occurs, and the next overwrite erases its effect.
 enum class Kind : std::uint8_t { other = 0, observer = 1, overwrite = 2, growth = 3 };
 
-// The input from `checker/search/lowering.py`.
+// The input from `checker/linearizability/search/lowering.py`.
 struct Input {
   std::uint32_t live_count = 0;
   std::vector<Class> classes;       // by operation

@@ -1,5 +1,5 @@
-// Encodes one register as the integers that the general search works on. It combines checker/search/prepare.py and
-// checker/search/lowering.py for the built-in register models.
+// Encodes one register as the integers that the general search works on. It combines checker/linearizability/search/prepare.py and
+// checker/linearizability/search/lowering.py for the built-in register models.
 //
 // Operations with unknown outcome make a search slow, because each may have taken effect at any time or never.
 // `leave_less_open` applies two simplifications that do not change the verdict:
@@ -9,7 +9,7 @@
 //   effect before that operation returned. It is therefore treated as having returned just before it. If the write is a
 //   cas, the value that it expects is needed by then as well.
 // - UNOBSERVED VALUES. All values that no operation needs and no unsuccessful cas expected are merged into one state
-//   (checker/search/unobserved_states.py has the proof). Writes of such values are then equal, and only their number
+//   (checker/linearizability/search/unobserved_states.py has the proof). Writes of such values are then equal, and only their number
 //   matters.
 #pragma once
 

@@ -2,7 +2,7 @@
 //
 // It handles the histories that zones decline, which have repeated values or unsuccessful cas operations. The rules of
 // `register`, `cas-register` and `kv` without appends are simple enough to build in. The encoding is documented in
-// checker/search/prepare.py and checker/search/lowering.py, which do the same for every model, and against which this
+// checker/linearizability/search/prepare.py and checker/linearizability/search/lowering.py, which do the same for every model, and against which this
 // code is tested.
 #pragma once
 

@@ -1,5 +1,5 @@
 // The native general search: just-in-time linearization over integers. It gives the same verdicts as the reference
-// search (`checker/search/reference.py`), which has the basic proof. Each additional reduction is proved in its own
+// search (`checker/linearizability/search/wing_gong.py`), which has the basic proof. Each additional reduction is proved in its own
 // file:
 //
 //   store         dominance between configurations

@@ -1,4 +1,4 @@
-// Exposes the sweeps to `checker/columnar/sweeps.py`.
+// Exposes the sweeps to `checker/linearizability/columnar/sweeps.py`.
 #include <nanobind/nanobind.h>
 #include <nanobind/stl/map.h>
 #include <nanobind/stl/optional.h>

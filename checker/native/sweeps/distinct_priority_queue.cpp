@@ -1,5 +1,5 @@
 // Orders the distinct items of a priority queue, giving each the shortest possible lifetime, as in
-// `checker/engines/collections/priority_queue.py`.
+// `checker/linearizability/specialized/collections/priority_queue.py`.
 #include "sweeps/lifetimes.hpp"
 #include "sweeps/segment_tree.hpp"
 

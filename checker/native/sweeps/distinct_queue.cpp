@@ -1,4 +1,4 @@
-// Orders the distinct items of a queue, as in `checker/engines/collections/fifo_queue.py`.
+// Orders the distinct items of a queue, as in `checker/linearizability/specialized/collections/fifo_queue.py`.
 #include "sweeps/lifetimes.hpp"
 
 namespace gong::sweeps {

@@ -1,4 +1,4 @@
-// Orders the distinct items of a stack by removing them one by one, as in `checker/engines/collections/stack.py`.
+// Orders the distinct items of a stack by removing them one by one, as in `checker/linearizability/specialized/collections/stack.py`.
 #include <numeric>
 
 #include "sweeps/lifetimes.hpp"

@@ -1,5 +1,5 @@
 // Queues, stacks and priority queues with distinct items. The terms and proofs are in
-// `checker/engines/collections/lifetimes.py`. A *gap* is the moment immediately after a time, and has the same number.
+// `checker/linearizability/specialized/collections/lifetimes.py`. A *gap* is the moment immediately after a time, and has the same number.
 #pragma once
 
 #include "sweeps/sweeps.hpp"

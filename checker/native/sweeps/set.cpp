@@ -1,7 +1,7 @@
 // The sweep for sets with `read`, where each element is added and removed at most once.
 //
 // An operation that saw an element comes between its add and its remove. An operation that missed it comes before the
-// add or after the remove, and usually the times decide which (`checker/engines/set/reads.py`). An operation takes
+// add or after the remove, and usually the times decide which (`checker/linearizability/specialized/set/reads.py`). An operation takes
 // effect when it returns, or when a returning operation needs it. An operation with a choice goes before the add,
 // unless that takes a choice away from another operation. Otherwise it waits for the remove. If the remove comes too
 // late, the sweep runs another round with the forced choices resolved. When no more choices are forced, some of the

@@ -2,7 +2,7 @@
 //
 // An item is removed together with all operations on it, and is deleted from the results of reads. An operation that
 // read the whole object or found it empty is removed on its own. Takes with unknown outcome are kept. These are the
-// rules VALUES, ELEMENTS and OBSERVERS of `checker/steps.py`, which never make a legal history illegal.
+// rules VALUES, ELEMENTS and OBSERVERS of `checker/support/shrink_steps.py`, which never make a legal history illegal.
 #include "sweeps/sweeps.hpp"
 
 namespace gong::sweeps {

@@ -69,7 +69,7 @@ struct Object {
 };
 
 struct Swept {
-  const char* engine;  // the name of the corresponding engine in `checker/engines`
+  const char* engine;  // the name of the corresponding engine in `checker/linearizability/specialized`
   Status status;
   Order order = {};
   Id culprit = NONE;  // if there is no order: the operation that the sweep did not get past, if known

@@ -1,5 +1,5 @@
 // The sweeps for things that are either present or absent: elements of a set, and locks. The proofs are in
-// `checker/engines/toggles.py` and `mutex.py`.
+// `checker/linearizability/specialized/toggles.py` and `mutex.py`.
 #include "sweeps/waiting_heaps.hpp"
 
 namespace gong::sweeps {

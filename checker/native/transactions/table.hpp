@@ -1,4 +1,4 @@
-// Predicate reads, and a table that evaluates them. `checker/predicates.py` is the reference.
+// Predicate reads, and a table that evaluates them. `checker/models/predicates.py` is the reference.
 #pragma once
 
 #include <map>

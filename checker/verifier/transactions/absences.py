@@ -10,9 +10,9 @@ from copy import copy
 from functools import cache
 from typing import Final
 
-from gong.checker.isolation import Base, Level
 from gong.checker.limits import watched
-from gong.checker.predicates import Deleted, Predicate, Table
+from gong.checker.models.isolation import Base, Level
+from gong.checker.models.predicates import Deleted, Predicate, Table
 from gong.checker.values import show, token
 from gong.checker.verifier.transactions.evidence import BadReads, Dependency, MissingRow
 from gong.checker.verifier.transactions.recorded import (

@@ -6,7 +6,7 @@ for a path that continues with `ww` edges, which can only make the true cycle a 
 
 from collections.abc import Hashable, Iterable, Sequence
 
-from gong.checker.isolation import (
+from gong.checker.models.isolation import (
     CYCLES,
     MISSED_WRITES,
     PHANTOMS,

@@ -3,8 +3,8 @@
 from collections.abc import Hashable, Sequence
 from itertools import product
 
-from gong.checker.isolation import KeyRule, Level
 from gong.checker.limits import watched
+from gong.checker.models.isolation import KeyRule, Level
 from gong.checker.values import token
 from gong.checker.verifier.transactions.evidence import BadReads, Premise
 from gong.checker.verifier.transactions.recorded import Recorded, Unsound, require

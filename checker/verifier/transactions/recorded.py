@@ -5,9 +5,9 @@ from functools import cached_property
 from itertools import starmap
 from typing import Any, Final, NamedTuple
 
-from gong.checker.isolation import Base, Level
 from gong.checker.limits import watched
-from gong.checker.predicates import (
+from gong.checker.models.isolation import Base, Level
+from gong.checker.models.predicates import (
     Deleted,
     Predicate,
     Row,

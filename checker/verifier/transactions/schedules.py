@@ -4,8 +4,8 @@ from bisect import bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 
-from gong.checker.isolation import VISIBILITY_LEVELS, Base, Level, Ordering
 from gong.checker.limits import watched
+from gong.checker.models.isolation import VISIBILITY_LEVELS, Base, Level, Ordering
 from gong.checker.verifier.transactions.absences import verify_scans, with_versions_of_nil
 from gong.checker.verifier.transactions.reads import Read
 from gong.checker.verifier.transactions.recorded import Recorded, Unsound, require

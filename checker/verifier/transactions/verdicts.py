@@ -6,7 +6,7 @@ from typing import Final
 from msgspec import UNSET
 
 from gong.checker.errors import UnsupportedError
-from gong.checker.isolation import ANOMALIES, Claim, KeyRule, Level, claim_named, level_named
+from gong.checker.models.isolation import ANOMALIES, Claim, KeyRule, Level, claim_named, level_named
 from gong.checker.verifier.transactions.absences import verify_bad_row
 from gong.checker.verifier.transactions.cycles import verify_cycles
 from gong.checker.verifier.transactions.evidence import BadReads, Cycles, Evidence, Schedule

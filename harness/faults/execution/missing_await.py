@@ -5,7 +5,7 @@ from collections.abc import Callable
 from inspect import iscoroutinefunction
 from typing import Any
 
-from gong.checker.user_code import place_at
+from gong.checker.support.user_code import place_at
 from gong.harness.faults.control import ClusterControl
 from gong.harness.user_code import syntax_of
 

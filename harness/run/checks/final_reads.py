@@ -10,7 +10,7 @@ from enum import Enum, auto
 from typing import Final, NamedTuple
 
 from gong.checker import Model, find_model
-from gong.checker.final_state import describe, may_hide_losses, missing_writes
+from gong.checker.follow_up.final_state import describe, may_hide_losses, missing_writes
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.checker.values import show

@@ -19,11 +19,11 @@ from gong.checker import (
     find_model,
 )
 from gong.checker.budget import default_memory_limit_mb
-from gong.checker.guarantee_lists import OUTCOMES, guarantees, holds, worst
+from gong.checker.input.guarantee_lists import OUTCOMES, guarantees, holds, worst
 from gong.checker.input.suspect_answers import placeholders_as_values
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.by_name import BUILT_IN_NAMES
-from gong.checker.user_code import place_in_user_code
+from gong.checker.support.user_code import place_in_user_code
 from gong.checker.values import show
 from gong.checker.verdict import NotLinearizable
 from gong.harness.errors import UserCodeError

@@ -14,7 +14,7 @@ from gong.checker.budget import is_resident_below
 from gong.checker.counterexamples import counterexample_of
 from gong.checker.explain.explanation import Explanation
 from gong.checker.guarantees.tally import Tally
-from gong.checker.user_code import place_in_user_code
+from gong.checker.support.user_code import place_in_user_code
 from gong.checker.values import show
 from gong.harness.errors import UserCodeError
 from gong.harness.run.observations import Quiet

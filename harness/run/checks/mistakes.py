@@ -18,7 +18,7 @@ from gong.checker import ILLEGAL, UNKNOWN, Action, GuaranteeModel, Model, Valid
 from gong.checker.model import as_written, defines
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.names import PUTS
-from gong.checker.user_code import place_at, place_of_definition
+from gong.checker.support.user_code import place_at, place_of_definition
 from gong.harness.adapters.embedded_host import Source, source_of
 from gong.harness.adapters.json_lines import JsonLinesClient
 from gong.harness.cluster.clients import READS

@@ -5,7 +5,7 @@ from copy import copy
 from dataclasses import replace
 
 from gong.checker import CheckerError, Model
-from gong.checker.guarantee_lists import guarantees
+from gong.checker.input.guarantee_lists import guarantees
 from gong.harness.adapters.database import Database
 from gong.harness.adapters.maelstrom.workloads import WORKLOADS as MAELSTROM_WORKLOADS
 from gong.harness.adapters.settings import Configurable

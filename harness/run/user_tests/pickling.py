@@ -5,7 +5,7 @@ import pickle  # noqa: TID251 - it passes objects between a parent and its child
 import sys
 from pathlib import Path
 
-from gong.checker.user_code import module_from_file
+from gong.checker.support.user_code import module_from_file
 from gong.harness.errors import InputError
 from gong.harness.run.user_tests.definition import Test
 

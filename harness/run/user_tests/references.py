@@ -7,7 +7,7 @@ from typing import Final, TypeVar
 
 from gong.checker import Model, find_model
 from gong.checker.models.by_name import BUILT_IN_NAMES
-from gong.checker.user_code import module_from_file
+from gong.checker.support.user_code import module_from_file
 from gong.harness.adapters.catalogue import adapters_in
 from gong.harness.errors import InputError
 from gong.harness.user_code import with_place

@@ -22,7 +22,7 @@ import trio
 from trio.testing import MockClock
 
 from gong._compat.old_members import with_old_members
-from gong.checker.garbage import without_gc
+from gong.checker.support.garbage import without_gc
 from gong.harness.simulation.programs.agenda import Agenda
 from gong.harness.simulation.programs.boundary import SharedStateWarning, watched
 from gong.harness.simulation.programs.connecting import Connecting

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import msgspec
 
-from gong.checker.spelling import suggestion
+from gong.checker.support.spelling import suggestion
 from gong.harness.cli import InputError
 from gong.harness.store.layout import refuse_foreign_option
 from gong.harness.store.simulation.protocols import UnknownMutant, planted_in, possible_mutants

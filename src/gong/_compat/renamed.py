@@ -3,28 +3,37 @@
 from typing import Final
 
 RENAMED: Final = {
-    "checker.engines.collections.exact_search": {"EqualItems": "ExactCollectionSearch"},
-    "checker.engines.collections.greedy_matching": {"RepeatedItems": "GreedyDuplicateMatching"},
-    "checker.engines.collections.unknown_removals": {
+    "checker.linearizability.specialized.collections.exact_search": {
+        "EqualItems": "ExactCollectionSearch",
+    },
+    "checker.linearizability.specialized.collections.greedy_matching": {
+        "RepeatedItems": "GreedyDuplicateMatching",
+    },
+    "checker.linearizability.specialized.collections.unknown_removals": {
         "Shelf": "CollectionState", "QueueShelf": "QueueState", "StackShelf": "StackState",
         "PriorityShelf": "PriorityQueueState",
     },
-    "checker.engines.interface": {"misfit": "invalid_operation"},
+    "checker.linearizability.key_engine": {"misfit": "invalid_operation"},
     "checker.input.arguments": {"refuse_strangers": "validate_arguments"},
     "checker.input.encoding_mismatch": {"Disguises": "EncodingMismatches"},
     "checker.input.scope": {"Commentators": "NonClientProcesses"},
     "checker.input.suspect_answers": {
         "refuse_riddles": "reject_ambiguous_results", "refuse_signs": "reject_sentinel_values",
     },
-    "checker.orders": {"flaw": "validate_order"},
-    "checker.orders.witness": {"flaw": "validate_order"},
-    "checker.shrink.recheck": {"Guilty": "Violation"},
-    "checker.witness": {"flaw": "validate_order"},
-    "checker.search.coupled_keys": {"Whole": "CoupledKeys"},
-    "checker.per_key.parallel": {"spread": "judge_parts"},
-    "checker.search.reachability": {"Outlook": "Reachability", "outlook_of": "reachability_of"},
-    "checker.streaming.one_object": {"Lane": "OneObject"},
-    "checker.streaming.suspect_answers": {"Riddles": "StreamValidator"},
+    "checker.sequential": {
+        "flaw": "validate_order",
+        "with_weaker_orders": "checker.follow_up.weaker_orders:with_weaker_orders",
+    },
+    "checker.sequential.witness": {"flaw": "validate_order"},
+    "checker.linearizability.shrink.recheck": {"Guilty": "Violation"},
+    "checker.linearizability.witness": {"flaw": "validate_order"},
+    "checker.linearizability.search.coupled_keys": {"Whole": "CoupledKeys"},
+    "checker.linearizability.per_key.parallel": {"spread": "judge_parts"},
+    "checker.linearizability.search.reachability": {
+        "Outlook": "Reachability", "outlook_of": "reachability_of",
+    },
+    "checker.linearizability.streaming.one_object": {"Lane": "OneObject"},
+    "checker.linearizability.streaming.suspect_answers": {"Riddles": "StreamValidator"},
     "clients.failover_connection": {"Caller": "FailoverConnection", "NoHelp": "ReplicaUnavailable"},
     "clients.session": {"ATTEMPT_TIMEOUT_S": "clients.attempt_timeout:ATTEMPT_TIMEOUT_S"},
     "clients.shard_connection": {"Lane": "ShardConnection"},
@@ -76,15 +85,16 @@ RENAMED: Final = {
         "Standing": "RejoinReply", "Willing": "PreVoteReply",
     },
     "node.core.multipaxos.snapshots": {"Shelf": "SnapshotStore"},
-    "checker.search": {
-        name: f"checker.search.reference:{name}"
+    "checker.linearizability.search": {
+        name: f"checker.linearizability.search.wing_gong:{name}"
         for name in ("Failures", "Found", "Stopped", "Stuck", "moves", "search")
     },
     "checker.explain.wording": {
-        "FOREVER": "checker.engines.ranks:FOREVER", "end": "checker.engines.ranks:end",
-        "misfit": "checker.engines.interface:invalid_operation",
+        "FOREVER": "checker.linearizability.specialized.ranks:FOREVER",
+        "end": "checker.linearizability.specialized.ranks:end",
+        "misfit": "checker.linearizability.key_engine:invalid_operation",
         "precedence": "checker.explain.findings:precedence",
-        "refuted": "checker.engines.interface:refuted",
+        "refuted": "checker.linearizability.key_engine:refuted",
     },
     "harness.store.bench.runner": {"FIRST_LEADER_PATIENCE_S": "FIRST_LEADER_TIMEOUT_S"},
     "harness.faults.actions.process": {"ELECTION_PATIENCE_S": "ELECTION_TIMEOUT_S"},
@@ -143,10 +153,10 @@ _WORDING: Final = "gong.checker.explain.wording now builds the whole explanation
 _BUCKETS: Final = "group operations by `return_time` and call `latency` on each group"
 
 GONE: Final = {
-    "checker.search.causes.name_operation": _WORDING,
-    "checker.orders.dead_ends.name_operation": _WORDING,
+    "checker.linearizability.search.causes.name_operation": _WORDING,
+    "checker.sequential.dead_ends.name_operation": _WORDING,
     "checker.explain.wording.on_key": _WORDING,
-    "checker.engines.collections.lifetimes.words_of_cover": _WORDING,
+    "checker.linearizability.specialized.collections.lifetimes.words_of_cover": _WORDING,
     "history.columns.HAS_OBJECT": "columns now store objects like any other value",
     "history.formats.jepsen.keyed": "gong.load now detects keyed histories itself",
     "node.core.multipaxos.election.Elector": _REPLICA,
@@ -161,8 +171,8 @@ GONE: Final = {
     "node.core.multipaxos.replica.Member": _REPLICA,
     "node.core.multipaxos.replica.chosen": _REPLICA,
     "node.runtime.replica.Serve": "use Callable[[trio.abc.Stream], Awaitable[None]]",
-    "checker.engines.toggles.Words": _WORDING,
-    "checker.orders.dead_ends.KEPT": _WORDING,
+    "checker.linearizability.specialized.toggles.Words": _WORDING,
+    "checker.sequential.dead_ends.KEPT": _WORDING,
     "harness.store.simulation.faults.leaders.ShardFloor": (
         "it is now part of gong.harness.store.simulation.cluster.SimulatedCluster"
     ),

@@ -8,8 +8,8 @@ from msgspec.structs import replace
 
 from benchmarks.cores import alterations, model_of, valid
 from gong.checker import Budget, NotLinearizable, VerdictKind, check, find_model
-from gong.checker.shrink.shrinker import READABLE_MAX
-from gong.checker.steps import Rule, Step
+from gong.checker.linearizability.shrink.shrinker import READABLE_MAX
+from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
 from gong.history import Operation

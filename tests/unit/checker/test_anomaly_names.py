@@ -6,7 +6,7 @@ import pytest
 from msgspec import structs
 
 from gong.checker import Anomaly, NotLinearizable, StreamingChecker, check, find_model
-from gong.checker.search.lowering import native_search
+from gong.checker.linearizability.search.lowering import native_search
 from gong.history import Operation
 from tests.support.anomalies import hold_steps
 from tests.support.happening import events_of

@@ -16,8 +16,8 @@ from gong.checker import (
     lint,
 )
 from gong.checker.answers import Answer
+from gong.checker.linearizability.variants.counter_sums import are_told
 from gong.checker.models.catalogue import MODELS
-from gong.checker.variants.counter_sums import are_told
 from gong.history import Call, History, Operation, record
 from tests.support.strategies import timeline
 

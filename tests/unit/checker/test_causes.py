@@ -1,10 +1,10 @@
 """What a person is told about a history that is not linearizable."""
 
 from gong.checker import Counterexample, Model, NotLinearizable, check, find_model
-from gong.checker.search.causes import explain
-from gong.checker.search.lowering import native_search
-from gong.checker.search.prepare import prepare
-from gong.checker.search.reference import Stuck
+from gong.checker.linearizability.search.causes import explain
+from gong.checker.linearizability.search.lowering import native_search
+from gong.checker.linearizability.search.prepare import prepare
+from gong.checker.linearizability.search.wing_gong import Stuck
 from gong.history import Operation
 from tests.support.strategies import operation, timeline
 

@@ -21,7 +21,7 @@ from gong.checker import (
     check,
     find_model,
 )
-from gong.checker.search.lowering import native_search
+from gong.checker.linearizability.search.lowering import native_search
 from gong.history import Operation, Outcome
 from tests.support.strategies import ask_cas_register, atomic_history, operation, timeline
 from tests.support.time_limits import SLACK_S

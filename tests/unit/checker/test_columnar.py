@@ -16,14 +16,14 @@ from gong.checker import (
     Undecided,
     Verdict,
     check,
-    columnar,
     cut_down,
     find_model,
 )
-from gong.checker.columnar import replay, search, sweeps
+from gong.checker.linearizability import columnar
+from gong.checker.linearizability.columnar import replay, search, sweeps
+from gong.checker.linearizability.witness import validate_order
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
-from gong.checker.witness import validate_order
 from gong.history import History, Operation
 from gong.history.columns import Columns, OperationsView
 from gong.history.formats import operations

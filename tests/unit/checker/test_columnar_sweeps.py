@@ -11,11 +11,11 @@ from benchmarks.grid_histories import Cell, history_of
 from gong import load
 from gong.checker import Linearizable, Model, NotLinearizable, check, cut_down, find_model
 from gong.checker.budget import Budget, Meter
-from gong.checker.columnar import IS_NATIVE, replay, sweeps
 from gong.checker.errors import OperationError
+from gong.checker.linearizability.columnar import IS_NATIVE, replay, sweeps
+from gong.checker.linearizability.witness import validate_order
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
-from gong.checker.witness import validate_order
 from gong.history import History, Operation, Outcome
 from gong.history.columns import Columns, OperationsView
 from gong.history.files.columnar import columns_of

@@ -5,7 +5,7 @@ import math
 import pytest
 
 from gong.checker import check, find_model
-from gong.checker.columnar import IS_NATIVE
+from gong.checker.linearizability.columnar import IS_NATIVE
 from tests.support.strategies import operation
 
 

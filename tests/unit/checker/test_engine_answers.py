@@ -10,19 +10,21 @@ from msgspec import structs
 
 from benchmarks.grid_histories import Cell, history_of
 from gong.checker import Model, find_model
-from gong.checker.engines.collections import exact_search as equal_items
-from gong.checker.engines.collections.exact_search import ExactCollectionSearch
-from gong.checker.engines.collections.fifo_queue import DistinctQueue
-from gong.checker.engines.collections.greedy_matching import GreedyDuplicateMatching
-from gong.checker.engines.contradiction import first_stuck
-from gong.checker.engines.counters import rising_sums
-from gong.checker.engines.interface import Accepted, Declined, Refuted
-from gong.checker.engines.lowered import Lowered
 from gong.checker.errors import UnsupportedError
 from gong.checker.limits import LimitReached
-from gong.checker.plan import key_engines
-from gong.checker.search.lowering import native_search
-from gong.checker.witness import validate_order
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+from gong.checker.linearizability.plan import key_engines
+from gong.checker.linearizability.search.lowering import native_search
+from gong.checker.linearizability.specialized.collections import exact_search as equal_items
+from gong.checker.linearizability.specialized.collections.exact_search import ExactCollectionSearch
+from gong.checker.linearizability.specialized.collections.fifo_queue import DistinctQueue
+from gong.checker.linearizability.specialized.collections.greedy_matching import (
+    GreedyDuplicateMatching,
+)
+from gong.checker.linearizability.specialized.contradiction import first_stuck
+from gong.checker.linearizability.specialized.counters import rising_sums
+from gong.checker.linearizability.specialized.lowered import Lowered
+from gong.checker.linearizability.witness import validate_order
 from gong.history import Operation
 from tests.support.generators import KINDS, histories
 from tests.support.strategies import operation, timeline

@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from gong.checker.final_state import missing_writes
+from gong.checker.follow_up.final_state import missing_writes
 from gong.history import Operation, Outcome
 from tests.support.command_line import caller
 

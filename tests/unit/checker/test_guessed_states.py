@@ -2,11 +2,11 @@
 
 from gong.checker import ILLEGAL, Model
 from gong.checker.budget import Budget, Meter
-from gong.checker.search.causes import explain
-from gong.checker.search.guided import guide_of
-from gong.checker.search.lowering import lower
-from gong.checker.search.prepare import prepare
-from gong.checker.search.reference import search
+from gong.checker.linearizability.search.causes import explain
+from gong.checker.linearizability.search.guided import guide_of
+from gong.checker.linearizability.search.lowering import lower
+from gong.checker.linearizability.search.prepare import prepare
+from gong.checker.linearizability.search.wing_gong import search
 from tests.support.strategies import operation
 
 

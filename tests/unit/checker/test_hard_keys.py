@@ -6,7 +6,7 @@ import pytest
 
 from gong.checker import ILLEGAL, UNKNOWN, Budget, Model, Undecided, check
 from gong.checker.limits import LimitReached
-from gong.checker.search.lowering import native_search
+from gong.checker.linearizability.search.lowering import native_search
 from gong.harness.cli.verdict_text import in_words
 from gong.harness.formatting.verdict_json import as_json
 from tests.support.strategies import operation

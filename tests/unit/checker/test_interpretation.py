@@ -11,8 +11,8 @@ import pytest
 import gong
 from gong.checker import OperationError, cut_down, with_weaker_orders
 from gong.checker.input.interpretation import doubtful_failures, interpreted
+from gong.checker.linearizability.streaming.checker import StreamingChecker
 from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State
-from gong.checker.streaming.checker import StreamingChecker
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
 from gong.history import History, Outcome

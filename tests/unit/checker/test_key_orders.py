@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 
 from gong.checker import ILLEGAL, Linearizable, check, find_model
+from gong.checker.follow_up.key_orders.orders import key_orders
 from gong.checker.guarantee import GuaranteeModel
 from gong.checker.input.interpretation import interpreted
-from gong.checker.linearization.orders import key_orders
 from gong.history import History, Outcome
 from tests.support.generated_models import generate
 from tests.support.model_samples import SAMPLES, saved

@@ -16,8 +16,8 @@ import pytest
 
 from gong.checker import Undecided, VerdictKind, check, find_model
 from gong.checker.budget import Budget, Meter
-from gong.checker.engines.interface import Accepted
 from gong.checker.limits import LimitReached, limited, watched
+from gong.checker.linearizability.key_engine import Accepted
 from gong.history import Operation, Outcome
 from tests.support.strategies import operation
 
@@ -73,7 +73,7 @@ def history(fields: Callable[[int], Fields]) -> list[Operation]:
 def consistency(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
     name, _, without = str(request.param).partition(" ")
     if without:
-        monkeypatch.setattr("gong.checker.columnar.operations.IS_NATIVE", False)
+        monkeypatch.setattr("gong.checker.linearizability.columnar.operations.IS_NATIVE", False)
     return name
 
 
@@ -144,7 +144,7 @@ def test_a_key_decided_at_the_end_of_its_time_share_leaves_other_keys_their_time
         return "slow", Accepted([each.index for each in part])
 
     monkeypatch.setattr("gong.checker.budget.time", SimpleNamespace(monotonic=lambda: now))
-    monkeypatch.setattr("gong.checker.per_key.all_keys.check_key", slowly)
+    monkeypatch.setattr("gong.checker.linearizability.per_key.all_keys.check_key", slowly)
     two = [operation(i, call=2 * i, return_=2 * i + 1, f="write", value=1, key=i) for i in (0, 1)]
     verdict = check(two, find_model("kv"), engine="reference", budget=Budget(time_limit_s=100))
     assert verdict.kind is VerdictKind.LINEARIZABLE

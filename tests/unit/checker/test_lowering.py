@@ -5,9 +5,8 @@ import sys
 import pytest
 
 from gong.checker import Action, Model, ModelError, State, UnsupportedError, check, find_model
-from gong.checker.model import ANYWHERE, ILLEGAL
-from gong.checker.search import lowering
-from gong.checker.search.lowering import (
+from gong.checker.linearizability.search import lowering
+from gong.checker.linearizability.search.lowering import (
     NO_STATE,
     OBSERVER,
     OTHER,
@@ -17,7 +16,8 @@ from gong.checker.search.lowering import (
     missed_by,
     native_search,
 )
-from gong.checker.search.prepare import prepare
+from gong.checker.linearizability.search.prepare import prepare
+from gong.checker.model import ANYWHERE, ILLEGAL
 from gong.history import Operation
 from tests.support.strategies import timeline
 

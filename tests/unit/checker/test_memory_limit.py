@@ -12,7 +12,7 @@ import pytest
 from gong.checker import Budget, Undecided, check, find_model
 from gong.checker.budget import Meter, resident_mb
 from gong.checker.limits import LimitReached, Watch, limited
-from gong.checker.search.lowering import native_search
+from gong.checker.linearizability.search.lowering import native_search
 from gong.history import Operation, Outcome
 from tests.support.strategies import operation
 

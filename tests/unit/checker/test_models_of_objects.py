@@ -22,7 +22,7 @@ from gong.checker import (
     check,
     find_model,
 )
-from gong.checker.columnar import IS_NATIVE
+from gong.checker.linearizability.columnar import IS_NATIVE
 from tests.support.generators import KINDS, legal_history
 from tests.support.strategies import operation, timeline
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from gong.checker import NotLinearizable, VerdictKind, check, find_model
-from gong.checker.search.lowering import native_search
+from gong.checker.linearizability.search.lowering import native_search
 from gong.history import load
 from tests.support.brute_force_orders import has_order
 

@@ -19,8 +19,8 @@ from gong.checker import (
     check,
     find_model,
 )
+from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.model import ANYWHERE
-from gong.checker.search.lowering import native_search
 from gong.history import Operation
 from tests.support.brute_force import brute_force
 from tests.support.growing import Tags
@@ -239,7 +239,7 @@ def test_a_false_growth_declaration_is_eventually_detected(
 ) -> None:
     """By a transition that contradicts it, or, with all trials used up, by an order that fits."""
     if not is_tried:
-        monkeypatch.setattr("gong.checker.search.reachability._TRIALS_MAX", 0)
+        monkeypatch.setattr("gong.checker.linearizability.search.reachability._TRIALS_MAX", 0)
     rows = timeline(
         ("times", 2, None, 0, 1),
         ("times", 3, None, 2, 3),

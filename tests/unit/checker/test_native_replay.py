@@ -6,8 +6,8 @@ import pytest
 from msgspec import structs
 
 from gong.checker import find_model
-from gong.checker.columnar import IS_NATIVE, replay
-from gong.checker.witness import validate_order
+from gong.checker.linearizability.columnar import IS_NATIVE, replay
+from gong.checker.linearizability.witness import validate_order
 from gong.history.files.columnar import columns_of
 from tests.support.strategies import operation
 

@@ -31,8 +31,8 @@ from gong.checker import (
     find_model,
     peak_resident_mb,
 )
+from gong.checker.linearizability.search.lowering import native_search
 from gong.checker.model import several
-from gong.checker.search.lowering import native_search
 from gong.history import Operation, Outcome
 from tests.support.brute_force import brute_force
 from tests.support.strategies import (

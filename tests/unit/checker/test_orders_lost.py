@@ -12,8 +12,8 @@ from gong.checker import (
     check,
     find_model,
 )
-from gong.checker.orders import Order
-from gong.checker.orders.stamps import claimed
+from gong.checker.sequential import Order
+from gong.checker.sequential.stamps import claimed
 from gong.history import Operation
 from tests.property.test_orders_brute_force import in_session
 from tests.support.stamped import get, put, told

@@ -9,10 +9,10 @@ import pytest
 
 from gong.checker import find_model
 from gong.checker.budget import Budget, Meter, resident_mb
-from gong.checker.engines.interface import Accepted, Refuted
-from gong.checker.orders import Order, validate_order
-from gong.checker.orders.judge import judge
-from gong.checker.orders.native import native_orders
+from gong.checker.linearizability.key_engine import Accepted, Refuted
+from gong.checker.sequential import Order, validate_order
+from gong.checker.sequential.decide import judge
+from gong.checker.sequential.native import native_orders
 from gong.history import Operation, Outcome
 from tests.support.strategies import operation
 

@@ -24,10 +24,10 @@ from gong.checker import (
     peak_resident_mb,
 )
 from gong.checker.budget import Meter
-from gong.checker.engines.interface import Accepted, Refuted
-from gong.checker.orders import Order, validate_order
-from gong.checker.orders.judge import judge
-from gong.checker.orders.native import native_orders
+from gong.checker.linearizability.key_engine import Accepted, Refuted
+from gong.checker.sequential import Order, validate_order
+from gong.checker.sequential.decide import judge
+from gong.checker.sequential.native import native_orders
 from gong.history import Operation, load
 from tests.support.sessions import (
     ask_register,

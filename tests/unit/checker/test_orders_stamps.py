@@ -15,10 +15,10 @@ from gong.checker import (
 )
 from gong.checker.budget import Meter
 from gong.checker.limits import LimitReached, check_limits, limited
-from gong.checker.orders import Order
-from gong.checker.orders.precedence import Precedence
-from gong.checker.orders.stamps import claimed
-from gong.checker.proposed import verified_stamps
+from gong.checker.sequential import Order
+from gong.checker.sequential.precedence import Precedence
+from gong.checker.sequential.proposed import verified_stamps
+from gong.checker.sequential.stamps import claimed
 from gong.history import Outcome
 from gong.history.event import Stamp
 from tests.support.stamped import get, put, told
@@ -28,7 +28,7 @@ KV = find_model("kv")
 
 
 def test_shards_and_sessions_make_one_order() -> None:
-    """The picture of `gong.checker.orders.stamps`."""
+    """The picture of `gong.checker.sequential.stamps`."""
     history = [
         put(0, "x", "1", session=1, seq=1, stamp=(0, 1)),
         put(1, "y", "2", session=1, seq=2, stamp=("b", 4)),
@@ -135,7 +135,7 @@ def test_half_of_the_time_is_left_for_the_search(monkeypatch: pytest.MonkeyPatch
         while True:
             check_limits()
 
-    monkeypatch.setattr("gong.checker.orders.claimed", for_ever)
+    monkeypatch.setattr("gong.checker.sequential.proposed.claimed", for_ever)
     history = [put(n, "x", str(n), session=n, seq=1, stamp=(0, n)) for n in range(3)]
     verdict = check(history, KV, consistency="mdl", budget=Budget(time_limit_s=2))
     assert isinstance(verdict, Linearizable)

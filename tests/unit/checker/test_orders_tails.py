@@ -1,7 +1,7 @@
 """What nobody saw at the end of a session may be left out first; what somebody saw may not."""
 
 from gong.checker import NotLinearizable, VerdictKind, check, find_model
-from gong.checker.orders.tails import without_unseen_tails
+from gong.checker.sequential.tails import without_unseen_tails
 from gong.history import Operation, Outcome
 
 KV = find_model("kv")

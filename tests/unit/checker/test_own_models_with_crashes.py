@@ -14,17 +14,17 @@ from gong import ILLEGAL, UNKNOWN, Model
 from gong.checker import Action, Budget, Linearizable, Undecided, check
 from gong.checker.budget import Meter
 from gong.checker.errors import StepError
-from gong.checker.search import attempts
-from gong.checker.search.greedy.search import Greedy
-from gong.checker.search.guessed_declarations import Guesser
-from gong.checker.search.guesses import GuessedSearch
-from gong.checker.search.lowering import lower, native_search, run
-from gong.checker.search.prepare import prepare
-from gong.checker.search.rounds import FirstLook
-from gong.checker.search.suspicions import suspicion_of
-from gong.checker.source.tracing import UntraceableError, trace
-from gong.checker.steps import Part, PartKind, Rule
-from gong.checker.user_code import module_from_file
+from gong.checker.linearizability.search import attempts
+from gong.checker.linearizability.search.greedy.search import Greedy
+from gong.checker.linearizability.search.guessed_declarations import Guesser
+from gong.checker.linearizability.search.guesses import GuessedSearch
+from gong.checker.linearizability.search.lowering import lower, native_search, run
+from gong.checker.linearizability.search.prepare import prepare
+from gong.checker.linearizability.search.rounds import FirstLook
+from gong.checker.linearizability.search.suspicions import suspicion_of
+from gong.checker.models.source.tracing import UntraceableError, trace
+from gong.checker.support.shrink_steps import Part, PartKind, Rule
+from gong.checker.support.user_code import module_from_file
 from gong.checker.verifier.certificate import certify, read, sealed, write
 from gong.checker.verifier.verify import verify
 from gong.harness.formatting.verdict_json import as_json

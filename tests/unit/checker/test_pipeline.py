@@ -1,29 +1,23 @@
 """The plan is complete and documented, and the pipeline runs each stage once and in order."""
 
+import re
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
-from gong.checker import (
-    NotLinearizable,
-    OperationError,
-    check,
-    cut_down,
-    find_model,
-    pipeline,
-    plan,
-)
-from gong.checker.columnar import IS_NATIVE
-from gong.checker.engines.interface import Accepted
-from gong.checker.engines.registers.register import RegisterZones
+from gong.checker import NotLinearizable, OperationError, check, cut_down, find_model, pipeline
 from gong.checker.input.value_flow import flow_of
+from gong.checker.linearizability import plan
+from gong.checker.linearizability.columnar import IS_NATIVE
+from gong.checker.linearizability.key_engine import Accepted
+from gong.checker.linearizability.search import general
+from gong.checker.linearizability.specialized.registers.register import RegisterZones
 from gong.checker.models.built_in import BUILT_IN, load, record_of
 from gong.checker.models.by_name import MODEL_NAMES
 from gong.checker.models.register import Register
 from gong.checker.models.set import Unsaid
-from gong.checker.search import general
 from gong.harness.cli.check import command
 from gong.history import Operation
 from tests.support.strategies import operation
@@ -71,6 +65,15 @@ def test_every_model_has_a_plan_and_every_engine_is_used_and_exists() -> None:
     assert {name for its in plans for name in its.per_key} == set(plan.KEY_ENGINES)
     assert all(callable(load(entry.place)) for entry in plan.ENGINES.values())
     assert all(plan.key_engines(find_model(name)) for name in MODEL_NAMES)
+
+
+def test_code_that_is_named_by_a_string_exists_under_that_name() -> None:
+    """Neither mypy nor the import rules follow these strings, and an old path would still import."""
+    sources = (path.read_text() for path in Path(pipeline.__file__).parent.rglob("*.py"))
+    places = {place for text in sources for place in re.findall(r'"(\w+\.[\w.]+:\w+)"', text)}
+    assert places > {*plan.KEY_ENGINES.values(), *(record.place for record in BUILT_IN.values())}
+    for place in sorted(places - {"package.module:NAME"}):  # this one is in an error message
+        assert load(place).__module__ == f"gong.checker.{place.partition(':')[0]}"
 
 
 @pytest.mark.parametrize("name", BUILT_IN)

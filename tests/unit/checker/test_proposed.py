@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from gong.checker import Linearizable, NotLinearizable, OperationError, check, find_model
-from gong.checker.proposed import verified
+from gong.checker.sequential.proposed import verified
 from gong.history import Operation, Outcome, load
 from tests.support.brute_force_orders import all_orders
 from tests.support.strategies import operation, timeline

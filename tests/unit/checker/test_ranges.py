@@ -8,7 +8,7 @@ import pytest
 
 import gong
 from gong.checker import OperationError
-from gong.checker.ranges import guesses
+from gong.checker.mvcc import guesses
 from tests.support.model_samples import saved
 
 DOCS = Path(__file__).parents[3] / "docs"

@@ -16,10 +16,10 @@ from gong.checker import (
     find_model,
 )
 from gong.checker.budget import Budget, Meter
+from gong.checker.linearizability.search.lowering import native_search
+from gong.checker.linearizability.search.prepare import prepare
+from gong.checker.linearizability.search.wing_gong import Found, search
 from gong.checker.models.cas_register import CasRegister
-from gong.checker.search.lowering import native_search
-from gong.checker.search.prepare import prepare
-from gong.checker.search.reference import Found, search
 from gong.history import Operation
 from tests.support.brute_force import brute_force
 from tests.support.strategies import ask_cas_register, atomic_history, timeline

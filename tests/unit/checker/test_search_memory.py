@@ -5,8 +5,8 @@ import gc
 from benchmarks.models import history_of
 from benchmarks.transactions import lines_of
 from gong.checker import check, find_model
-from gong.checker.garbage import without_gc
-from gong.checker.ranges.replay import Replay
+from gong.checker.mvcc.replay import Replay
+from gong.checker.support.garbage import without_gc
 from gong.checker.transactions.search import ScheduleSearch
 from gong.history import load
 from tests.support.predicates import SimulatedTable

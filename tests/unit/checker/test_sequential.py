@@ -16,8 +16,8 @@ from gong.checker import (
     find_model,
     with_weaker_orders,
 )
-from gong.checker.orders import Order, validate_order
-from gong.checker.orders.store import Store
+from gong.checker.sequential import Order, validate_order
+from gong.checker.sequential.store import Store
 from gong.harness.cli import ExitCode, main
 from gong.history import Operation
 from tests.support.strategies import operation, timeline

@@ -23,9 +23,9 @@ from gong.checker import (
 )
 from gong.checker.budget import Meter
 from gong.checker.limits import LimitReached
+from gong.checker.linearizability.shrink.shrinker import READABLE_MAX, shrink
 from gong.checker.model import ANYWHERE
-from gong.checker.shrink.shrinker import READABLE_MAX, shrink
-from gong.checker.steps import Rule
+from gong.checker.support.shrink_steps import Rule
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import verify
 from gong.history import Operation, Outcome
@@ -269,7 +269,7 @@ def test_a_core_is_kept_when_time_runs_out_between_two_limit_checks(
     def reduce(_: object) -> None:
         raise LimitReached("the time limit was reached")
 
-    monkeypatch.setattr("gong.checker.shrink.shrinker._Shrinker.reduce", reduce)
+    monkeypatch.setattr("gong.checker.linearizability.shrink.shrinker._Shrinker.reduce", reduce)
     part = timeline(("write", 1, None, 0, 1), ("write", 2, None, 2, 3), ("read", None, 1, 4, 5))
     core = shrink(part, REGISTER, counterexample(part), Meter(Budget()))
     assert core is not None

@@ -7,8 +7,8 @@ import pytest
 from msgspec.structs import replace
 
 from gong.checker import Invalid, Valid, VerdictKind
-from gong.checker.columnar.operations import IS_NATIVE
-from gong.checker.isolation import KeyRule
+from gong.checker.linearizability.columnar.operations import IS_NATIVE
+from gong.checker.models.isolation import KeyRule
 from gong.checker.transactions import native, survey, visibility
 from tests.support.transactions import LISTS, REGISTERS, Database, forked_history, operations_of
 from tests.support.transactions_agreement import certified, compare, facts

@@ -17,7 +17,7 @@ from gong.checker import (
     check,
     find_model,
 )
-from gong.checker.isolation import LEVEL_NAMES
+from gong.checker.models.isolation import LEVEL_NAMES
 from gong.checker.transactions import found as budgets
 from gong.history import load
 from tests.support.brute_force_transactions import satisfied_levels

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from gong.checker import VerdictKind, check
-from gong.checker.isolation import (
+from gong.checker.models.isolation import (
     ANOMALIES,
     CYCLES,
     LEVEL_NAMES,

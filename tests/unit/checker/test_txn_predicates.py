@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from gong.checker import Invalid, OperationError, Undecided, UnsupportedError, Valid, check
-from gong.checker.predicates import Predicate
+from gong.checker.models.predicates import Predicate
 from gong.checker.verifier.transactions.evidence import Schedule
 from gong.checker.verifier.transactions.verdicts import flaw_of
 from gong.harness.report.anomalies import drawings

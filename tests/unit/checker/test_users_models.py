@@ -10,23 +10,16 @@ import pytest
 
 import gong
 from gong import ILLEGAL, UNKNOWN
-from gong.checker import (
-    ANYWHERE,
-    ModelError,
-    ModelWarning,
-    StreamingChecker,
-    confirmation,
-    lint,
-    several,
-)
+from gong.checker import ANYWHERE, ModelError, ModelWarning, StreamingChecker, lint, several
+from gong.checker.linearizability import confirmation
+from gong.checker.linearizability.per_key import all_keys
+from gong.checker.linearizability.search.lowering import native_search
+from gong.checker.linearizability.shrink import cut_down
 from gong.checker.model import Restarted
 from gong.checker.models.built_in import is_built_in
 from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.checker.models.starting import starting_in
-from gong.checker.per_key import all_keys
-from gong.checker.search.lowering import native_search
-from gong.checker.shrink import cut_down
-from gong.checker.steps import Rule, Step
+from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verifier import known_models
 from gong.history import Invocation, Ok
 from tests.support.command_line import caller

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from gong.checker import Action, Model, State, VerdictKind, check, find_model
-from gong.checker.steps import Rule, Step
+from gong.checker.support.shrink_steps import Rule, Step
 from gong.checker.verifier import (
     additions,
     brute_force as trying,
@@ -248,7 +248,7 @@ def test_the_verifier_shares_nothing_with_what_it_verifies() -> None:
         "gong.checker.verifier.brute_force",
         "gong.checker.verifier.transactions.verdicts",
         "gong.checker.verifier.versions",
-        "gong.checker.steps",
+        "gong.checker.support.shrink_steps",
         "gong.checker.model",
         "gong.checker.input.scope",
         "gong.checker.values",
@@ -256,8 +256,8 @@ def test_the_verifier_shares_nothing_with_what_it_verifies() -> None:
         "gong.checker.limits",
         "gong.checker.errors",
         # The verifier trusts these for the rule PART alone, and tests their result against `step`.
-        "gong.checker.source.projection",
-        "gong.checker.source.tracing",
+        "gong.checker.models.source.projection",
+        "gong.checker.models.source.tracing",
         "gong.checker.verdict",
         "gong.checker.verifier.known_models",
         "gong.history",

@@ -4,7 +4,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from gong.checker.garbage import without_gc
+from gong.checker.support.garbage import without_gc
 from gong.harness.store.simulation.campaigns.tally import Finished
 from gong.harness.store.simulation.judging.outcome import Outcome
 from gong.harness.store.simulation.simulators import find_simulator

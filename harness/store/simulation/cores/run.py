@@ -2,7 +2,7 @@
 
 from msgspec import structs
 
-from gong.checker.garbage import without_gc
+from gong.checker.support.garbage import without_gc
 from gong.harness.simulation.programs.trace import Trace
 from gong.harness.store.simulation.cores.cluster import Cluster
 from gong.harness.store.simulation.cores.faults import Faults

@@ -22,7 +22,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from gong.checker.orders.precedence import Precedence
+from gong.checker.sequential.precedence import Precedence
 from gong.harness.store.simulation.judging.watching import Violation
 from gong.history import Operation, Outcome
 from gong.history.event import Stamp

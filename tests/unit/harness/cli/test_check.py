@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from gong.checker import columnar
+from gong.checker.linearizability import columnar
 from gong.harness.cli import ExitCode, main
 from gong.history import Operation
 from gong.history.columns import OperationsView

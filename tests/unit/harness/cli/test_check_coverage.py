@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from gong.checker import check, find_model, lint, other_keys
+from gong.checker import check, find_model, lint
+from gong.checker.follow_up import other_keys
 from gong.history import History, load
 from tests.support.command_line import Gong, caller
 

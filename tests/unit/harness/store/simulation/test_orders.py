@@ -10,7 +10,7 @@ import pytest
 from msgspec import structs
 
 from gong.checker import find_model
-from gong.checker.proposed import verified
+from gong.checker.sequential.proposed import verified
 from gong.checker.values import Value
 from gong.harness.store.simulation.judging.judges import judge
 from gong.harness.store.simulation.judging.orders import Execution, Orders, Tag

@@ -1,6 +1,0 @@
-"""The Python engines, each specialized for one kind of object.
-
-An engine receives the operations of one key and either decides them or declines.
-`gong.checker.models.built_in` lists the engines of each model. A key that all of them decline goes to
-`gong.checker.search.general`. Start with `interface`, and then read `blocks` and `toggles`.
-"""

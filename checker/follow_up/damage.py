@@ -1,0 +1,302 @@
+"""After a violation, choose the counterexample that shows the damage best, and count the lost writes.
+
+A check stops at any violation, which is often a stale read although the same bug has also lost data. The
+loss is worse, so it becomes the counterexample. A write that was overwritten later leaves no proof of its
+loss, and is not counted as lost. Of several proofs the earliest is best, because fewer faults precede it.
+"""
+
+from bisect import bisect_right
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from dataclasses import replace
+from math import inf
+from typing import Final, NamedTuple
+
+from gong.checker.budget import Budget, Meter, with_memory_limit
+from gong.checker.explain.diagnosis.case import end, start
+from gong.checker.explain.explanation import Anomaly
+from gong.checker.explain.wording.timeline import place, where
+from gong.checker.follow_up.key_orders.prefixes import last_valid
+from gong.checker.follow_up.lost_writes import (
+    OPERATIONS_MAX,
+    Recovery,
+    Register,
+    holds_values,
+    on_key_of,
+    with_lost_write,
+)
+from gong.checker.input.interpretation import interpreted
+from gong.checker.input.scope import without_remarks
+from gong.checker.limits import LimitReached
+from gong.checker.linearizability.shrink.cut_down import cut_down_within
+from gong.checker.linearizability.shrink.deletions import apply
+from gong.checker.linearizability.shrink.work import Facts, Work
+from gong.checker.model import Model, defines
+from gong.checker.models.built_in import is_built_in, traits_of
+from gong.checker.models.names import GETS
+from gong.checker.support.shrink_steps import Rule, Step
+from gong.checker.transactions.parsing import LIST_APPEND, parse
+from gong.checker.values import show, token, value_of
+from gong.checker.verdict import Counterexample, NotLinearizable
+from gong.history import History, Operation, Outcome
+
+_ALLOWANCE_S: Final = 5.0
+"""The time for finding an earlier proof."""
+
+
+class _Loss(NamedTuple):
+    """The acknowledged writes that are missing from one key in the end."""
+
+    key: Hashable
+    writes: list[Operation]
+    """They are in the order of their calls."""
+    missed_by: Operation
+    """An early read that misses the first of them."""
+    last_read: Operation
+
+
+def with_damage(
+    found: Counterexample, history: History, model: Model, recovery: Recovery
+) -> Counterexample:
+    """Return the counterexample of a lost write if there is one, and say how many were lost."""
+    found = with_lost_write(_earliest(found, history, model, recovery), history, model, recovery)
+    traits = traits_of(model)
+    has_lists = traits.is_transactional and model.name == LIST_APPEND
+    if found.details is None or not (has_lists or holds_values(model) or traits.has_elements):
+        return found
+    history = interpreted(history, model)
+    # A longer file is checked in less time than it takes to create all of its operations.
+    is_whole = len(history.operations) <= OPERATIONS_MAX or recovery.final_reads < inf
+    stranded = ""
+    if has_lists:
+        losses = list(_lost_appends(history.operations, recovery)) if is_whole else []
+    else:
+        culprit = history.operations[found.operation]
+        operations = history.operations if is_whole else on_key_of(culprit, history, model)
+        parts, plain = _by_key(operations, model), model.reading(())
+        registers = {
+            key: Register(history, plain, part)
+            for key, part in parts.items()
+            if holds_values(model) and not any(o.f == "append" for o in part)
+        }
+        losses = list(_losses(parts, registers, recovery))
+        stranded = _stranded_in_words([*registers.values()], losses, recovery)
+        if losses and found.core and found.anomaly in (Anomaly.STALE_READ, Anomaly.NO_VALID_ORDER):
+            loss = min(losses, key=lambda each: each.writes[0].call)
+            worse = _counterexample_of(loss, parts[loss.key], found, model)
+            worse = with_lost_write(worse, history, model, recovery)
+            if worse.anomaly is Anomaly.LOST_WRITE:
+                found = _with_line(worse, _first_in_words(found, culprit, worse))
+    is_told = found.anomaly is Anomaly.LOST_WRITE and sum(len(each.writes) for each in losses) == 1
+    counted = "" if is_told else _count_in_words(losses, recovery, is_whole=is_whole)
+    return _with_line(found, f"{counted} {stranded}".strip())
+
+
+def _earliest(
+    found: Counterexample, history: History, model: Model, recovery: Recovery
+) -> Counterexample:
+    """Return a counterexample that is complete before some faults of `found` begin, if there is one."""
+    # The general search, which checks the models of users, names the first proof by itself.
+    if not found.core or not is_built_in(model) or defines(model, "partition"):
+        return found
+    history = interpreted(history, model)
+    culprit = history.operations[found.operation]
+    begin = min(history.operations[index].call_time for index in found.operations)
+    starts = [t for t, _ in recovery.faults if begin < t < (culprit.return_time or -inf)]
+    if not starts:
+        return found
+    part = without_remarks(on_key_of(culprit, history, model), model)
+    returns = sorted((o.return_time or 0, o.return_) for o in part if o.return_ is not None)
+    counts = sorted({bisect_right(returns, time, key=lambda each: each[0]) for time in starts})
+    ends = [returns[count - 1][1] for count in counts if count]
+    meter = Meter(with_memory_limit(Budget(time_limit_s=_ALLOWANCE_S)))
+    try:
+        _, hint = last_valid(part, model, meter, ends)
+    except LimitReached:
+        return found
+    if hint is None:
+        return found
+    early = cut_down_within(meter, part, NotLinearizable(hint), model).counterexample
+    is_as_bad = found.anomaly in (early.anomaly, Anomaly.STALE_READ)
+    return early if early.core and is_as_bad else found
+
+
+def _by_key(operations: Iterable[Operation], model: Model) -> dict[Hashable, list[Operation]]:
+    parts: dict[Hashable, list[Operation]] = {}
+    for operation in operations:
+        if operation.outcome is not Outcome.FAILED and operation.f in model.operations:
+            parts.setdefault(token(operation.key), []).append(operation)
+    return parts
+
+
+def _losses(
+    parts: dict[Hashable, list[Operation]], registers: dict[Hashable, Register], recovery: Recovery
+) -> Iterator[_Loss]:
+    for key, part in parts.items():
+        register = registers.get(key)
+        if register is None:
+            yield from _lost_elements(key, *_additions_and_reads(part), recovery)
+        elif register.last_read is not None and (lost := register.lost(recovery)):
+            misses = register.misses(register.last_read, lost[0])
+            read = next(o for o in misses if not register.changes(o))
+            yield _Loss(key, lost, read, register.last_read)
+
+
+_Use = tuple[Operation, object]
+"""An operation, with the element that it added to a key or with what it read from the key."""
+
+
+def _additions_and_reads(part: Sequence[Operation]) -> tuple[list[_Use], list[_Use]]:
+    """Return the additions to a set, a list or a string that nothing may have undone, and the reads."""
+    removed = {token(o.value) for o in part if o.f == "remove"}
+    replacing = (o for o in part if o.f in ("put", "write", "cas", "delete"))
+    replaced = max(map(end, replacing), default=-inf)
+    done = [o for o in part if o.outcome is Outcome.OK]
+    added = [
+        o for o in done if o.f in ("add", "append") and o.call > replaced and o.output is not False
+    ]
+    return (
+        [(o, token(o.value)) for o in added if token(o.value) not in removed],
+        [(o, o.output) for o in done if o.f in GETS],
+    )
+
+
+def _lost_appends(transactions: Sequence[Operation], recovery: Recovery) -> Iterator[_Loss]:
+    appends: dict[Hashable, list[_Use]] = {}
+    reads: dict[Hashable, list[_Use]] = {}
+    for operation in transactions:
+        if operation.outcome is Outcome.OK:
+            for is_write, key, values in parse(operation, LIST_APPEND).micros:
+                uses = appends if is_write else reads
+                uses.setdefault(key, []).append((operation, values[0] if is_write else values))
+    for key, added in appends.items():
+        yield from _lost_elements(key, added, reads.get(key, []), recovery)
+
+
+def _lost_elements(
+    key: Hashable, added: Sequence[_Use], reads: Sequence[_Use], recovery: Recovery
+) -> Iterator[_Loss]:
+    """Yield the loss of the elements that all final reads lack, or else the key's last read."""
+    reads = sorted(reads, key=lambda use: use[0].call)
+    final = [use for use in reads if use[0].call_time > recovery.final_reads] or reads[-1:]
+    tests = [_membership(result) for _, result in final]
+    lost = [
+        (write, element)
+        for write, element in sorted(added, key=lambda use: use[0].call)
+        if final and end(write) < final[0][0].call and not any(has(element) for has in tests)
+    ]
+    if lost:
+        write, element = lost[0]
+        later = (use for use in reads if use[0].call > end(write))
+        missed_by = next(read for read, result in later if not _membership(result)(element))
+        yield _Loss(key, [write for write, _ in lost], missed_by, final[-1][0])
+
+
+def _membership(result: object) -> Callable[[object], bool]:
+    """Return a function that says whether the result of a read has an element."""
+    if isinstance(result, str):
+        return lambda element: str(element) in result
+    if isinstance(result, list | tuple | set | frozenset):
+        return frozenset(map(token, result)).__contains__
+    return lambda element: element == ""
+
+
+def _counterexample_of(
+    loss: _Loss, part: Sequence[Operation], found: Counterexample, model: Model
+) -> Counterexample:
+    """Shrink a key to its first lost write and a read that misses it. Return `found` if that fails."""
+    kept = (loss.writes[0].index, loss.missed_by.index)
+    model = model.reading(part)
+    steps = (Step(rule=Rule.OBSERVERS, keep=kept), Step(rule=Rule.VALUES, keep=kept))
+    work, facts = Work(list(part), model.initial), Facts(model, part)
+    for step in steps:
+        work = apply(step, work, facts)
+    hint = Counterexample(loss.missed_by.index, kept, "", loss.missed_by.key)
+    meter = Meter(with_memory_limit(None))
+    again = cut_down_within(meter, work.operations, NotLinearizable(hint), model, steps)
+    is_about_loss = {o.index for o in loss.writes}.intersection(again.counterexample.core)
+    return again.counterexample if is_about_loss else found
+
+
+def _first_in_words(first: Counterexample, culprit: Operation, worse: Counterexample) -> str:
+    """Mention the violation that the check had found, if it is another one."""
+    if first.operation == worse.operation or first.anomaly is not Anomaly.STALE_READ:
+        return ""
+    on_key = "" if culprit.key is None else f" on key {show(culprit.key)}"
+    return f"There is also a stale read{on_key} ({where(culprit, shows_session=False)})."
+
+
+def _count_in_words(losses: Sequence[_Loss], recovery: Recovery, *, is_whole: bool) -> str:
+    writes = sorted((write for loss in losses for write in loss.writes), key=start)
+    if not writes:
+        return ""
+    are_final = all(loss.last_read.call_time > recovery.final_reads for loss in losses)
+    keys = f" to {len(losses):,} keys"
+    if len(losses) == 1:
+        keys = "" if losses[0].key is None else f" to key {show(value_of(losses[0].key))}"
+    counted = "1 acknowledged write" if len(writes) == 1 else f"{len(writes):,} acknowledged writes"
+    first = where(writes[0], shows_session=False)
+    if len(writes) > 1:
+        first = f"the first: {first}"
+    unexamined = "" if is_whole or not keys else " Other keys were not examined."
+    reads = "Writes were lost: the final reads" if are_final else "The last reads"
+    return f"{reads} miss {counted}{keys} ({first}).{unexamined}"
+
+
+def _stranded_in_words(
+    registers: Sequence[Register], losses: Sequence[_Loss], recovery: Recovery
+) -> str:
+    """Count the writes of a node that went on by itself, as a deposed leader may.
+
+    These include the overwritten ones. They begin with a write that another node has missed, and none of
+    them was ever seen at another node or in the final reads.
+    """
+    if not any(
+        each.last_read and each.last_read.call_time > recovery.final_reads for each in registers
+    ):
+        return ""
+    writes: dict[str, list[tuple[Operation, bool, bool]]] = {}
+    for register in registers:
+        for node, each in _fates(register, recovery):
+            writes.setdefault(node, []).append(each)
+    stranded: dict[str, list[Operation]] = {}
+    for node, fates in writes.items():
+        spread = max((o.call for o, is_seen, _ in fates if is_seen), default=-inf)
+        missed = (o.call for o, _, is_missed in fates if is_missed and o.call > spread)
+        since = min(missed, default=inf)
+        stranded[node] = sorted((o for o, _, _ in fates if o.call >= since), key=start)
+    node = max(stranded, key=lambda each: len(stranded[each]), default="")
+    lost = sum(len(loss.writes) for loss in losses)
+    if not node or len(stranded[node]) <= max(lost, 1):
+        return ""
+    return (
+        f"Counting overwritten ones, node {node} acknowledged {len(stranded[node]):,} writes from "
+        f"{place(stranded[node][0])} on, and neither another node nor a final read "
+        "returned any of them."
+    )
+
+
+def _fates(
+    register: Register, recovery: Recovery
+) -> Iterator[tuple[str, tuple[Operation, bool, bool]]]:
+    """Yield each acknowledged write's node, and whether it was seen, and missed, outside that node."""
+    acknowledged = [o for o in register.writes if o.outcome is Outcome.OK]
+    for node in dict.fromkeys(o.node for o in acknowledged if o.node is not None):
+        outside = [
+            o for o in register.finds if o.node != node or o.call_time > recovery.final_reads
+        ]
+        last_seen = {register.found(o): end(o) for o in outside}
+        for write in (o for o in acknowledged if o.node == node):
+            is_seen = last_seen.get(register.written(write), -inf) > write.call
+            after = bisect_right(outside, end(write), key=start)
+            following = outside[after : after + 1]
+            is_missed = any(register.is_older(register.found(o), write) for o in following)
+            yield node, (write, is_seen, is_missed)
+
+
+def _with_line(found: Counterexample, line: str) -> Counterexample:
+    """Add a line to the reason. Remarks may follow the reason in the text."""
+    if not line or found.details is None:
+        return found
+    details = replace(found.details, reason=f"{found.details.reason}\n{line}".lstrip("\n"))
+    text = found.explanation.replace(str(found.details), str(details), 1)
+    return replace(found, details=details, explanation=text)

@@ -1,0 +1,193 @@
+"""After a violation on one key, find out how many other keys have one.
+
+A check stops at the first violation. Keys are independent under linearizability, so the others can be
+checked one by one afterwards, for as long as a small allowance of time lasts.
+"""
+
+from collections.abc import Hashable, Sequence
+from dataclasses import replace
+from itertools import repeat
+from time import monotonic
+from typing import TYPE_CHECKING, Final
+
+from msgspec import structs
+
+from gong.checker import pipeline
+from gong.checker.budget import Budget, Meter
+from gong.checker.errors import OperationError
+from gong.checker.follow_up.time_allowance import allowance_s
+from gong.checker.input.interpretation import interpreted
+from gong.checker.input.scope import without_remarks
+from gong.checker.limits import LimitReached, limited, watched
+from gong.checker.linearizability.columnar.operations import (
+    IS_NATIVE,
+    Order,
+    View,
+    initial_word,
+    is_known,
+)
+from gong.checker.linearizability.versioned.native import order_natively
+from gong.checker.model import Model, defines
+from gong.checker.values import token, value_of
+from gong.checker.verdict import NotLinearizable, Undecided, ViolatedKeys
+from gong.history import History, Operation, Outcome
+from gong.history.columns import ABSENT, OUTCOMES, Columns
+
+if TYPE_CHECKING or IS_NATIVE:
+    from gong.checker._native import judge_registers
+
+ALLOWANCE_S: Final = 1.0
+"""The time for counting with a built-in model. It gets as long as the check took if that is longer."""
+
+_ROUNDS_MAX: Final = 16
+"""Runs of the native engine. If more keys have violations, checking them one by one is cheaper."""
+
+_LISTED_MAX: Final = 100_000
+"""Up to this length, creating all operations at once takes little of the allowance, and is much faster."""
+
+_FAILED: Final = OUTCOMES.index(Outcome.FAILED)
+
+_SHARES_MAX: Final = 4
+"""One key may use a quarter of the remaining time, so that it cannot starve the easy ones."""
+
+
+def with_violated_keys(
+    history: History, verdict: NotLinearizable, model: Model, *, budget: Budget, started: float
+) -> NotLinearizable:
+    """Return the verdict with `keys` filled in, if the history has several keys.
+
+    `started` is the `time.monotonic()` at which the budget began to run.
+    """
+    total = verdict.statistics.partitions
+    if total < 2:
+        return verdict
+    history = interpreted(history, model)
+    now = monotonic()
+    least_s = allowance_s(model, len(history.operations), most_s=ALLOWANCE_S)
+    deadline = now + max(least_s, now - started)
+    if budget.time_limit_s is not None:
+        deadline = min(deadline, started + budget.time_limit_s)
+    limits = Budget(time_limit_s=deadline - now, memory_limit_mb=budget.memory_limit_mb)
+    count = _Count(history, model, Meter(limits, deadline=deadline))
+    count.violated.add(model.partition(history.operations[verdict.counterexample.operation]))
+    try:
+        with limited(count.meter):
+            if order_by_zones(history, model, count.violated, count.meter) is not None:
+                return replace(verdict, keys=ViolatedKeys(len(count.violated), unchecked=0))
+            count.key_by_key()
+    except LimitReached:
+        pass  # the keys that are left are reported as unchecked
+    unchecked = max(0, total - len(count.violated) - count.valid)
+    return replace(verdict, keys=ViolatedKeys(len(count.violated), unchecked=unchecked))
+
+
+def order_by_zones(
+    history: History, model: Model, violated: set[Hashable], meter: Meter
+) -> Sequence[int] | None:
+    """Run the native engine again without the keys that have a violation, and return the others' order.
+
+    `violated` has one key, and gets the further ones. Each run takes a tenth of a second for a million
+    operations, and finds one more key. The result is None if the engine does not apply, or gives up.
+    """
+    columns = history.columns
+    if columns is None or not (IS_NATIVE and is_known(model)):
+        return None
+    initial = initial_word(columns, value_of(model.initial))
+    if initial is None or not set(columns.native.names) <= set(model.operations) - {"append"}:
+        return None
+    outcomes = bytearray(columns.native.outcome)
+    (key,) = violated
+    for _ in range(_ROUNDS_MAX):
+        if meter.exhausted() or not _leave_out(columns, value_of(key), outcomes):
+            break
+        view = View(columns, model, initial, memoryview(outcomes))
+        finding = judge_registers(view, meter.left_s() or 0.0)
+        if finding.answer != "refuted":
+            return Order(finding.order) if finding.answer == "accepted" else None
+        key = token(columns.operation(max(finding.operations)).key)
+        violated.add(key)
+    return None
+
+
+class _Count:
+    def __init__(self, history: History, model: Model, meter: Meter) -> None:
+        self._history = history
+        self._model = model
+        self.meter = meter
+        self.violated: set[Hashable] = set()
+        self.valid = 0
+
+    def key_by_key(self) -> None:
+        """Check each remaining key as a history of its own."""
+        by_key = indices_by_key(self._history, self._model)
+        parts = [indices for key, indices in by_key.items() if key not in self.violated]
+        parts = self._not_ordered_by_versions(parts)
+        operations = self._history.operations
+        if parts and len(operations) <= _LISTED_MAX:
+            operations = list(watched(operations))
+        for done, indices in enumerate(watched(sorted(parts, key=len))):
+            part = [structs.replace(operations[i], index=n) for n, i in enumerate(watched(indices))]
+            share = (self.meter.left_s() or 0.0) / min(_SHARES_MAX, len(parts) - done)
+            self._check(part, share)
+
+    def _not_ordered_by_versions(self, parts: list[list[int]]) -> list[list[int]]:
+        """Count the keys that the native order by versions shows to be valid, and return the rest."""
+        native = order_natively(self._history, self._model)
+        if native is None:
+            return parts
+        left = set(native.left)
+        rest = [indices for indices in parts if indices[0] in left]
+        self.valid += len(parts) - len(rest)
+        return rest
+
+    def _check(self, part: Sequence[Operation], seconds: float) -> None:
+        if all(operation.outcome is not Outcome.OK for operation in part):
+            self.valid += 1
+            return
+        budget = Budget(time_limit_s=seconds, memory_limit_mb=self.meter.budget.memory_limit_mb)
+        try:
+            verdict = pipeline.run(
+                part, self._model, budget, pipeline.Options(shrink=False, distrusts_model=False)
+            )
+        except OperationError:
+            return  # this key alone is ambiguous, and stays unchecked
+        if isinstance(verdict, NotLinearizable):
+            self.violated.add(self._model.partition(part[0]))
+        elif not isinstance(verdict, Undecided):
+            self.valid += 1
+
+
+def indices_by_key(history: History, model: Model) -> dict[Hashable, list[int]]:
+    """Return the indices of each key's operations, without those that failed."""
+    columns = history.columns
+    parts: dict[Hashable, list[int]] = {}
+    is_plain = (
+        columns is not None
+        and not defines(model, "partition")
+        and set(columns.native.names) <= set(model.operations)
+    )
+    if columns is None or not is_plain:
+        for operation in watched(without_remarks(history.operations, model)):
+            if operation.outcome is not Outcome.FAILED:
+                parts.setdefault(model.partition(operation), []).append(operation.index)
+        return parts
+    by_word: dict[int, list[int]] = {}
+    keys = repeat(ABSENT) if columns.native.key is None else columns.native.key
+    rows = enumerate(zip(keys, columns.native.outcome, strict=False))
+    for index, (word, outcome) in watched(rows):
+        if outcome != _FAILED:
+            by_word.setdefault(word, []).append(index)
+    for word, indices in watched(by_word.items()):
+        parts.setdefault(token(columns.value(word)), []).extend(indices)
+    return parts
+
+
+def _leave_out(columns: Columns, key: object, outcomes: bytearray) -> bool:
+    """Mark the operations on `key` as failed; False if the columns cannot find them."""
+    word, keys = columns.word(key), columns.native.key
+    indices = (
+        [] if word is None or keys is None else columns.find([word], keys, columns.native.names)
+    )
+    for index in indices:
+        outcomes[index] = _FAILED
+    return bool(indices)

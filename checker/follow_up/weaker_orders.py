@@ -1,0 +1,78 @@
+"""Find out whether a history that is not linearizable satisfies a weaker consistency model.
+
+Such a history may still be sequentially consistent, which distinguishes stale reads from lost
+writes. This check runs after the verdict has been reached, within the remaining budget, and may end
+undecided.
+"""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from time import monotonic
+from typing import Final
+
+from gong.checker.budget import Budget, Meter, with_memory_limit
+from gong.checker.errors import StepError
+from gong.checker.follow_up.time_allowance import allowance_s
+from gong.checker.input.scope import without_remarks
+from gong.checker.limits import LimitReached, limited
+from gong.checker.linearizability.key_engine import Accepted, Refuted
+from gong.checker.model import Model
+from gong.checker.sequential.decide import judge
+from gong.checker.sequential.problem import Order
+from gong.checker.sequential.witness import validate_order
+from gong.checker.verdict import NotLinearizable
+from gong.history import Operation
+from gong.history.ranks import with_distinct_ranks
+
+_ASKING_S_MAX: Final = 1.0
+"""The time limit of this supplementary check, even if the main check has a larger budget."""
+
+OPERATIONS_MAX: Final = 200_000
+"""Longer histories are skipped, because preparing the search would exceed the time limit."""
+
+
+def with_weaker_orders(
+    operations: Sequence[Operation],
+    verdict: NotLinearizable,
+    model: Model,
+    *,
+    budget: Budget | None = None,
+    started: float | None = None,
+    engine: str = "auto",
+) -> NotLinearizable:
+    """Return the verdict with `also["sequential"]` set to True, False, or None for undecided.
+
+    The result is None if time runs out, or if there are more than `OPERATIONS_MAX` operations, in
+    which case they are not examined at all.
+
+    `operations` and `model`, including its initial state, must be the ones that produced `verdict`.
+    `started` is the `time.monotonic` value at which the budget began to run; the default is now.
+    `engine` is as for `gong.check`.
+    """
+    budget = with_memory_limit(budget)
+    left = allowance_s(model, len(operations), most_s=_ASKING_S_MAX)
+    if budget.time_limit_s is not None:
+        left = min(left, budget.time_limit_s - (0 if started is None else monotonic() - started))
+    kept = None
+    if left > 0 and len(operations) <= OPERATIONS_MAX:
+        meter = Meter(Budget(time_limit_s=left, memory_limit_mb=budget.memory_limit_mb))
+        judged = list(without_remarks(with_distinct_ranks(list(operations)), model))
+        with suppress(StepError):  # the model need not expect orders that contradict real time
+            kept = _is_sequential(judged, model.reading(judged), meter, engine)
+    return replace(verdict, also={**verdict.also, "sequential": kept})
+
+
+def _is_sequential(
+    operations: list[Operation], model: Model, meter: Meter, engine: str
+) -> bool | None:
+    found = judge(operations, model, Order.SEQUENTIAL, meter, engine=engine, explain_s=0.0)
+    if isinstance(found, Accepted):
+        try:
+            with limited(meter):
+                wrong = validate_order(operations, model, found.order, Order.SEQUENTIAL)
+        except LimitReached:
+            return None
+        assert wrong is None, f"the search produced an invalid witness: {wrong}"
+        return True
+    return False if isinstance(found, Refuted) else None

@@ -1,0 +1,109 @@
+"""The native sweeps on columns, which find an order for each key that has an easy one.
+
+A sweep never proves a violation. Its orders are replayed in C++ by code that shares nothing with it, and
+where it finds no order it leaves a hint for `gong.checker.linearizability.excerpts`. `docs/internals/engines.md` explains
+the algorithms.
+"""
+
+from enum import IntEnum
+from typing import TYPE_CHECKING, Final
+
+from gong.checker.budget import Meter
+from gong.checker.limits import LimitReached, Watch, check_limits, limited
+from gong.checker.linearizability.columnar.operations import IS_NATIVE, Order, View, is_known
+from gong.checker.linearizability.engine import Ordered, Progress, Task
+from gong.checker.model import Model
+from gong.checker.verdict import Statistics
+from gong.history.columns import Columns
+
+if TYPE_CHECKING or IS_NATIVE:
+    from gong.checker._native import Swept, sweep
+
+NARROW_ABOVE: Final = 64
+"""Keys with at most this many operations are checked whole, which gives a better explanation."""
+
+
+class Way(IntEnum):
+    """How to sweep a key with repeated values: a dive, an exact search and a beam, or just one."""
+
+    ANY = 0
+    DIVE = 1
+    BEAM = 2
+
+
+def run(task: Task) -> Ordered | Progress:
+    """Sweep the keys up to the first long one that gets stuck, and keep the orders that were found."""
+    return _result(task, sweep_all(task.columns, task.model, task.meter))
+
+
+def resume(task: Task) -> Ordered | Progress:
+    """Sweep again without stopping at a stuck key, after no violation was found near that key."""
+    columns = task.columns
+    return _result(task, sweep_all(columns, task.model, task.meter, narrow_above=len(columns)))
+
+
+def dive(task: Task) -> Ordered | Progress:
+    """Look for an order of registers by a depth-first dive."""
+    return _all_or_nothing(task, Way.DIVE)
+
+
+def beam(task: Task) -> Ordered | Progress:
+    """Look for an order of registers by a beam search."""
+    return _all_or_nothing(task, Way.BEAM)
+
+
+def dive_and_beam(task: Task) -> Ordered | Progress:
+    """Run both in one call, the beam only on the keys where the dive fails."""
+    return _all_or_nothing(task, Way.ANY)
+
+
+def _result(task: Task, swept: "Swept | None") -> Ordered | Progress:
+    if swept is None:
+        return Progress()
+    order = Order(memoryview(swept.order).cast("i"))
+    statistics = Statistics(partitions=swept.objects, engines=swept.engines)
+    left = swept.left
+    if not left:
+        return Ordered(order, statistics)
+    # The sweep of a string names a culprit only if all reads of it consist of appended pieces.
+    is_text = is_known(task.model) and "append" in task.columns.native.names
+    return Progress(
+        order=order, left=left, statistics=statistics, stuck=swept,
+        reads_match_writes=is_text and swept.culprit is not None,
+    )  # fmt: skip
+
+
+def _all_or_nothing(task: Task, way: Way) -> Ordered | Progress:
+    """Keep only the hint unless all keys have an order: the register search takes the whole history."""
+    swept = sweep_all(task.columns, task.model, task.meter, way=way)
+    if swept is None or not swept.left:
+        return _result(task, swept)
+    return Progress(statistics=Statistics(partitions=swept.objects), stuck=swept)
+
+
+def sweep_all(
+    columns: Columns,
+    model: Model,
+    meter: Meter,
+    *,
+    narrow_above: int | None = None,
+    way: Way = Way.ANY,
+) -> "Swept | None":
+    """Run the sweeps. Return None if they do not support the history or the initial state.
+
+    The result is also None if they reached a limit.
+
+    They stop at the first key that gets stuck and has more than `narrow_above` operations.
+    """
+    if model.initial != type(model).initial:
+        return None
+    if not set(columns.native.names) <= set(model.operations):
+        return None
+    check_limits()
+    size = NARROW_ABOVE if narrow_above is None else narrow_above
+    try:
+        with limited(meter), Watch() as watch:
+            return sweep(View(columns, model), size, way, watch)
+    except LimitReached:
+        check_limits()
+        return None  # the sweep has freed its memory, and another engine may need less

@@ -1,0 +1,192 @@
+"""Question the verdict of a user's model before it is reported.
+
+gong's tests cover the built-in models, but a user's model may meet an assumption of the engines that no
+test has tried, or make a false declaration. The independent verifier therefore checks each violation. A
+pass has been replayed already, but proves nothing if the model accepts everything.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from itertools import islice
+from time import perf_counter
+from typing import Final, TypeVar
+
+from msgspec import structs
+
+from gong.checker.budget import Budget, Meter
+from gong.checker.errors import ModelError
+from gong.checker.limits import LimitReached, limited, watched
+from gong.checker.model import ILLEGAL, UNKNOWN, Action, Model, State, defines
+from gong.checker.support.user_code import place_of_definition
+from gong.checker.values import Value, token
+from gong.checker.verdict import Counterexample, Linearizable, NotLinearizable, Undecided
+from gong.checker.verifier.brute_force import has_order
+from gong.checker.verifier.certificate import Core
+from gong.checker.verifier.conditions import Rest
+from gong.checker.verifier.verify import CONFIGURATIONS_MAX, Flaw, flaw_of_core
+from gong.history import Operation
+
+T = TypeVar("T")
+
+_CORE_S: Final = 1.0
+"""The time for verifying a core. One of a dozen operations takes about a millisecond."""
+
+_WHOLE_S: Final = 0.25
+"""The time for trying all orders of a whole object, which finishes only if few operations overlap."""
+
+_LIMIT_SHARE: Final = 0.05
+"""If a check has used up its time limit, each verification still gets this share of that limit."""
+
+_DECLARATIONS: Final = ("is_observer", "only_in", "not_in", "overwrites", "grows", "may_become")
+
+_TRIED_MAX: Final = 50
+"""The number of operations of each kind on which the model gets to show that it can reject one."""
+
+_PER_OPERATION_S: Final = 10e-6
+"""The further time for each operation of the history, to find an object or to replay an order."""
+
+
+def confirmed(
+    verdict: NotLinearizable,
+    unshrunk: Counterexample | None,
+    operations: Sequence[Operation],
+    model: Model,
+    meter: Meter,
+) -> NotLinearizable | Undecided:
+    """Return the verdict with `is_confirmed` set, or undecided if the verifier rejects it.
+
+    The steps to a core rest on the model's declarations. The verifier therefore also searches the whole
+    object with nothing but `step`, unless the core has settled the question without declarations.
+    `unshrunk` is the engine's own counterexample.
+    """
+    started, found = perf_counter(), verdict.counterexample
+    declared = [name for name in _DECLARATIONS if defines(model, name)]
+    is_proved, flaw, reading_s = False, None, _PER_OPERATION_S * len(operations)
+    if found.core:
+        is_proved, flaw = _within(
+            _CORE_S + reading_s, meter, lambda: _verify_core(found, operations, model)
+        ) or (False, None)
+    if declared or not is_proved:
+        is_valid = _within(_WHOLE_S, meter, lambda: _has_order(found, operations, model))
+        if is_valid:
+            flaw = Flaw("it found a valid order")
+        if flaw is not None and is_valid is False and unshrunk is not None:
+            verdict = replace(verdict, counterexample=unshrunk)  # only the shrinking was wrong
+        elif flaw is not None:
+            return Undecided(_refutation(flaw, model, declared), verdict.statistics)
+        is_proved = is_proved or is_valid is False
+    shrinking_s = verdict.shrinking_s + perf_counter() - started
+    return replace(verdict, is_confirmed=is_proved, shrinking_s=shrinking_s)
+
+
+def _within(seconds: float, meter: Meter, work: Callable[[], T]) -> T | None:
+    """Return the result of `work`, or None if it reaches a limit or a state in which the model fails."""
+    limits, left_s = meter.budget, meter.rest().left_s()
+    if left_s is not None and limits.time_limit_s is not None:
+        seconds = min(seconds, max(left_s, _LIMIT_SHARE * limits.time_limit_s))
+    own = Meter(Budget(time_limit_s=seconds, memory_limit_mb=limits.memory_limit_mb))
+    with suppress(LimitReached, ModelError), limited(own):
+        return work()
+    return None
+
+
+def _verify_core(
+    found: Counterexample, operations: Sequence[Operation], model: Model
+) -> tuple[bool, Flaw | None]:
+    """Return whether the core proves the violation, and its flaw if it certainly does not."""
+    core = Core(
+        operations=found.core, steps=found.steps, is_minimal=found.is_minimal, found_by=found.rule,
+        found=found.operations, explanation=found.explanation,
+    )  # fmt: skip
+    model = model.reading(operations)
+    flaw = flaw_of_core(_object_of(found, operations, model), model, core, CONFIGURATIONS_MAX)
+    return flaw is None, None if flaw is None or flaw.is_undecided else flaw
+
+
+def _has_order(found: Counterexample, operations: Sequence[Operation], model: Model) -> bool | None:
+    model = model.reading(operations)
+    whole = Rest(_object_of(found, operations, model), model)
+    return has_order(whole, CONFIGURATIONS_MAX, trusts_observers=False)
+
+
+def _object_of(
+    found: Counterexample, operations: Sequence[Operation], model: Model
+) -> list[Operation]:
+    name = next(model.partition(o) for o in watched(operations) if o.index == found.operation)
+    return [o for o in watched(operations) if model.partition(o) == name]
+
+
+def _refutation(flaw: Flaw, model: Model, declared: list[str]) -> str:
+    suspects = "that `step` depends only on the state and the action"
+    if declared:
+        suspects = f"the model's declarations ({', '.join(declared)}), and {suspects}"
+    return (
+        "the search reported a violation, but gong's independent verifier rejected it: "
+        f"{flaw.reason}. Check {suspects} ({place_of_definition(model.step)}). If the model is "
+        "right, this is a bug in gong"
+    )
+
+
+def with_caveat(
+    verdict: Linearizable, operations: Sequence[Operation], model: Model, meter: Meter
+) -> Linearizable:
+    """Add a warning if the history has results, but the model rejects nothing that gong tries."""
+    seconds = _CORE_S + _PER_OPERATION_S * len(operations)
+    if not _within(seconds, meter, lambda: _accepts_all(verdict.witness.order, operations, model)):
+        return verdict
+    caveat = (
+        f"the model {model.name} appears unable to reject anything, so this pass may prove "
+        "nothing: `step` also accepted wrong results, and operations in the wrong state. It must "
+        f"return gong.ILLEGAL for a result that is impossible ({place_of_definition(model.step)})"
+    )
+    return replace(verdict, caveat=caveat)
+
+
+def _accepts_all(order: Sequence[int], operations: Sequence[Operation], model: Model) -> bool:
+    """Replay the order, and try some operations of each kind with other results and in other states."""
+    model, by_index = model.reading(operations), {o.index: o for o in watched(operations)}
+    states: dict[Hashable, State] = {}
+    if not any(_has_result(model.action(by_index[index])) for index in watched(order)):
+        return False
+    tried = Counter[tuple[str, bool]]()
+    for operation in map(by_index.__getitem__, watched(order)):
+        action, part = model.action(operation), model.partition(operation)
+        state = states.get(part, model.initial)
+        states[part] = after = model.after(state, action)
+        has_result = _has_result(action)
+        tried[kind := (action.f, has_result)] += 1
+        if tried[kind] > _TRIED_MAX:
+            continue
+        trials = [(model.initial, action), (after, action)]
+        if has_result:
+            trials += [(state, structs.replace(action, output=o)) for o in _others(action.output)]
+        for trial in trials:
+            with suppress(ModelError):  # the model need not expect these
+                if after is ILLEGAL or model.after(*trial) is ILLEGAL:
+                    return False
+    return True
+
+
+def _has_result(action: Action) -> bool:
+    """Whether the action says something. Many recorders repeat the argument of a write as its result."""
+    output = action.output
+    return output is not None and output is not UNKNOWN and token(output) != token(action.value)
+
+
+def _others(output: Value) -> Iterator[Value]:
+    """Yield results of the same form that differ from this one."""
+    if isinstance(output, bool):
+        yield not output
+    elif isinstance(output, int | float):
+        yield from (output + 1, -1 - abs(output) * 2)
+    elif isinstance(output, str):
+        yield f"{output}?"
+    elif isinstance(output, list | tuple):
+        yield [*output[:-1]] if output else [0]
+        yield from ([other, *output[1:]] for first in output[:1] for other in _others(first))
+    elif isinstance(output, dict):
+        for name, item in islice(output.items(), 1):
+            yield from ({**output, name: other} for other in _others(item))
+    yield None

@@ -1,0 +1,205 @@
+"""Look for a violation in a window of the history, around the place where a sweep got stuck.
+
+    ───────────── first ──────────── culprit ── last ─────────────
+                    └─ AFTER or COUNTED           └─ UNTIL
+
+The window is cut out by the deletion rules of `gong.checker.linearizability.shrink`, which cannot make a linearizable history
+non-linearizable, so the verdict does not depend on the sweep. If a window has an order, the next one is four
+times as long.
+"""
+
+from bisect import bisect_left
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import islice
+from typing import Final
+
+from gong.checker.budget import Budget, Meter
+from gong.checker.explain.findings import Counted, CountWentBack, Lock, Scope, mention
+from gong.checker.explain.wording import explanation_of
+from gong.checker.linearizability.columnar.operations import picked
+from gong.checker.linearizability.engine import Task, Violated
+from gong.checker.linearizability.key_engine import Accepted, Refuted
+from gong.checker.linearizability.per_key.one_key import check_key
+from gong.checker.linearizability.search import general
+from gong.checker.linearizability.shrink.deletions import apply
+from gong.checker.linearizability.shrink.knowledge import UNSURE, told_state
+from gong.checker.linearizability.shrink.recheck import remembering
+from gong.checker.linearizability.shrink.work import Facts, Tally, Work, is_optional
+from gong.checker.model import ILLEGAL, Model
+from gong.checker.models.built_in import traits_of
+from gong.checker.support.shrink_steps import Rule, Step
+from gong.checker.verdict import Statistics
+from gong.history import History, Operation
+from gong.history.columns import ABSENT, FALSE, NOWHERE, NULL
+from gong.history.operation import READS
+
+LENGTH_MIN: Final = 8
+"""The number of returns in the first window."""
+
+_LENGTH_MAX: Final = 2_048
+_AHEAD_MAX: Final = 128
+_GROWTH: Final = 4
+
+_CHOICES: Final = 16
+"""How many empty results are compared as starting points. The one with the fewest concurrent
+changes wins.
+"""
+
+_SHARE: Final = 3
+_SECONDS_MAX: Final = 2.0
+"""Windows get a third of the time, and at most this much, because they may be both valid and hard.
+"""
+
+_SECONDS_MIN: Final = 0.02
+_SUSPECT_S: Final = 5e-6
+"""If there are suspects, the time allowed per suspect: a fraction of what checking them takes."""
+
+
+def run(task: Task) -> Violated | None:
+    """Return the violation in a window around the culprit, or decline if no window has one."""
+    history, meter, hint = task.history, task.meter, task.stuck
+    assert hint.culprit is not None
+    if history.operations[hint.culprit].return_ is None:
+        return None
+    left_s = meter.left_s()
+    limit_s = _SECONDS_MAX if left_s is None else min(_SECONDS_MAX, left_s / _SHARE)
+    if suspects := hint.suspects:
+        limit_s = min(limit_s, _SECONDS_MIN + _SUSPECT_S * len(suspects))
+    share = Meter(Budget(time_limit_s=limit_s, memory_limit_mb=meter.budget.memory_limit_mb))
+    return _Windows(history, task.model, hint.stuck, hint.culprit).judge(share)
+
+
+def _went_back(first: Operation, read: Operation) -> bool:
+    """Whether a later read is closer to zero, although a swept counter only moves away from zero.
+
+    An engine would explain this as if the counter had started with the window.
+    """
+    return read.f == "read" and read.output * first.output < first.output**2
+
+
+class _Windows:
+    """The operations of one object, around a culprit."""
+
+    def __init__(self, history: History, model: Model, by_return: list[int], culprit: int) -> None:
+        assert history.columns is not None
+        self._history, self._native, self._model = history, history.columns.native, model
+        self._culprit = culprit
+        self._traits = traits_of(model)
+        self._is_text = self._traits.appends_text and "append" in self._native.names
+        self._calls, self._returns, _ = history.columns.points
+        self._by_return = by_return
+        self._unknown_count = self._returned_before(NOWHERE + 1)
+        """The number of operations that never returned. They sort first, and are in every window.
+        """
+
+    def judge(self, meter: Meter) -> Violated | None:
+        for first, last in self._ends():
+            found = self._judge_between(self._history.operations[first], last, meter)
+            if not isinstance(found, Accepted):
+                return found
+        return None
+
+    def _returned_before(self, point: int) -> int:
+        return bisect_left(self._by_return, point, key=self._returns.__getitem__)
+
+    def _ends(self) -> Iterator[tuple[int, int]]:
+        """Yield the first and last operation of each window, in order of growing length.
+
+        Windows extend past the culprit, because later operations often reveal the violation sooner
+        than earlier ones.
+        """
+        order = self._by_return
+        called = self._returned_before(self._calls[self._culprit])
+        returned = self._returned_before(self._returns[self._culprit])
+        length = min(max(LENGTH_MIN, self._unknown_count // _GROWTH), _LENGTH_MAX)
+        while length <= _LENGTH_MAX:
+            places = range(called - length, self._unknown_count - 1, -1)
+            beginnings = (at for at in places if self._may_begin(order[at]))
+            if self._traits.is_collection:
+                first = min(
+                    islice(beginnings, _CHOICES), key=self._concurrent_changes, default=None
+                )
+            else:
+                first = next(beginnings, None)
+            if first is None or called - first > max(_AHEAD_MAX, len(order) // _GROWTH):
+                return  # the whole history is hardly longer, and has fewer optional operations
+            ahead = min((called - first) // _GROWTH, _AHEAD_MAX)
+            yield order[first], order[min(returned + ahead, len(order) - 1)]
+            length = _GROWTH * (called - first)
+
+    def _concurrent_changes(self, place: int) -> int:
+        """Count the changes of a collection that overlap this operation.
+
+        A cut makes them optional for the whole window, and each doubles the work in a long one.
+        """
+        own, native = self._by_return[place], self._native
+        near = self._by_return[self._returned_before(self._calls[own]) : place + _AHEAD_MAX]
+        return sum(
+            self._calls[i] < self._returns[own]
+            and not {native.value[i], native.output[i]} <= {NULL, ABSENT}
+            for i in near
+        )
+
+    def _may_begin(self, index: int) -> bool:
+        if self._traits.is_lock:
+            return True
+        if self._traits.is_collection and self._native.output[index] not in (NULL, ABSENT):
+            # Not empty. There can be thousands of these in a row, so create no object.
+            return False
+        operation = self._history.operations[index]
+        if self._is_text and operation.f in READS and operation.output is not None:
+            return False  # no engine could split the string into its pieces again
+        return told_state(self._model, self._model.action(operation)) not in (UNSURE, ILLEGAL)
+
+    def _near(self, first: int, last: int) -> list[Operation]:
+        """Return the window's operations, skipping those that the two cuts would delete anyway."""
+        order, calls, end = self._by_return, self._calls, self._returns[last]
+        late = order[: self._unknown_count] + order[self._returned_before(calls[first]) :]
+        return picked(self._history, sorted(index for index in late if calls[index] < end))
+
+    def _judge_between(
+        self, first: Operation, last: int, meter: Meter
+    ) -> Violated | Accepted | None:
+        model, is_lock = self._model, self._traits.is_lock
+        near = self._near(first.index, last)
+        facts = Facts(model, near)
+        until = Step(rule=Rule.UNTIL, operation=last)
+        since = Step(rule=Rule.COUNTED if is_lock else Rule.AFTER, operation=first.index)
+        work = apply(since, apply(until, Work(near, model.initial), facts), facts)
+        if first in work.operations:  # the rule does not apply after all
+            return None
+        # Engines would ignore the results of cut observers, and might let them change the state.
+        left = [o for o in work.operations if not (is_optional(o) and facts.is_observer(o))]
+        ups, downs = self._changes_until(first) if is_lock else (0, 0)
+        if is_lock:
+            engine, found = general.judge(left, remembering(facts, Tally(ups - downs)), meter)
+        else:
+            engine, found = check_key(left, remembering(facts, work.initial), "auto", meter)
+        if not isinstance(found, Refuted):
+            return found if isinstance(found, Accepted) else None
+        assert found.finding is not None
+        culprit = facts.originals[found.counterexample.operation]
+        named, before = mention(culprit, model), mention(first, model)
+        if is_lock:
+            details = explanation_of(Counted(named, Lock(), before, ups, downs), first.key)
+        elif self._traits.is_counter and _went_back(first, culprit):
+            details = explanation_of(
+                CountWentBack(named, before, 0, first.output, first.output < 0), first.key
+            )
+        else:
+            details = explanation_of(found.finding, first.key, Scope(is_part=True, since=before))
+        told = replace(
+            found.counterexample.explained(details), is_brief=True, window=(until, since)
+        )
+        return Violated(told, Statistics(engines={engine: 1}), self._by_return)
+
+    def _changes_until(self, last: Operation) -> tuple[int, int]:
+        """Count the acquires and the releases that had returned when `last` returned."""
+        names, f, output = self._native.names, self._native.f, self._native.output
+        done = self._by_return[
+            self._unknown_count : self._returned_before(self._returns[last.index] + 1)
+        ]
+        counts = Counter(names[f[i]] for i in done if output[i] != FALSE)
+        return counts["acquire"], counts["release"]

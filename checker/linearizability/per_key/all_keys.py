@@ -1,0 +1,111 @@
+"""The engine that checks the undecided keys one by one, and divides the time fairly among them."""
+
+from collections import Counter
+from collections.abc import Hashable
+from dataclasses import replace
+
+from gong.checker.explain.hard_keys import hard_key
+from gong.checker.limits import LimitReached, watched
+from gong.checker.linearizability.columnar.operations import picked
+from gong.checker.linearizability.engine import Ordered, Task, Violated
+from gong.checker.linearizability.key_engine import Accepted, Refuted
+from gong.checker.linearizability.per_key.one_key import Found, check_key
+from gong.checker.linearizability.per_key.parallel import judge_parts
+from gong.checker.linearizability.search.coupled_keys import CoupledKeys
+from gong.checker.linearizability.search.general import OutOfBudget
+from gong.checker.linearizability.search.partition import effort, partition
+from gong.checker.linearizability.witness import merge
+from gong.checker.model import defines
+from gong.checker.verdict import Counterexample, Statistics, Undecided
+from gong.history import Operation
+
+
+def run(task: Task) -> Ordered | Violated | Undecided:
+    """Check every key that earlier engines left, or all keys as one object if not `task.partitioned`."""
+    keys = _Keys(task)
+    keys.check()
+    return keys.result()
+
+
+class _Keys:
+    """The operations of each key, and what is known about it."""
+
+    def __init__(self, task: Task) -> None:
+        history, left = task.history, task.progress.left
+        operations = history.operations if left is None else picked(history, sorted(left))
+        self._operations = operations if isinstance(operations, list) else list(watched(operations))
+        self._by_index = {operation.index: operation for operation in watched(self._operations)}
+        self._task = task
+        # The keys of a model with its own objects may interact, so they cannot each get a state.
+        is_coupled = not (task.partitioned or defines(task.model, "partition"))
+        self._model = CoupledKeys(task.model) if is_coupled else task.model
+        self._parts = partition(self._operations, self._model)
+        self._engines = Counter[str]()
+        self._orders: dict[Hashable, list[Operation]] = {}
+        self._undecided: dict[Hashable, OutOfBudget] = {}
+        self._counterexample: Counterexample | None = None
+
+    def check(self) -> None:
+        """Check the cheapest key first, and stop at the first violation.
+
+        Each key gets an equal share of the remaining time. The time that is left at the end goes to a
+        second attempt at the keys that used up their share.
+        """
+        task, meter, todo = self._task, self._task.meter, list(self._parts)
+        if len(todo) > 1:
+            todo.sort(key=lambda key: effort(self._parts[key]))
+        if task.executor is not None and len(todo) > 1:
+            parts = [(key, self._parts[key]) for key in todo]
+            for judged in judge_parts(task.executor, parts, self._model, task.search, meter):
+                self._record(*judged)
+            return
+        for _ in range(2):
+            for position, key in enumerate(todo):
+                earlier = self._undecided.pop(key, None)
+                meter.share(len(todo) - position)
+                label, found = check_key(self._parts[key], self._model, task.search, meter)
+                meter.share(1)  # the end of one key's share must not stop the other keys
+                if isinstance(found, OutOfBudget) and found.stuck is None:
+                    found = earlier or found  # a short second attempt may not get as far
+                self._record(key, label, found)
+                if self._counterexample is not None:
+                    return
+            todo = [key for key in todo if key in self._undecided]
+            if len(self._parts) == 1 or meter.is_over():
+                return
+
+    def result(self) -> Ordered | Violated | Undecided:
+        """A violation outranks an undecided key, which outranks any number of linearizable keys."""
+        statistics = Statistics(partitions=len(self._parts), engines=dict(self._engines))
+        if self._counterexample is not None:
+            return Violated(self._counterexample, statistics, operations=self._operations)
+        if self._undecided:
+            reason = next(iter(self._undecided.values())).reason
+            others = len(self._undecided) - 1
+            if others:
+                reason += f"; {others} more of {len(self._parts)} keys are undecided too"
+            hard = [
+                replace(
+                    hard_key(self._parts[key], why.stuck, is_ordered_before=why.is_ordered_before),
+                    missing_declarations=why.missing_declarations,
+                    suspicion=why.suspicion,
+                )
+                for key, why in self._undecided.items()
+            ]
+            return Undecided(reason, statistics, hard_keys=tuple(hard))
+        try:
+            order = tuple(merge(self._orders.values()))
+        except LimitReached as why:
+            return Undecided(f"{why} while the order that was found was replayed", statistics)
+        return Ordered(order, statistics, unreplayed=self._operations)
+
+    def _record(self, key: Hashable, label: str, found: Found) -> None:
+        match found:
+            case Accepted(order):
+                self._orders[key] = [self._by_index[index] for index in watched(order)]
+            case Refuted(counterexample, rule):
+                self._counterexample = replace(counterexample, rule=rule)
+            case OutOfBudget():
+                self._undecided[key] = found
+                return
+        self._engines[label] += 1

@@ -1,0 +1,36 @@
+"""Check the operations of one key. This is the only loop over the Python engines of a plan."""
+
+from gong.checker.budget import Meter
+from gong.checker.limits import LimitReached, StoppedAt, limited
+from gong.checker.linearizability.key_engine import Accepted, Declined, Refuted
+from gong.checker.linearizability.plan import key_engines
+from gong.checker.linearizability.search import general
+from gong.checker.linearizability.search.general import OutOfBudget
+from gong.checker.model import Model
+from gong.history import Operation
+
+Found = Accepted | Refuted | OutOfBudget
+
+
+def check_key(part: list[Operation], model: Model, search: str, meter: Meter) -> tuple[str, Found]:
+    """Try the model's engines and then the general search. Return the engine's label and its result.
+
+    `search` is the `engine` argument of `check`: any value but "auto" skips the model's engines.
+    """
+    found = try_engines(part, model, meter) if search == "auto" else None
+    return found or general.judge(part, model, meter, search)
+
+
+def try_engines(part: list[Operation], model: Model, meter: Meter) -> tuple[str, Found] | None:
+    """Return the label and result of the first engine that does not decline, or None if all decline."""
+    for engine in key_engines(model):
+        try:
+            with limited(meter):
+                found = engine.judge(part, model)
+        except LimitReached as why:
+            return engine.name, OutOfBudget(
+                str(why), why.stuck if isinstance(why, StoppedAt) else None
+            )
+        if not isinstance(found, Declined):
+            return engine.name, found
+    return None

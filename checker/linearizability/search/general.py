@@ -1,0 +1,256 @@
+"""Run the general search, which accepts any model and any history that other engines decline."""
+
+from collections import Counter, defaultdict
+from dataclasses import replace
+from itertools import islice
+from typing import Final
+
+from msgspec import Struct
+
+from gong.checker.budget import Budget, Meter
+from gong.checker.explain.diagnosis.own_models import difference_among
+from gong.checker.explain.findings import NoPlace
+from gong.checker.explain.hard_keys import Suspicion
+from gong.checker.explain.wording import explanation_of, name
+from gong.checker.limits import LimitReached, limited
+from gong.checker.linearizability.key_engine import Accepted, Refuted
+from gong.checker.linearizability.search import NATIVE, REFERENCE
+from gong.checker.linearizability.search.attempts import Attempts
+from gong.checker.linearizability.search.causes import explain, explain_briefly, mention
+from gong.checker.linearizability.search.coupled_keys import judge_by_keys
+from gong.checker.linearizability.search.culprit import Share, find_culprit, known_culprit
+from gong.checker.linearizability.search.guided import search_if_additive
+from gong.checker.linearizability.search.in_parts import with_proven_part
+from gong.checker.linearizability.search.lowering import (
+    Answer,
+    Lowered,
+    NativeSearch,
+    lower,
+    native_search,
+    run,
+)
+from gong.checker.linearizability.search.prepare import Problem, prepare
+from gong.checker.linearizability.search.table import IMPOSSIBLE, Table
+from gong.checker.linearizability.search.unobserved_states import merge_unobserved_states
+from gong.checker.linearizability.search.unread_strings import merge_unread_strings, told_apart
+from gong.checker.linearizability.search.wing_gong import Found, Stopped, Stuck, search
+from gong.checker.model import Model, as_written, defines
+from gong.checker.models.built_in import is_built_in
+from gong.checker.models.source.projection import Projection
+from gong.checker.support.native_part import no_native_engine
+from gong.checker.values import show
+from gong.checker.verdict import Counterexample
+from gong.history import Operation
+
+_AS_IT_IS_S: Final = 0.1
+"""The time for searching with exact strings, which explains best, before merging unread ones."""
+
+_UNGUIDED_S: Final = 0.1
+"""The time for the exhaustive search before the guided search. Most keys need much less."""
+
+_LOOKING_AHEAD_S: Final = 1.0
+"""The same for a model that declares growth, with which the exhaustive search usually finishes."""
+
+_TRANSITIONS_EXAMINED: Final = 10_000
+"""Bounds the work that is done for advice after a limit has been reached."""
+
+
+class OutOfBudget(Struct, frozen=True):
+    """Time or memory ran out."""
+
+    reason: str
+    """The limit that was reached, and how far the search got."""
+    stuck: int | None = None
+    """The index of the operation that the search did not get past, if that is known."""
+    is_ordered_before: bool = False
+    """Whether the operations that completed before `stuck` have a valid order."""
+    missing_declarations: dict[str, list[str]] = {}
+    """See `HardKey`."""
+    suspicion: Suspicion | None = None
+
+
+def judge(
+    part: list[Operation], model: Model, meter: Meter, engine: str = "auto"
+) -> tuple[str, Accepted | Refuted | OutOfBudget]:
+    """Search one object's history, and return the engine's label and its result.
+
+    Raises:
+        UnsupportedError: the native engine was requested but not built, or it fails to load.
+    """
+    native = None if engine == REFERENCE else native_search()
+    if native is None and engine == NATIVE:
+        raise no_native_engine()
+    try:
+        with limited(meter):
+            if native is not None and defines(model, "partition"):
+                by_keys = judge_by_keys(
+                    part, model, lambda few, one: _judge(few, one, meter, native)
+                )
+                if by_keys is not None:
+                    return by_keys
+            return _judge(part, model, meter, native)
+    except LimitReached as why:
+        return _name(native), OutOfBudget(f"{why} before the search ended")
+
+
+def _judge(
+    part: list[Operation], model: Model, meter: Meter, native: NativeSearch | None
+) -> tuple[str, Accepted | Refuted | OutOfBudget]:
+    engine = _name(native)
+    problem = prepare(part, model)
+    found = search(problem, meter) if native is None else _search(native, problem, meter)
+    match found:
+        case Found(order):
+            return engine, Accepted([problem.operations[number].index for number in order])
+        case Stuck() as stuck:
+            return engine, _explained(problem, stuck)
+        case Refuted():
+            return engine, found
+        case Stopped(why, event):
+            stuck_at = problem.operations[event].index if event < problem.live_count else None
+            reason = f"{why}{_place(problem, event)}"
+            missing = found.missing_declarations
+            if missing is None:
+                missing = _undeclared(problem.table)
+            return engine, OutOfBudget(reason, stuck_at, event > 0, missing, found.suspicion)
+
+
+def _undeclared(table: Table) -> dict[str, list[str]]:
+    """Return the declarations that a user's model lacks, for when there was no time to guess which fit.
+
+    A model that wrongly declares `overwrites` may get a false violation, so that needs evidence.
+    """
+    model = table.model
+    if is_built_in(model):
+        return {}
+    names = ["is_observer", "only_in", "overwrites", "grows"]
+    if not _has_seen_overwrite(table):
+        names.remove("overwrites")
+    return {name: [] for name in names if not defines(model, name)}
+
+
+def _has_seen_overwrite(table: Table) -> bool:
+    """Return whether an action has changed several states, and has always led to the same one.
+
+    The time is up, so this looks only at transitions that the search has already evaluated.
+    """
+    successors: dict[int, set[int]] = defaultdict(set)
+    changes = Counter[int]()
+    transitions = ((state, *each) for state, row in enumerate(table.rows) for each in row.items())
+    for state, action, successor in islice(transitions, _TRANSITIONS_EXAMINED):
+        successors[action].add(successor)
+        if successor not in (state, IMPOSSIBLE):
+            changes[action] += 1
+    return any(count > 1 and len(successors[action]) == 1 for action, count in changes.items())
+
+
+def explain_known(part: list[Operation], model: Model, found: Counterexample) -> Refuted:
+    """Explain a violation whose culprit and `states` another search has found, without searching.
+
+    Raises:
+        LimitReached: see `gong.checker.limits`.
+    """
+    problem = prepare(part, model)
+    return explain(problem, known_culprit(problem, found.operation, found.states))
+
+
+def _explained(problem: Problem, stuck: Stuck) -> Refuted:
+    """Explain the violation in full if there is time to call the model, and otherwise briefly."""
+    try:
+        return _with_difference(problem, explain(problem, stuck))
+    except LimitReached:
+        with limited(Meter(Budget())):
+            return explain_briefly(problem, stuck)
+
+
+def _with_difference(problem: Problem, found: Refuted) -> Refuted:
+    """Say how the result differs from what a user's model expects, in case there is no time to shrink."""
+    finding, model = found.finding, as_written(problem.table.model)
+    if not isinstance(finding, NoPlace) or is_built_in(model) or isinstance(model, Projection):
+        return found
+    culprit, part = finding.culprit, problem.operations
+    differs = difference_among(culprit, finding.possible, part, are_all=finding.are_all)
+    if differs is None:
+        return found
+    details = explanation_of(differs, culprit.operation.key)
+    shown = sorted({*found.counterexample.operations, *(one.operation for one in details.steps)})
+    counterexample = replace(found.counterexample.explained(details), operations=tuple(shown))
+    return Refuted(counterexample, found.rule, finding)
+
+
+def _name(native: NativeSearch | None) -> str:
+    return REFERENCE if native is None else NATIVE
+
+
+def _search(
+    native: NativeSearch, problem: Problem, meter: Meter
+) -> Found | Stuck | Refuted | Stopped:
+    """Run the native equivalent of `gong.checker.linearizability.search.wing_gong.search`."""
+    apart, model = lower(problem), as_written(problem.table.model)
+    if isinstance(model, Projection):
+        apart = with_proven_part(problem, apart)
+    lowered = merge_unobserved_states(problem.table, apart)
+    outgrown = merge_unread_strings(problem)
+    share = meter if outgrown is None else Share(meter, _AS_IT_IS_S)
+    if outgrown is None and not lowered.needs_are_known:
+        if not is_built_in(model) and not isinstance(model, Projection):
+            return Attempts(native, problem, lowered, meter, apart=apart).search()
+        answer = _search_with_guide(native, problem, lowered, meter)
+    else:
+        answer = run(native, problem.table, lowered, share)
+    if outgrown is not None and isinstance(answer, Stopped):
+        why = meter.exhausted()
+        if why is not None:
+            return Stopped(why, answer.event)
+        return _search_texts(native, problem, *outgrown, meter)
+    if not isinstance(answer, Answer):
+        return answer
+    if answer.status == "found":
+        return Found(answer.order)
+    return find_culprit(native, problem, lowered, answer, meter, apart=apart)
+
+
+def _search_with_guide(
+    native: NativeSearch, problem: Problem, lowered: Lowered, meter: Meter
+) -> Answer | Found | Stopped:
+    """Search briefly, then look for an order as if the object were additive, then search to the end."""
+    answer = run(
+        native,
+        problem.table,
+        lowered,
+        Share(meter, _UNGUIDED_S if lowered.reachability is None else _LOOKING_AHEAD_S),
+    )
+    if isinstance(answer, Answer):
+        return answer
+    reached = answer.event
+    guided = search_if_additive(problem, lowered)
+    if isinstance(guided, Found):
+        return guided
+    if isinstance(guided, Stopped):
+        return Stopped(guided.why, max(reached, guided.event))
+    answer = run(native, problem.table, lowered, meter)
+    if isinstance(answer, Stopped):
+        return Stopped(answer.why, max(reached, guided, answer.event))
+    return answer
+
+
+def _search_texts(
+    native: NativeSearch, problem: Problem, merged: Problem, lowered: Lowered, meter: Meter
+) -> Found | Stuck | Stopped:
+    """Run the native search with all unread strings merged into one state."""
+    answer = run(native, merged.table, lowered, meter)
+    if isinstance(answer, Stopped):
+        return answer
+    if answer.status == "found":
+        return Found(answer.order)
+    stuck = find_culprit(native, merged, lowered, answer, meter, apart=lowered)
+    return told_apart(problem, merged, stuck)
+
+
+def _place(problem: Problem, event: int) -> str:
+    """Describe how far the search got."""
+    if event >= len(problem.operations):
+        return " before the search ended"  # there was nothing to place
+    key = problem.operations[event].key
+    on_key = "" if key is None else f" on key {show(key)}"
+    return f"{on_key} at the return of {name(mention(problem, event))}"

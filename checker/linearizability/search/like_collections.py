@@ -1,0 +1,100 @@
+"""Look for an order on the guess that a user's model is a queue, a stack or a priority queue under other names.
+
+The result of a removal may depend on an insertion long before it, which is hard for every general search. The engines
+for the built-in collections take polynomial time. Their order is replayed against the user's model.
+"""
+
+from typing import Final
+
+from msgspec.structs import replace
+
+from gong.checker.limits import LimitReached, check_limits, current_meter, limited, watched
+from gong.checker.linearizability.key_engine import Accepted, Declined, KeyEngine, Refuted
+from gong.checker.linearizability.search.guesses import replayed
+from gong.checker.linearizability.search.prepare import Problem
+from gong.checker.linearizability.search.rounds import Round
+from gong.checker.linearizability.search.wing_gong import Found
+from gong.checker.model import UNKNOWN, Model
+from gong.checker.models.built_in import load
+from gong.checker.values import Value
+from gong.history import Operation
+
+_COLLECTIONS: Final = (
+    ("fifo_queue:FifoQueue", "fifo_queue:DistinctQueue", "enqueue", "dequeue", 1),
+    ("stack:Stack", "stack:DistinctStack", "push", "pop", 1),
+    ("priority_queue:PriorityQueue", "priority_queue:DistinctPriorityQueue", "insert", "poll", 1),
+    ("priority_queue:PriorityQueue", "priority_queue:DistinctPriorityQueue", "insert", "poll", -1),
+)
+"""The model, its engine, its insertion and its removal. The sign -1 stands for removing the least number."""
+
+_EXACT_S: Final = 0.5
+"""The CPU time for the exact search of a collection, if the polynomial engine declines the history."""
+
+
+class AsCollection:
+    """The guess for one object."""
+
+    def __init__(self, problem: Problem, observers: list[bool]) -> None:
+        """`observers` guesses for each class whether it never changes the state."""
+        self._problem = problem
+        actions = problem.table.actions
+        self._updates = {
+            one.f for one, is_one in zip(actions, observers, strict=True) if not is_one
+        }
+        self._inserting = {one.f for one in actions if one.value is not None}
+        self.suspects: Final[list[tuple[int, list[Value]]]] = []
+        """The violation that each engine has found: its response, and the items that it is about."""
+
+    def order(self) -> Found | None:
+        """Return the first order of an engine that the user's model allows too."""
+        if len(self._inserting) != 1 or len(self._updates - self._inserting) != 1:
+            return None
+        actions = [self._problem.table.actions[kind] for kind in self._problem.classes]
+        items = [one.value if one.f in self._inserting else one.output for one in actions]
+        items = [None if one is UNKNOWN else one for one in items]
+        are_numbers = all(one is None or type(one) in (int, float) for one in items)
+        for model, engine, insertion, removal, sign in _COLLECTIONS:
+            if sign < 0 and not are_numbers:
+                continue
+            signed = items if sign > 0 else [one and -one for one in items]
+            found = _judge(self._renamed(signed, insertion, removal), model, engine)
+            if isinstance(found, Accepted) and (order := replayed(self._problem, [*found.order])):
+                return order
+            if isinstance(found, Refuted):
+                about = [items[one] for one in found.counterexample.operations]
+                last = max(
+                    one for one in found.counterexample.operations if one < self._problem.live_count
+                )
+                self.suspects.append((last, [one for one in about if one is not None]))
+        return None
+
+    def _renamed(self, items: list[Value], insertion: str, removal: str) -> list[Operation]:
+        """Return the operations with their numbers as indices, in the order of their calls."""
+        part = []
+        for number, one in enumerate(watched(self._problem.operations)):
+            if one.f in self._inserting:
+                part.append(
+                    replace(one, index=number, f=insertion, value=items[number], output=None)
+                )
+            else:
+                name = removal if one.f in self._updates else "peek"
+                part.append(replace(one, index=number, f=name, value=None, output=items[number]))
+        return sorted(part, key=lambda one: one.call)
+
+
+def _judge(
+    part: list[Operation], model_place: str, engine_place: str
+) -> Accepted | Refuted | Declined:
+    model: Model = load(f"models.{model_place}")()
+    engine: KeyEngine = load(f"linearizability.specialized.collections.{engine_place}")()
+    if not isinstance(found := engine.judge(part, model), Declined):
+        return found
+    exact: KeyEngine = load(
+        "linearizability.specialized.collections.exact_search:ExactCollectionSearch"
+    )()
+    try:
+        with limited(Round(current_meter(), _EXACT_S)):
+            return exact.judge(part, model)
+    except LimitReached:
+        check_limits()  # those of the whole check
+        return found

@@ -1,0 +1,307 @@
+"""Lower a prepared history to integers for the native search, and decode the result.
+
+Only integers cross the boundary. The search identifies operations, classes and states by number,
+and calls back for each transition that it does not know. The model's declarations about an action
+(`Model.only_in`, `Model.overwrites`) are lowered to the same integers. Declarations are checked as
+far as is cheap: each is tested in the initial state, and every witness is replayed.
+"""
+
+from collections.abc import Callable
+from functools import cache
+from typing import Final, Literal, NamedTuple
+
+from msgspec import Struct, structs
+
+from gong.checker.budget import Meter
+from gong.checker.errors import ModelError
+from gong.checker.limits import LimitReached, Watch, limited, watched
+from gong.checker.linearizability.search.prepare import Problem
+from gong.checker.linearizability.search.reachability import Reachability, reachability_of
+from gong.checker.linearizability.search.table import IMPOSSIBLE, Table
+from gong.checker.linearizability.search.wing_gong import Stopped
+from gong.checker.model import ANYWHERE
+from gong.checker.support.native_part import native_part, unexpected_status
+
+OTHER: Final = 0
+OBSERVER: Final = 1
+OVERWRITE: Final = 2
+GROWTH: Final = 3
+"""The kinds of class. They match `Kind` in `native/search/problem.hpp`."""
+
+NOT_ASKED: Final = -2
+"""Marks a successor state that is not known in advance."""
+
+NO_STATE: Final = -3
+"""The `only_in` value of a class that is not confined to one state."""
+
+
+Step = Callable[[int, int], int]
+"""The callback for a transition that the search does not know, given a state and a class."""
+
+MayBecome = Callable[[int, int], bool]
+"""The callback that says whether a state can grow into a state that an operation needs."""
+
+NativeSearch = Callable[
+    [
+        int,
+        list[int],
+        list[int],
+        list[int],
+        list[int],
+        list[int],
+        int,
+        bool,
+        Step,
+        Watch,
+        list[int],
+        MayBecome | None,
+    ],
+    tuple[str, list[int], int, list[int], list[int], bool, int],
+]
+"""The type of `gong.checker._native.search`. `Lowered`, `run` and `Answer` explain the numbers."""
+
+
+@cache
+def native_search() -> NativeSearch | None:
+    """Return the native engine, or None if it was not built. See `native_part` for errors."""
+    found: NativeSearch | None = native_part("search")
+    return found
+
+
+class Effect(NamedTuple):
+    """What is known about a class. `Lowered` describes the fields."""
+
+    kind: int
+    only_in: int = NO_STATE
+    target: int = NOT_ASKED
+
+
+class Lowered(Struct, frozen=True):
+    """The input of the native search."""
+
+    live_count: int
+    classes: list[int]
+    """The class of each operation."""
+    arrivals: list[int]
+    """For each operation, the first response after its invocation."""
+    kinds: list[int]
+    """The kind of each class."""
+    only_in: list[int]
+    """For each class, the only state in which it matters, or `NO_STATE`."""
+    targets: list[int]
+    """For each class, the next state if it is known in advance, or `NOT_ASKED`."""
+
+    grows: list[int]
+    """For each class, 1 if the model declares that it grows the state."""
+    reachability: Reachability | None = None
+    """The states that growth can reach, if the model declares them."""
+    unseen: int = NO_STATE
+    """The state that represents all unobserved states (`gong.checker.linearizability.search.unobserved_states`)."""
+
+    @property
+    def needs_are_known(self) -> bool:
+        """Whether every class either overwrites the state or needs one particular state."""
+        kinds = set(self.classes)
+        return all(self.kinds[k] == OVERWRITE or self.only_in[k] != NO_STATE for k in kinds)
+
+    def with_effects(self, effects: list[Effect]) -> "Lowered":
+        """Replace all that is known about the classes.
+
+        Observers with unknown outcome are never required, so they are not invoked before the end. Their
+        classes are confined to one state, because they must not disable the native reductions.
+        """
+        required = set(self.classes[: self.live_count])
+        effects = [
+            Effect(OBSERVER, 0, 0) if effect.kind == OBSERVER and kind not in required else effect
+            for kind, effect in enumerate(watched(effects))
+        ]
+        kinds, only_in, targets = map(list, zip(*effects, strict=True))
+        arrivals = list(self.arrivals)
+        for number in range(self.live_count, len(arrivals)):
+            if kinds[self.classes[number]] == OBSERVER:
+                arrivals[number] = self.live_count
+        grows = [0] * len(kinds)
+        return Lowered(self.live_count, self.classes, arrivals, kinds, only_in, targets, grows)
+
+    def with_probe(self, event: int, state: int | None) -> "Lowered":
+        """Replace operation `event` with an observer of `state`, invoked just before its response.
+
+        If `state` is None, the observer is illegal in every state.
+        """
+        classes, arrivals = list(self.classes), list(self.arrivals)
+        classes[event] = len(self.kinds)
+        arrivals[event] = event
+        return structs.replace(
+            self,
+            classes=classes,
+            arrivals=arrivals,
+            kinds=[*self.kinds, OBSERVER],
+            only_in=[*self.only_in, NO_STATE if state is None else state],
+            targets=[*self.targets, IMPOSSIBLE if state is None else state],
+            grows=[*self.grows, 0],
+        )
+
+
+class Answer(Struct, frozen=True):
+    """The result of a native search that ran to its end."""
+
+    status: Literal["found", "stuck"]
+    order: list[int]
+    """If found: the operation numbers, in order."""
+    event: int
+    """If stuck: the last response that was reached."""
+    states: list[int]
+    """If stuck: the states reached at that response."""
+    reached: list[int]
+    """If stuck: the states reached anywhere in the search."""
+    looked_ahead: bool
+    """If stuck: whether a configuration was pruned because of operations after `event`."""
+    configurations: int
+
+
+def run(
+    native: NativeSearch,
+    table: Table,
+    lowered: Lowered,
+    meter: Meter,
+    *,
+    end: int | None = None,
+    look_ahead: bool = True,
+    step: Step | None = None,
+) -> Answer | Stopped:
+    """Search for a linearization of the first `end` responses, or by default of all.
+
+    `step` replaces the transitions of the table.
+
+    Raises:
+        ModelError: the model's declarations contradict its `step`.
+    """
+    rows, reachability = table.rows, lowered.reachability
+
+    # When no time is left to call the model, these callbacks stop the search and return a dummy
+    # value. The search's result is then discarded.
+    def ask(state: int, kind: int) -> int:
+        try:
+            successor = rows[state][kind] if step is None else step(state, kind)
+            if reachability is not None:
+                reachability.saw(state, kind, successor)
+        except LimitReached as why:
+            watch.stop(why)
+            return IMPOSSIBLE
+        return successor
+
+    def may_become(state: int, wanted: int) -> bool:
+        assert reachability is not None
+        try:
+            return reachability.may_become(state, wanted)
+        except LimitReached as why:
+            watch.stop(why)
+            return True
+
+    event, states = 0, list[int]()
+    try:
+        with limited(meter), Watch() as watch:
+            status, order, event, states, reached, looked_ahead, configurations = native(
+                lowered.live_count,
+                lowered.classes,
+                lowered.arrivals,
+                lowered.kinds,
+                lowered.only_in,
+                lowered.targets,
+                lowered.live_count if end is None else end,
+                look_ahead,
+                ask,
+                watch,
+                lowered.grows,
+                None if reachability is None else may_become,
+            )
+    except LimitReached as why:
+        return Stopped(str(why), event, states)
+    match status:
+        case "found" | "stuck":
+            return Answer(status, order, event, states, reached, looked_ahead, configurations)
+        case "contradicted":
+            raise contradicted(table)
+        case _:
+            raise unexpected_status(status)
+
+
+def contradicted(table: Table, said: str = "`grows` and `may_become`") -> ModelError:
+    """Return the error for a linearization that the model's declarations had ruled out."""
+    return ModelError(
+        f"the model {table.model.name} contradicts itself: its `step` allows a linearization "
+        f"that is impossible according to its {said}"
+    )
+
+
+def lower(problem: Problem) -> Lowered:
+    """Lower the problem, including the model's declarations and the effects that they imply."""
+    arrivals = [0] * len(problem.operations)
+    for event, came in enumerate(watched(problem.arrivals)):
+        for operation in came:
+            arrivals[operation] = event
+    crashed = problem.live_count
+    for event, called in enumerate(watched(problem.crashed_before)):
+        while crashed < problem.live_count + called:
+            arrivals[crashed] = event
+            crashed += 1
+    arrivals[crashed:] = [problem.live_count] * (len(arrivals) - crashed)
+    kinds, only_in, targets = [], [], []
+    for kind in range(len(problem.table.actions)):
+        what, state, target = _declared(problem.table, kind)
+        kinds.append(what)
+        only_in.append(state)
+        targets.append(target)
+    changing = {kind for kind in problem.classes if kinds[kind] != OBSERVER}
+    reachability = reachability_of(
+        problem.table, changing, {state for state in only_in if state >= 0}
+    )
+    grows = [
+        int(reachability is not None and kind in reachability.growing) for kind in range(len(kinds))
+    ]
+    return Lowered(
+        problem.live_count, problem.classes, arrivals, kinds, only_in, targets, grows, reachability
+    )
+
+
+def _declared(table: Table, kind: int) -> Effect:
+    """Return what the model declares about a class."""
+    # Bypass `table.rows`, from which explanations infer the states that the history reaches.
+    model, action = table.model, table.actions[kind]
+    if model.nondeterministic:
+        return Effect(OTHER)
+    if not table.observers[kind] and model.overwrites(action):
+        target = table.step(0, kind)
+        if target == IMPOSSIBLE or table.step(target, kind) != target:
+            raise ModelError(f"the model says that {action} overwrites any state, but it does not")
+        return Effect(OVERWRITE, target=target)
+    what = OBSERVER if table.observers[kind] else OTHER
+    only = model.only_in(action)
+    if only is ANYWHERE:
+        return Effect(what)
+    state = table.number(only)
+    if state != 0 and table.attempt(0, kind) not in (IMPOSSIBLE, 0):
+        raise ModelError(
+            f"the model says that {action} matters only in the state {only!r}, but it also "
+            f"changes {model.initial!r}"
+        )
+    return Effect(what, state, table.step(state, kind))
+
+
+def missed_by(table: Table, kind: int) -> int:
+    """Return the state in which the model declares a class illegal, or `NO_STATE`.
+
+    For a class that is confined to one state, the declaration adds nothing and is ignored.
+    """
+    model, action = table.model, table.actions[kind]
+    if model.nondeterministic or model.only_in(action) is not ANYWHERE:
+        return NO_STATE
+    state = model.not_in(action)
+    if state is ANYWHERE:
+        return NO_STATE
+    missed = table.number(state)
+    if table.step(missed, kind) != IMPOSSIBLE:
+        raise ModelError(
+            f"the model says that {action} is illegal in the state {state!r}, but it is not"
+        )
+    return missed

@@ -1,0 +1,80 @@
+"""Prove a violation near a suspected place, without searching the whole history before it.
+
+A completed operation for which the model declares `only_in` is an *anchor*: the state after it is
+certain. A window begins in that state, and the operations that overlap the anchor become optional. If the
+history has a linearization, so has the window; this is the rule `AFTER` of `gong.checker.linearizability.shrink.deletions`.
+"""
+
+from bisect import bisect_left
+from collections.abc import Iterator
+from typing import Final
+
+from msgspec.structs import replace
+
+from gong.checker.budget import Meter
+from gong.checker.errors import ModelError
+from gong.checker.limits import watched
+from gong.checker.linearizability.search.culprit import first_failure
+from gong.checker.linearizability.search.lowering import Answer, Lowered, NativeSearch, lower, run
+from gong.checker.linearizability.search.prepare import Problem, prepare
+from gong.checker.linearizability.search.wing_gong import Stuck
+from gong.checker.models.starting import starting_in
+from gong.history import Outcome
+
+_MARGINS: Final = (1, 4, 16)
+"""The numbers of anchors that successive windows include on each side of the suspected place."""
+
+
+def stuck_near(
+    native: NativeSearch, problem: Problem, lowered: Lowered, event: int, meter: Meter
+) -> Stuck | None:
+    """Return a response near `event` that no order gets past, or None if no window shows one."""
+    try:
+        for window in _windows(problem, lowered, event):
+            declared = lower(window)
+            answer = run(native, window.table, declared, meter)
+            if not isinstance(answer, Answer):
+                return None
+            if answer.status == "stuck":
+                failure, _ = first_failure(native, window, declared, answer.event, meter)
+                culprit = problem.operations.index(window.operations[failure])
+                # The history before the window may have a violation of its own.
+                return Stuck(culprit, [], is_first=False, are_all=False, is_explored=False)
+    except ModelError:
+        return None  # a window allows states that the history may not reach
+    return None
+
+
+def _windows(problem: Problem, lowered: Lowered, event: int) -> Iterator[Problem]:
+    live = lowered.classes[: problem.live_count]
+    anchors = [
+        number
+        for number, kind in enumerate(watched(live))
+        if lowered.only_in[kind] >= 0 and lowered.targets[kind] >= 0
+    ]
+    before = bisect_left(
+        anchors, lowered.arrivals[event]
+    )  # these returned before the suspect's call
+    after = bisect_left(anchors, event)
+    numbered = zip(problem.operations, problem.classes, strict=True)
+    actions = {operation.index: problem.table.actions[kind] for operation, kind in numbered}
+    for margin in _MARGINS:
+        if margin > before:
+            return
+        first = anchors[before - margin]
+        last = anchors[after + margin] if after + margin < len(anchors) else len(live) - 1
+        # An optional operation keeps its result: a model need not expect `UNKNOWN` in this history.
+        initial = problem.table.states[lowered.targets[live[first]]]
+        model = starting_in(problem.table.model, initial, lambda o: actions[o.index])
+        part = []
+        for number, operation in enumerate(watched(problem.operations)):
+            if (
+                number < lowered.arrivals[first]
+                or number == first
+                or lowered.arrivals[number] > last
+            ):
+                continue
+            is_inside = lowered.arrivals[number] > first and number <= last
+            optional = replace(operation, outcome=Outcome.UNKNOWN, return_=None)
+            part.append(operation if is_inside else optional)
+        yield prepare(part, model)

@@ -1,0 +1,151 @@
+"""Choose the explanation of a violation once it has been shrunk to a core."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+from gong.checker.explain.diagnosis import diagnose
+from gong.checker.explain.diagnosis.own_models import difference_among, difference_in_part
+from gong.checker.explain.explanation import Explanation
+from gong.checker.explain.findings import (
+    LISTED_MAX,
+    AtFirst,
+    Counted,
+    Element,
+    Finding,
+    Lock,
+    NoPlace,
+    Scope,
+    Undone,
+    as_recorded,
+    mention,
+    mentions_in,
+)
+from gong.checker.explain.wording import explanation_of
+from gong.checker.limits import LimitReached
+from gong.checker.linearizability.shrink import knowledge
+from gong.checker.linearizability.shrink.counting import effect
+from gong.checker.linearizability.shrink.shrinker import Core
+from gong.checker.model import Model
+from gong.checker.models.built_in import is_built_in, traits_of
+from gong.checker.support.shrink_steps import PartKind, Rule
+from gong.checker.values import scalars, token
+from gong.checker.verdict import Counterexample
+from gong.history import Operation
+
+BEGINNINGS: Final = frozenset({Rule.AFTER, Rule.COUNTED})
+"""The shrinking rules that replace the start of a history with the state after one operation."""
+
+
+def explain_core(
+    found: Counterexample, core: Core, model: Model, part: Sequence[Operation]
+) -> Explanation:
+    """Explain a core, of which `found` is the counterexample from before shrinking.
+
+    A diagnosis comes first, so that a common bug has the same explanation whichever engine found it.
+    Next is the finding of a specialised engine, if the core consists of the operations that it names.
+    Otherwise the finding about the core is the shortest. It is not used if shrinking deleted operations
+    that may have produced the culprit's result, because it could not say where that result came from.
+    """
+    if not is_built_in(model) and (own := _of_own_model(found, core, model, part)) is not None:
+        return own
+    unexplained = core.counterexample.operation if isinstance(core.finding, NoPlace) else None
+    # Shrinking may have used up the time, and its core must not be lost.
+    with suppress(LimitReached):
+        diagnosed = diagnose(part, model, (*core.operations, found.operation), unexplained)
+        if diagnosed is not None:
+            return explanation_of(diagnosed, found.key)
+    begun = [step.operation for step in core.steps if step.rule in BEGINNINGS]
+    rules = {step.rule for step in core.steps}
+    is_partial = Rule.UNOBSERVED in rules or (Rule.SETTLED in rules and Rule.COUNTED not in rules)
+    is_engines = found.rule != "search" and (
+        Rule.ELEMENTS in rules or set(found.operations) <= {*core.operations, *begun}
+    )
+    if is_engines or (is_partial and found.operation == core.counterexample.operation):
+        assert found.details is not None
+        return found.details
+    originals = {operation.index: operation for operation in part}
+    # The core of a user's model often keeps bystanders, which would only distract from a known cause.
+    is_relevant = traits_of(model).has_common_operations or not _names_its_cause(core.finding)
+    is_listed = is_relevant and len(core.operations) <= LISTED_MAX
+    context = [mention(originals[index], model) for index in core.operations if is_listed]
+    if Rule.COUNTED in rules:
+        return explanation_of(_counted(core, model, part), found.key, context=context)
+    finding = as_recorded(core.finding, originals)
+    return explanation_of(finding, found.key, _scope(core, model, part), context)
+
+
+def _of_own_model(
+    found: Counterexample, core: Core, model: Model, part: Sequence[Operation]
+) -> Explanation | None:
+    """Say how the result differs from what a user's model expects, unless its states are easy to read."""
+    finding, originals = core.finding, {operation.index: operation for operation in part}
+    culprit = mention(originals[core.counterexample.operation], model)
+    parts = next((step.parts or () for step in core.steps if step.rule is Rule.PART), None)
+    possible = finding.possible if isinstance(finding, NoPlace) else ()
+    are_all = isinstance(finding, NoPlace) and finding.are_all and not finding.unless_unanswered
+    if parts is None:
+        differs = difference_among(culprit, possible, part, are_all=are_all)
+        if differs is None:
+            return None
+    else:
+        states = found.states if culprit.operation.index == found.operation else ()
+        differs = difference_in_part(culprit, states, part, parts, possible if are_all else ())
+    is_listed = len(core.operations) <= LISTED_MAX and (parts is not None or not differs.sources)
+    listed = list(core.operations)
+    if not is_listed:
+        has_cause = parts is not None and _names_its_cause(finding)
+        listed = [one.operation.index for one in mentions_in(finding) if has_cause]
+        entries = {v for one in parts or () if one.kind is PartKind.ELEMENTS for v in one.values}
+        remaining = map(originals.__getitem__, core.operations)
+        about = [o.index for o in remaining if entries.intersection(scalars([o.value, o.output]))]
+        listed += about[-LISTED_MAX:]
+    context = [mention(originals[index], model) for index in listed]
+    return explanation_of(differs, found.key, _scope(core, model, part), context)
+
+
+def _names_its_cause(finding: Finding) -> bool:
+    """Return whether the finding names the operation that made the result impossible."""
+    origin = finding.origin if isinstance(finding, NoPlace) else None
+    return isinstance(origin, Undone) or (isinstance(origin, AtFirst) and origin.until is not None)
+
+
+def _scope(core: Core, model: Model, part: Sequence[Operation]) -> Scope:
+    """Derive from the shrinking steps which part of the history the core's finding is true of."""
+    begun = [step.operation for step in core.steps if step.rule in BEGINNINGS]
+    last = next((o for o in part if begun and o.index == begun[-1]), None)
+    return Scope(
+        elements=next((step.elements for step in core.steps if step.elements is not None), ()),
+        is_part=len(core.operations) < len(part) or any(step.keep for step in core.steps),
+        since=None if last is None else mention(last, model),
+        is_settled=any(step.rule is Rule.SETTLED for step in core.steps),
+    )
+
+
+def _counted(core: Core, model: Model, part: Sequence[Operation]) -> Counted:
+    """Count the changes that the core starts from, in a way that a reader can repeat in the file."""
+    by_index = {operation.index: operation for operation in part}
+    last = next(
+        by_index[s.operation]
+        for s in core.steps
+        if s.rule is Rule.COUNTED
+        if s.operation is not None
+    )
+    culprit = by_index[core.counterexample.operation]
+    assert last.return_ is not None
+    alone = next((s.elements for s in core.steps if s.elements is not None), None)
+    about = knowledge.element(model.action(culprit)) if alone is None else (token(alone[0]),)
+    done = [
+        effect(model.action(o))
+        for o in part
+        if o.return_ is not None
+        and o.return_ <= last.return_
+        and (traits_of(model).is_lock or knowledge.element(model.action(o)) == about)
+    ]
+    return Counted(
+        mention(culprit, model),
+        Lock() if traits_of(model).is_lock else Element(about[0]),
+        mention(last, model),
+        ups=done.count(1),
+        downs=done.count(-1),
+    )

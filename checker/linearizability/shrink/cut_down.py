@@ -1,0 +1,139 @@
+"""Shrink a counterexample to its core, and explain the violation in terms of that core."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from msgspec import structs
+
+from gong.checker.budget import Budget, Meter, with_memory_limit
+from gong.checker.errors import StepError
+from gong.checker.input.interpretation import interpreted
+from gong.checker.input.scope import without_remarks
+from gong.checker.limits import LimitReached, limited, watched
+from gong.checker.linearizability.key_engine import Refuted
+from gong.checker.linearizability.per_key.one_key import check_key, try_engines
+from gong.checker.linearizability.search.general import explain_known
+from gong.checker.linearizability.shrink.core_explanation import BEGINNINGS, explain_core
+from gong.checker.linearizability.shrink.shrinker import Core, shrink
+from gong.checker.model import Model
+from gong.checker.support.shrink_steps import Rule, Step
+from gong.checker.verdict import Counterexample, NotLinearizable
+from gong.history import Operation, Outcome
+from gong.history.ranks import with_distinct_ranks
+
+SHRINKING_S_MAX: Final = 10.0
+"""The time limit for shrinking, even if the budget allows more: a small core is only a convenience.
+"""
+
+_RECHECK_MAX: Final = 5_000
+_RECHECK_SHARE: Final = 10
+"""A violation found in a window is often explained better by checking the whole key again. That is
+done only for short keys, and with a tenth of the time.
+"""
+
+
+def cut_down(
+    operations: Iterable[Operation],
+    verdict: NotLinearizable,
+    model: Model,
+    *,
+    budget: Budget | None = None,
+    started: float | None = None,
+) -> NotLinearizable:
+    """Shrink the violation to a core, as far as time allows. Without time, return it unchanged.
+
+    `operations` and `model`, including its initial state, must be those that were checked.
+    `started` is the `time.monotonic()` at which the budget began to run; the default is now.
+    """
+    budget = with_memory_limit(budget)
+    limit = budget.time_limit_s
+    deadline = None if limit is None or started is None else started + limit
+    return cut_down_within(Meter(budget, deadline=deadline), operations, verdict, model)
+
+
+def cut_down_within(
+    check_meter: Meter,
+    operations: Iterable[Operation],
+    verdict: NotLinearizable,
+    model: Model,
+    taken: tuple[Step, ...] = (),
+) -> NotLinearizable:
+    """Like `cut_down`, but within the time that is left of a check.
+
+    `taken` lists the steps that have already reduced one object's history to `operations`.
+    """
+    left = check_meter.rest().left_s()
+    left = SHRINKING_S_MAX if left is None else min(left, SHRINKING_S_MAX)
+    if left <= 0:
+        return verdict
+    meter = Meter(Budget(time_limit_s=left, memory_limit_mb=check_meter.budget.memory_limit_mb))
+    try:
+        with limited(meter):
+            return _cut_down(operations, verdict, model, meter, taken)
+    except (LimitReached, StepError):
+        # `step` may fail in a state that a part of the history allows, but that no order reaches.
+        return verdict
+
+
+def _cut_down(
+    operations: Iterable[Operation],
+    verdict: NotLinearizable,
+    model: Model,
+    meter: Meter,
+    taken: tuple[Step, ...],
+) -> NotLinearizable:
+    found = verdict.counterexample
+    ranked = with_distinct_ranks(interpreted(list(watched(operations)), model))
+    by_index = {operation.index: operation for operation in ranked}
+    model = model.reading(without_remarks(list(by_index.values()), model))
+    name = model.partition(by_index[found.operation])
+    part = [
+        operation
+        for operation in watched(by_index.values())
+        if operation.outcome is not Outcome.FAILED and model.partition(operation) == name
+    ]
+    part = list(without_remarks(part, model))
+    if found.is_brief and not (found.window and len(part) > _RECHECK_MAX):
+        found = _in_full(part, model, found, meter)
+        verdict = replace(verdict, counterexample=found)
+    core = shrink(part, model, found, meter)
+    if core is None:
+        return verdict
+    # It keeps the same elements, or fewer.
+    if any(step.rule is Rule.ELEMENTS for step in core.steps):
+        taken = tuple(step for step in taken if step.rule is not Rule.ELEMENTS)
+    core = structs.replace(core, steps=(*taken, *core.steps))
+    return replace(verdict, counterexample=_with_core(found, core, model, part))
+
+
+def _in_full(
+    part: list[Operation], model: Model, brief: Counterexample, meter: Meter
+) -> Counterexample:
+    """Return a counterexample that says where the result could have come from, if time allows."""
+    meter.share(_RECHECK_SHARE if brief.window else 1)
+    if brief.states:
+        _, found = try_engines(part, model, meter) or ("", explain_known(part, model, brief))
+    else:
+        _, found = check_key(part, model, "auto", meter)
+    meter.share(1)
+    return replace(found.counterexample, rule=found.rule) if isinstance(found, Refuted) else brief
+
+
+def _with_core(
+    found: Counterexample, core: Core, model: Model, part: Sequence[Operation]
+) -> Counterexample:
+    key = Step(rule=Rule.KEY, operation=found.operation, key=found.key)
+    begun = [step.operation for step in core.steps if step.rule in BEGINNINGS]
+    shown = {*core.operations, *(index for index in begun[-1:] if index is not None)}
+    return replace(
+        found.explained(explain_core(found, core, model, part)),
+        operation=core.counterexample.operation,
+        operations=tuple(sorted(shown)),
+        core=core.operations,
+        steps=(key, *core.steps),
+        is_minimal=core.is_minimal,
+        is_brief=False,
+        window=(),
+        states=(),
+    )

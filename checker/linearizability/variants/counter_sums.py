@@ -1,0 +1,112 @@
+"""Check a counter whose adds returned numbers, which may be the sums after or before each add.
+
+The history does not say which convention the counter uses, so both are tried, and an order for
+either is a witness. If there is no such order, the counter may have lost an increment, or the
+numbers may mean something else. The verdict is then undecided, unless the reads alone show a
+violation.
+"""
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from gong.checker.answers import is_number
+from gong.checker.budget import Meter
+from gong.checker.limits import watched
+from gong.checker.linearizability.search.partition import partition
+from gong.checker.linearizability.witness import merge
+from gong.checker.model import Model
+from gong.checker.models.counter import Counter, SumAfter, SumBefore, Unanswered
+from gong.checker.values import token
+from gong.checker.verdict import Linearizable, NotLinearizable, Undecided, Verdict
+from gong.history import History, Operation, Outcome
+from gong.history.columns import NUMBER, Columns
+
+
+def choose(
+    history: History | list[Operation], model: Model, meter: Meter, check: Callable[..., Verdict]
+) -> Model | Verdict:
+    """Return the model to check the history with, or the verdict if its adds returned sums."""
+    if are_told(history, model):
+        return _check_sums(history, model, meter, check)
+    if not isinstance(history, History):
+        return model.reading(history)
+    if history.columns is not None and _are_integers(history.columns, model):
+        return model
+    return model.reading(history.operations)
+
+
+def are_told(history: History | list[Operation], model: Model) -> bool:
+    """Whether any add returned a number other than its own argument."""
+    if type(model) is not Counter:
+        return False
+    if isinstance(history, History) and (columns := history.columns) is not None:
+        if all(told & 3 != NUMBER for told in columns.answers({"add"})):
+            return False
+        adds = (columns.of({"add"}, each) for each in (columns.native.value, columns.native.output))
+        if all(told & 3 != NUMBER or told == asked for asked, told in set(zip(*adds, strict=True))):
+            return False
+    operations = history.operations if isinstance(history, History) else history
+    return any(tells_sum(operation, model) for operation in watched(operations))
+
+
+def _are_integers(columns: Columns, model: Model) -> bool:
+    """Whether only integers are added, so that nothing is rounded. No operation object is made."""
+    amounts = columns.words(columns.native.value, {"add"})
+    return type(model.initial) is int and all(word & 3 == NUMBER for word in amounts)
+
+
+def tells_sum(operation: Operation, model: Model) -> bool:
+    """Whether this operation is an add that returned a number other than its own argument."""
+    return (
+        type(model) is Counter
+        and operation.f == "add"
+        and operation.outcome is Outcome.OK
+        and is_number(operation.output)
+        and token(operation.output) != token(operation.value)
+    )
+
+
+def _check_sums(
+    history: History | list[Operation], model: Model, meter: Meter, check: Callable[..., Verdict]
+) -> Verdict:
+    """Return the verdict for a history whose adds return sums. `check` checks one variant."""
+    verdict = check(Unanswered(model.initial), meter.rest())
+    if not isinstance(verdict, Linearizable):
+        return verdict
+    why = ""
+    for reading in (SumAfter(model.initial), SumBefore(model.initial)):
+        order = _by_sum(history, reading)
+        told = check(reading, meter.rest(), proposed=order, shrink=False)
+        if isinstance(told, Linearizable):
+            return told
+        assert isinstance(told, NotLinearizable | Undecided)
+        found = _contradiction(told) if isinstance(told, NotLinearizable) else told.reason
+        why = why or found
+    return Undecided(
+        "the numbers that add returned could not be confirmed as the sums after the adds, or as "
+        f"the sums before them ({why.removesuffix('.')}). The history is linearizable without "
+        "these numbers, so omit them if they mean something else",
+        replace(verdict.statistics, engines={}),
+    )
+
+
+def _contradiction(verdict: NotLinearizable) -> str:
+    """Name, in one line, the operation whose result is not the sum."""
+    found = verdict.counterexample
+    step = next(step for step in found.timeline if step.operation == found.operation)
+    return f"no order explains this result: {step.text.removeprefix('Then ')}"
+
+
+def _by_sum(history: History | list[Operation], reading: SumAfter) -> list[int]:
+    """Order the operations by their sums: the only candidate if all adds are positive and return."""
+    operations = history.operations if isinstance(history, History) else history
+
+    def place(operation: Operation) -> tuple[float, bool, int]:
+        if operation.f == "add" and is_number(operation.output):
+            return reading.sum_after(operation.value, operation.output), False, operation.call
+        seen = operation.output if is_number(operation.output) else 0
+        return seen, operation.f != "add", operation.call
+
+    completed = [operation for operation in watched(operations) if operation.outcome is Outcome.OK]
+    parts = partition(completed, reading).values()
+    return merge([sorted(part, key=place) for part in parts])

@@ -1,0 +1,69 @@
+"""The vocabulary of plans, and the routes that several built-in models share.
+
+A plan names its engines by strings, which `gong.checker.linearizability.plan` resolves.
+"""
+
+from collections.abc import Callable
+from typing import Final
+
+from msgspec import Struct
+
+from gong.history import Outcome
+from gong.history.columns import Columns
+
+_LONG: Final = 5_000
+"""In more operations the register search usually goes astray somewhere, so the beam runs before it."""
+
+
+class Route(Struct, frozen=True):
+    """A sequence of engines, by their names in `plan.ENGINES`."""
+
+    engines: tuple[str, ...]
+    when: Callable[[Columns], bool] | None = None
+    """The property of a history that selects this route."""
+
+
+class Plan(Struct, frozen=True):
+    """How the histories of one model are checked."""
+
+    on_columns: tuple[Route, ...] = ()
+    """The first route whose condition holds runs first, if the history has columns."""
+    per_key: tuple[str, ...] = ()
+    """Names in `plan.KEY_ENGINES`. Each key that is left goes to these, then to the general search."""
+    variants: str | None = None
+    """The function that chooses among variants of the model, if `Model.reading` is not enough."""
+    first: tuple[str, ...] = ()
+    """Names in `plan.ENGINES`. These need no columns, and run before all others."""
+
+
+def _has_appends(columns: Columns) -> bool:
+    return "append" in columns.native.names
+
+
+def _has_appends_on_every_key(columns: Columns) -> bool:
+    native = columns.native
+    if not _has_appends(columns) or native.key is None:
+        return False
+    appended = columns.words(native.key, {"append"}, Outcome.OK)
+    return appended == columns.words(native.key, native.names)
+
+
+def _is_long(columns: Columns) -> bool:
+    return len(columns) > _LONG
+
+
+_ZONES: Final = ("zones", "contradiction")
+_SWEEP: Final = ("sweep", "window", "resume-sweep")
+
+OF_REGISTERS: Final = (
+    Route((*_ZONES, "dive-and-beam", "window", "register-search"), _is_long),
+    Route((*_ZONES, "dive", "window", "register-search", "beam", "window")),
+)
+OF_TEXTS: Final = (
+    Route(_SWEEP, _has_appends_on_every_key),
+    Route((*_ZONES, *_SWEEP), _has_appends),
+)
+OF_ITEMS: Final = (Route(("sweep", "few-suspects", "window", "many-suspects", "resume-sweep")),)
+OF_SUMS: Final = (Route(_SWEEP),)
+OF_LOCKS: Final = (Route(("sweep", "suspects", "window", "resume-sweep")),)
+"""The suspects always come first, because a window of a mutex ignores the sessions."""

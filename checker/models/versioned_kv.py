@@ -1,0 +1,14 @@
+"""A key-value store in which each key has its own sequence of versions."""
+
+from typing import Final
+
+from gong.checker.models.versioned_store import VersionedStore
+
+
+class VersionedKeys(VersionedStore):
+    """Each key has its own sequence of versions, as in ZooKeeper."""
+
+    name = "versioned-kv"
+
+
+MODEL: Final = VersionedKeys()

@@ -1,0 +1,114 @@
+"""Check each watch by itself: that its events were requested, and are ordered, unique and whole."""
+
+from collections.abc import Sequence
+from operator import itemgetter
+from typing import Final
+
+from msgspec import Struct
+
+from gong.checker.guarantees.tally import Tally
+from gong.checker.limits import watched
+from gong.checker.mvcc import findings
+from gong.checker.mvcc.findings import Finding, describe_change, line
+from gong.checker.mvcc.records import Change, Key, Watch
+
+_IN_LOG_ORDER: Final = itemgetter(2, 0)
+
+
+class Segment(Struct, gc=False, eq=False):
+    """A watch's statement that these are all changes of its keys from revision `first` to `last`."""
+
+    watch: Watch
+    first: int
+    last: int
+    events: list[Change]
+    """Ordered by revision, and then by key."""
+
+
+def segments_of(watches: Sequence[Watch], tally: Tally) -> list[Segment]:
+    """Return a segment for each batch that advances a watch, and report the watches that are wrong."""
+    segments = []
+    for watch in watched(watches):
+        if (finding := _flaw(watch)) is not None:
+            finding.report(tally)
+            continue
+        first = watch.revision
+        for batch in watch.batches:
+            if isinstance(batch, int):
+                first, last, events = first or batch + 1, batch, []
+            else:
+                first, last = first or batch[0][2], batch[-1][2]
+                events = sorted(batch, key=_IN_LOG_ORDER)
+            if first <= last:
+                segments.append(Segment(watch, first, last, events))
+                first = last + 1
+    return segments
+
+
+def _flaw(watch: Watch) -> Finding | None:
+    start, end, first = watch.start, watch.end, watch.revision or 0
+    delivered: set[tuple[Key, int]] = set()
+    latest = progress = 0
+    for batch in watch.batches:
+        if isinstance(batch, int):
+            if batch < max(latest, progress):
+                return _found(
+                    watch, findings.WRONG_PROGRESS, None,
+                    "a watch went back to an earlier revision",
+                    f"reported progress up to revision {batch} after it had reached revision "
+                    f"{max(latest, progress)}", rule="The revision of a watch must never decrease.",
+                )  # fmt: skip
+            progress = batch
+            continue
+        before = latest
+        for event in batch:
+            key, _, revision = event
+            is_requested = start <= key < end and revision >= first
+            is_repeated = (key, revision) in delivered
+            is_behind = revision < latest or revision <= progress or revision == before
+            if is_repeated or is_behind or not is_requested:
+                return _wrong_event(watch, event, latest, progress, is_repeated=is_repeated)
+            delivered.add((key, revision))
+            latest = revision
+    return None
+
+
+def _wrong_event(
+    watch: Watch, event: Change, latest: int, progress: int, *, is_repeated: bool
+) -> Finding:
+    key, _, revision = event
+    words = f"delivered {describe_change(event)}"
+    if not watch.start <= key < watch.end or revision < (watch.revision or 0):
+        is_in_range = watch.start <= key < watch.end
+        where = "from before its start revision" if is_in_range else "outside its range of keys"
+        return _found(
+            watch, findings.UNREQUESTED_EVENT, key, f"a watch delivered an event {where}", words,
+            rule="A watch must deliver only changes of its keys, from its start revision on.",
+        )  # fmt: skip
+    if is_repeated:
+        return _found(
+            watch, findings.DUPLICATE_EVENT, key, f"a watch repeated revision {revision}",
+            f"{words} twice", rule="A watch must deliver each event once.",
+        )  # fmt: skip
+    if revision <= progress:
+        return _found(
+            watch, findings.WRONG_PROGRESS, key, "an event followed its progress notification",
+            f"reported progress up to revision {progress}, and then {words}",
+            rule="A progress notification promises that no earlier event will follow.",
+        )  # fmt: skip
+    if revision < latest:
+        return _found(
+            watch, findings.REORDERED_EVENTS, key,
+            f"revision {revision} followed revision {latest}",
+            f"{words} after an event of revision {latest}",
+            rule="A watch must deliver events in the order of their revisions.",
+        )  # fmt: skip
+    return _found(
+        watch, findings.TORN_TRANSACTION, key, f"a watch split revision {revision}",
+        f"{words} in a later batch than another event of that revision",
+        rule="A watch must deliver all events of a revision together.",
+    )  # fmt: skip
+
+
+def _found(watch: Watch, anomaly: str, key: Key, summary: str, words: str, *, rule: str) -> Finding:
+    return Finding(anomaly, key, summary, [line(watch.row, words)], rule)

@@ -1,0 +1,89 @@
+"""Explain a violation found by the native search: a cycle, or a value that was never written.
+
+Before it searches, the native code derives precedence constraints (`native/sequential/precedence.hpp`).
+If they form a cycle, no valid order exists, and the cycle is short evidence that a person can
+follow.
+"""
+
+from dataclasses import replace
+from typing import Final
+
+from msgspec import structs
+
+from gong.checker.explain.findings import Circle, NoSource, Reason, Why
+from gong.checker.linearizability.key_engine import Refuted
+from gong.checker.linearizability.search.lowering import NO_STATE, missed_by
+from gong.checker.sequential.dead_ends import (
+    mention,
+    refuted,
+    stuck_looking_ahead,
+    stuck_nowhere_in_time,
+)
+from gong.checker.sequential.native import Answer, Edge
+from gong.checker.sequential.problem import Order, Problem
+
+_SHOWN_MAX: Final = 8
+"""The maximum number of edges of a cycle to report."""
+
+
+def explain_answer(problem: Problem, answer: Answer) -> Refuted:
+    """Build a counterexample from the result of the native search."""
+    if answer.cycle:
+        return _circle(problem, answer.cycle)
+    if answer.without_source >= 0:
+        return _without_source(problem, answer.without_source)
+    placed = sum(answer.fronts)
+    if problem.order is Order.MDL:
+        waiting = first_waiting(problem, answer.fronts)
+        return stuck_looking_ahead(problem, placed, waiting)
+    next_ones = [
+        chain[front]
+        for chain, front in zip(problem.chains, answer.fronts, strict=True)
+        if front < len(chain)
+    ]
+    return stuck_nowhere_in_time(problem, placed, next_ones, answer.states.__getitem__)
+
+
+def with_circle(found: Refuted, problem: Problem, answer: Answer) -> Refuted:
+    """Keep another search's culprit, but explain the violation by the cycle if it is short."""
+    if not 0 < len(answer.cycle) <= _SHOWN_MAX:
+        return found
+    one, circle = found.counterexample, _circle(problem, answer.cycle).counterexample
+    assert circle.details is not None
+    operations = tuple(sorted({*one.operations, *circle.operations}))
+    both = replace(one.explained(circle.details), operations=operations)
+    return structs.replace(found, counterexample=both)
+
+
+def first_waiting(problem: Problem, fronts: list[int]) -> int:
+    """Return the earliest-completing operation missing from the partial order `fronts`."""
+    for number in problem.returns:
+        if problem.place_of[number] >= fronts[problem.chain_of[number]]:
+            return number
+    return problem.returns[-1]
+
+
+def _circle(problem: Problem, cycle: list[Edge]) -> Refuted:
+    reasons = tuple(_reason(problem, edge) for edge in cycle[:_SHOWN_MAX])
+    found = Circle(problem.order is Order.MDL, reasons, max(0, len(cycle) - _SHOWN_MAX))
+    numbers = {number for edge in cycle for number in (edge.before, edge.after, edge.about)} - {-1}
+    operations = [problem.operations[number] for number in sorted(numbers)]
+    culprit = max(operations, key=lambda operation: operation.call)
+    return refuted(culprit, operations, found)
+
+
+def _reason(problem: Problem, edge: Edge) -> Reason:
+    return Reason(
+        Why(edge.why),
+        mention(problem, edge.before),
+        mention(problem, edge.after),
+        None if edge.about < 0 else mention(problem, edge.about),
+        problem.names[problem.chain_of[edge.after]],
+    )
+
+
+def _without_source(problem: Problem, number: int) -> Refuted:
+    is_miss = missed_by(problem.tables[problem.parts[number]], problem.kinds[number]) != NO_STATE
+    found = NoSource(problem.order is Order.MDL, mention(problem, number), is_miss)
+    operation = problem.operations[number]
+    return refuted(operation, [operation], found)

@@ -1,0 +1,128 @@
+"""Explain a violation by the point at which the longest partial order got stuck.
+
+Under `mdl`, the search proves that no order gets past a particular response, so that operation is
+the culprit, as in `gong.checker.linearizability.search.causes`. Sequential consistency ignores real time, so no
+single operation can be blamed. The explanation then describes the longest partial order and the
+operations that could have extended it.
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from msgspec import structs
+
+from gong.checker.explain.diagnosis import diagnose
+from gong.checker.explain.explanation import Anomaly
+from gong.checker.explain.findings import Finding, Furthest, LaterNeeds, Mention, NotInOrder, WentOn
+from gong.checker.explain.wording import explanation_of
+from gong.checker.linearizability.key_engine import Refuted
+from gong.checker.model import Action, Model
+from gong.checker.sequential.problem import LostPredecessor, Order, Problem
+from gong.checker.sequential.search import Search, Stuck
+from gong.checker.verdict import Counterexample
+from gong.history import Operation
+
+_SHOWN_MAX: Final = 8
+"""The maximum number of candidate next operations to list."""
+
+
+def refuted(
+    culprit: Operation, operations: Iterable[Operation], finding: Finding, rule: str = "search"
+) -> Refuted:
+    """Build the refutation. Each operation is shown with its key, because the keys may differ."""
+    indices = (operation.index for operation in operations)
+    return Refuted(Counterexample.of(culprit, indices, explanation_of(finding)), rule, finding)
+
+
+def explain(search: Search, stuck: Stuck) -> Refuted:
+    """Report the operation at which the longest partial order got stuck."""
+    problem = search.problem
+    waiting = problem.returns[stuck.event]
+    next_ones = [
+        chain[position]
+        for chain, position in zip(problem.chains, stuck.positions, strict=True)
+        if position < len(chain) and problem.calls[chain[position]] < problem.deadlines[stuck.event]
+    ]
+    if problem.order is Order.MDL:
+        return _stuck_at_a_return(search, stuck, waiting, next_ones)
+    return stuck_nowhere_in_time(
+        problem, stuck.placed, next_ones, lambda part: search.store.state(stuck.store, part)
+    )
+
+
+def explain_lost_predecessor(lost: LostPredecessor, model: Model) -> Refuted:
+    """Report a violation of the suffix rule."""
+    # A failed operation need not fit the model, so the model is not asked for its action.
+    failed = Mention(lost.failed, Action(lost.failed.f, lost.failed.value), model)
+    completed = Mention(lost.completed, model.action(lost.completed), model)
+    found = WentOn(lost.session, completed, failed)
+    return refuted(lost.completed, [lost.completed, lost.failed], found, "suffix rule")
+
+
+def with_diagnosis(
+    found: Refuted, parts: Iterable[Sequence[Operation]], model: Model, order: Order
+) -> Refuted:
+    """Explain the violation as a common anomaly on the culprit's key, if it is one.
+
+    Sequential consistency allows stale reads and the like, so only a value that was never written counts.
+    """
+    example = found.counterexample
+    part = next(part for part in parts if any(o.index == example.operation for o in part))
+    finding = diagnose(part, model, [example.operation])
+    if finding is None:
+        return found
+    details = explanation_of(finding, example.key)
+    if order is Order.SEQUENTIAL and details.anomaly is not Anomaly.NEVER_WRITTEN:
+        return found
+    operations = tuple(sorted({*example.operations, *(step.operation for step in details.steps)}))
+    return structs.replace(
+        found, counterexample=replace(example.explained(details), operations=operations)
+    )
+
+
+def mention(problem: Problem, number: int) -> Mention:
+    """Return operation `number` together with its action and model."""
+    table = problem.tables[problem.parts[number]]
+    return Mention(problem.operations[number], table.actions[problem.kinds[number]], table.model)
+
+
+def _stuck_at_a_return(search: Search, stuck: Stuck, waiting: int, next_ones: list[int]) -> Refuted:
+    problem = search.problem
+    if search.has_looked_ahead:
+        return stuck_looking_ahead(problem, stuck.placed, waiting)
+    states = problem.tables[problem.parts[waiting]].states
+    chain, place = problem.chain_of[waiting], problem.place_of[waiting]
+    behind = problem.chains[chain][stuck.positions[chain] : place]
+    found = NotInOrder(
+        mention(problem, waiting),
+        tuple(states[state] for state in stuck.states),
+        mention(problem, behind[0]) if behind else None,
+        problem.names[chain],
+    )
+    shown = [waiting, *behind[:_SHOWN_MAX], *next_ones[:_SHOWN_MAX]]
+    return refuted(problem.operations[waiting], [problem.operations[n] for n in shown], found)
+
+
+def stuck_looking_ahead(problem: Problem, placed: int, waiting: int) -> Refuted:
+    """Report an `mdl` violation for which only a search with lookahead has finished."""
+    culprit = problem.operations[waiting]
+    total = sum(len(chain) for chain in problem.chains)
+    return refuted(culprit, [culprit], LaterNeeds(mention(problem, waiting), placed, total))
+
+
+def stuck_nowhere_in_time(
+    problem: Problem, placed: int, next_ones: list[int], state_of: Callable[[int], int]
+) -> Refuted:
+    """Report a sequential violation: the longest partial order, and what could extend it."""
+    total = sum(len(chain) for chain in problem.chains)
+    next_ones.sort(key=lambda number: problem.operations[number].call)
+    shown = next_ones[:_SHOWN_MAX]
+    parts = [problem.parts[number] for number in shown]
+    following = tuple(
+        (mention(problem, number), problem.tables[part].states[state_of(part)])
+        for number, part in zip(shown, parts, strict=True)
+    )
+    found = Furthest(placed, total, following, len(next_ones) - len(shown))
+    operations = [problem.operations[number] for number in shown]
+    return refuted(operations[0], operations, found)

@@ -1,0 +1,332 @@
+"""Check a history against a consistency model under which objects cannot be checked separately.
+
+Linearizability is local: a history is linearizable if each object's subhistory is. Process order is
+not local (Herlihy & Wing 1990, section 3.3, show this for sequential consistency), and neither is
+the issue order of sessions. Suppose that one session writes x and then y, and another reads the new
+y and then the old x. Each object has a valid order, but the whole history has none. The whole
+history must therefore be searched at once.
+
+One direction of locality still holds. Restricting a valid order to one object gives a valid order
+of that object's subhistory. A subhistory without a valid order therefore refutes the whole history,
+and it is cheaper to search and easier to read. A subhistory with a valid order proves nothing.
+
+The linearizability check, which is fast because it is local, helps in two ways. A history that is
+not linearizable does not satisfy `mdl` either. And a linearization that happens to preserve issue
+order is already a witness, which is always the case when processes wait for their responses. An
+`mdl` order is also a `sequential` order and is easier to find, so it is tried first.
+"""
+
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
+from time import monotonic
+from typing import Final
+
+from msgspec import Struct, structs
+
+from gong.checker.budget import Budget, Meter
+from gong.checker.explain.wording import name_issued
+from gong.checker.limits import LimitReached, check_limits, limited, watched
+from gong.checker.linearizability.key_engine import Accepted, Refuted
+from gong.checker.linearizability.search import REFERENCE
+from gong.checker.linearizability.search.general import OutOfBudget
+from gong.checker.linearizability.search.partition import effort, partition
+from gong.checker.linearizability.search.wing_gong import Found
+from gong.checker.model import Model
+from gong.checker.sequential.chains import Chain, chains
+from gong.checker.sequential.cycles import explain_answer, first_waiting, with_circle
+from gong.checker.sequential.dead_ends import (
+    explain,
+    explain_lost_predecessor,
+    mention,
+    with_diagnosis,
+)
+from gong.checker.sequential.native import Answer, Stopped, lower_problem, native_orders, run
+from gong.checker.sequential.problem import Order, Problem, lost_predecessor, prepare
+from gong.checker.sequential.search import Search, Stuck
+from gong.checker.sequential.tails import without_unseen_tails
+from gong.checker.sequential.witness import validate_order
+from gong.checker.verdict import (
+    Linearizable,
+    NotLinearizable,
+    Statistics,
+    Undecided,
+    Verdict,
+    Witness,
+)
+from gong.history import Operation, Outcome
+
+ENGINE: Final = "positions"
+"""The engine label in the verdict's statistics."""
+
+_LINEARIZE_S: Final = 30.0
+"""The time for the linearizability check if no limit is set. That check may be the harder one."""
+
+_STRICTER_S: Final = 10.0
+"""The maximum time for a shortcut that looks for a stricter order than the one requested."""
+
+EXPLAIN_S: Final = 1.0
+"""The time for locating a violation once it is known to exist."""
+
+_ALONE_MAX: Final = 5_000_000
+"""Objects are first searched separately if objects times operations is at most this number.
+
+Preparing the searches takes a few seconds at this size.
+"""
+
+
+def check(
+    operations: list[Operation],
+    model: Model,
+    order: Order,
+    meter: Meter,
+    *,
+    linearize: Callable[[Budget], Verdict],
+    engine: str = "auto",
+) -> Verdict:
+    """Return the verdict of `gong.check` for `sequential` or `mdl`, replaying any witness.
+
+    `engine` is as for `gong.check`. `linearize` checks the same operations for linearizability
+    within the budget that it is given.
+
+    Raises:
+        LimitReached: there is no time left to start the search or to replay the witness.
+    """
+    if order is Order.MDL:
+        at_once = _without_tails(operations, model, meter, engine)
+        if at_once is not None:
+            return at_once
+    left_s = meter.left_s()
+    share_s = _LINEARIZE_S if left_s is None else left_s / 2
+    in_time = linearize(structs.replace(meter.budget, time_limit_s=share_s))
+    match in_time:
+        case Linearizable(witness):
+            if validate_order(operations, model, witness.order, order) is None:
+                return in_time
+        case NotLinearizable() if order is Order.MDL:
+            return replace(in_time, also={"linearizable": False})
+        case _:
+            pass
+    statistics = replace(in_time.statistics, partitions=1, engines={ENGINE: 1})
+    is_in_time = isinstance(in_time, Linearizable)
+    match judge(operations, model, order, meter, is_in_time=is_in_time, engine=engine):
+        case Accepted(found):
+            meter.share(1)
+            wrong = validate_order(operations, model, found, order)
+            assert wrong is None, f"the search produced an invalid witness: {wrong}"
+            return Linearizable(Witness(tuple(found)), statistics)
+        case Refuted(counterexample):
+            linear = None if isinstance(in_time, Undecided) else isinstance(in_time, Linearizable)
+            also = {"linearizable": linear} if order is Order.MDL else {}
+            return NotLinearizable(counterexample, statistics, also)
+        case OutOfBudget(reason):
+            return Undecided(reason, replace(statistics, engines={}))
+
+
+def _without_tails(
+    operations: list[Operation], model: Model, meter: Meter, engine: str
+) -> Verdict | None:
+    """Try to find a witness without unobserved session tails (`gong.checker.sequential.tails`).
+
+    Return None if no witness is found quickly, which proves nothing about the whole history.
+    """
+    with limited(meter):
+        rest = without_unseen_tails(operations)
+    if len(rest) == len(operations):
+        return None
+    found = judge(rest, model, Order.MDL, _part_of(meter), engine=engine, explain_s=0.0)
+    if (
+        not isinstance(found, Accepted)
+        or validate_order(operations, model, found.order, Order.MDL) is not None
+    ):
+        return None
+    crashed = sum(operation.outcome is Outcome.UNKNOWN for operation in operations)
+    statistics = Statistics(
+        operations=len(operations), crashed=crashed, partitions=1, engines={ENGINE: 1}
+    )
+    return Linearizable(Witness(tuple(found.order)), statistics)
+
+
+def judge(
+    operations: list[Operation],
+    model: Model,
+    order: Order,
+    meter: Meter,
+    *,
+    is_in_time: bool = False,
+    engine: str = "auto",
+    explain_s: float = EXPLAIN_S,
+) -> Accepted | Refuted | OutOfBudget:
+    """Decide whether the operations have a total order that satisfies `order`.
+
+    Args:
+        operations: the operations of all objects.
+        model: the sequential specification.
+        order: the consistency model.
+        meter: enforces the time and memory limits.
+        is_in_time: whether the history is known to be linearizable.
+        engine: "reference" disables the native search.
+        explain_s: the time for explaining a violation once it is known to exist.
+
+    Raises:
+        OperationError: an operation does not fit the model.
+        ModelError: the model broke its contract.
+    """
+    try:
+        with limited(meter):
+            issued = chains(operations)
+            lost = lost_predecessor(issued)
+            if order is Order.MDL and lost is not None:
+                return explain_lost_predecessor(lost, model)
+            parts = sorted(partition(operations, model).values(), key=effort)
+            search = _Searcher(issued, model, engine, explain_s)
+            is_stricter_likely = is_in_time and order is Order.SEQUENTIAL and lost is None
+            found = _in_turn(search, parts, order, meter, is_stricter_likely=is_stricter_likely)
+    except LimitReached as why:
+        return OutOfBudget(f"{why} before the search ended")
+    if isinstance(found, Refuted):
+        # If time runs out, the verdict stands with the explanation that the search gave.
+        with suppress(LimitReached), limited(meter):
+            return with_diagnosis(found, parts, model, order)
+    return found
+
+
+def _in_turn(
+    search: "_Searcher",
+    parts: list[list[Operation]],
+    order: Order,
+    meter: Meter,
+    *,
+    is_stricter_likely: bool,
+) -> Accepted | Refuted | OutOfBudget:
+    """Run the cheaper searches that may decide the history, then search all objects together."""
+    if is_stricter_likely:
+        if not search.is_native:  # the native search already tries real-time orders first
+            found = search(parts, Order.MDL, _part_of(meter))
+            if isinstance(found, Accepted):
+                return found
+    elif 1 < len(parts) <= _ALONE_MAX / sum(map(len, parts)):
+        for position, part in enumerate(parts):
+            meter.share(len(parts) + 1 - position)
+            found = search([part], order, meter)
+            if isinstance(found, Refuted):
+                return found
+    meter.share(1)
+    return search(parts, order, meter)
+
+
+def _part_of(meter: Meter) -> Meter:
+    """Return a meter with part of the remaining time, for trying a stricter order."""
+    now = monotonic()
+    until = now + _STRICTER_S
+    if meter.deadline is not None:
+        until = min(until, now + (meter.deadline - now) / 2)
+    return Meter(structs.replace(meter.budget, time_limit_s=until - now), deadline=until)
+
+
+class _Searcher(Struct, frozen=True):
+    """The settings for searching subsets of the objects of one history."""
+
+    issued: list[Chain]
+    model: Model
+    engine: str
+    explain_s: float
+
+    @property
+    def is_native(self) -> bool:
+        """Whether the native search is available and enabled."""
+        return self.engine != REFERENCE and native_orders() is not None
+
+    def __call__(
+        self, parts: list[list[Operation]], order: Order, meter: Meter
+    ) -> Accepted | Refuted | OutOfBudget:
+        """Search for an order of the operations in `parts`."""
+        with limited(meter):
+            problem = prepare(parts, self.issued, self.model, order)
+            native = native_orders() if self.is_native else None
+            lowered = None if native is None else lower_problem(problem, meter)
+            check_limits()
+        if native is None or lowered is None:
+            return self._by_reference(problem, meter)
+        answer = run(native, problem, lowered, meter)
+        if isinstance(answer, Stopped):
+            if not answer.fronts:
+                return OutOfBudget(f"{answer.why} before the search ended")
+            return _out_of_budget(problem, answer.why, first_waiting(problem, answer.fronts))
+        match answer.status:
+            case "found":
+                return self._accepted(problem, answer.order)
+            case "stuck":
+                return self._explained(problem, answer, meter)
+
+    def _by_reference(self, problem: Problem, meter: Meter) -> Accepted | Refuted | OutOfBudget:
+        search = Search(problem)
+        with limited(meter):
+            found = search.run(meter.exhausted)
+        if isinstance(found, Found):
+            return self._accepted(problem, found.order)
+        if isinstance(found, Stuck):
+            if search.has_looked_ahead:
+                plain = self._without_looking_ahead(problem, meter, self.explain_s)
+                search, found = plain or (search, found)
+            return explain(search, found)
+        return _out_of_budget(problem, found.why, problem.returns[found.event])
+
+    def _accepted(self, problem: Problem, numbers: list[int]) -> Accepted:
+        placed = [problem.operations[number].index for number in watched(numbers)]
+        if problem.order is Order.MDL:
+            placed = _with_lost_observers(placed, self.issued)
+        return Accepted(placed)
+
+    def _explained(self, problem: Problem, answer: Answer, meter: Meter) -> Refuted:
+        # The native evidence may be short already. Then spend less time on the usual explanation.
+        is_short = bool(answer.cycle) or answer.without_source >= 0
+        seconds = self.explain_s / 4 if is_short else self.explain_s
+        plain = self._without_looking_ahead(problem, meter, seconds)
+        if plain is None:
+            return explain_answer(problem, answer)
+        return with_circle(explain(*plain), problem, answer)
+
+    def _without_looking_ahead(
+        self, problem: Problem, meter: Meter, seconds: float
+    ) -> tuple[Search, Stuck] | None:
+        """Run the reference search without lookahead for at most `seconds`.
+
+        It gets stuck at a point that is easier to explain. Return None if it does not finish.
+        """
+        if seconds <= 0:
+            return None
+        left_s = meter.left_s()
+        short = Meter(
+            structs.replace(
+                meter.budget, time_limit_s=seconds if left_s is None else min(seconds, left_s)
+            )
+        )
+        plain = Search(problem, looks_ahead=False)
+        with limited(short):
+            found = plain.run(lambda: short.exhausted() or meter.exhausted())
+        return (plain, found) if isinstance(found, Stuck) else None
+
+
+def _out_of_budget(problem: Problem, why: str, waiting: int) -> OutOfBudget:
+    name = name_issued(mention(problem, waiting))
+    return OutOfBudget(f"{why}; every operation that completed before {name} could be ordered")
+
+
+def _with_lost_observers(placed: list[int], issued: list[Chain]) -> list[int]:
+    """Reinsert the observers with unknown outcome that the suffix rule requires.
+
+    `prepare` omits them. Each is inserted immediately before the next operation of its session, so
+    everything that must precede it does. It may return any result, and it changes no state.
+    """
+    inside = set(placed)
+    before: dict[int, list[int]] = {}
+    for chain in issued:
+        lost: list[int] = []
+        for operation in chain.operations if chain.is_session else ():
+            if operation.index not in inside:
+                lost.append(operation.index)
+            elif lost:
+                before[operation.index] = lost
+                lost = []
+    return [one for index in placed for one in (*before.get(index, ()), index)]
