@@ -2,13 +2,16 @@
 
 import os
 import signal
+from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
+from pkgutil import walk_packages
 from typing import Final
 
 import pytest
 from hypothesis import HealthCheck, settings
 
+import gong
 from gong.checker.errors import UnsupportedError
 from tests.support.needed import is_missing
 
@@ -62,6 +65,18 @@ def _private_state_directory(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
         yield
+
+
+@pytest.fixture(autouse=True)
+def _imports_before_pytester(request):
+    """Imports gong first. pytester forgets what its test imports, which would leave two copies."""
+    if "pytester" not in request.fixturenames:
+        return
+    for package in ("gong.history", "gong.checker", "gong.harness.testing", "gong.harness.report"):
+        for module in walk_packages(import_module(package).__path__, f"{package}."):
+            import_module(module.name)
+    for name in gong.__all__:
+        getattr(gong, name)
 
 
 @pytest.fixture

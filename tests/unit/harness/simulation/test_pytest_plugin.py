@@ -5,13 +5,10 @@ Each test runs a small suite, as its owner would.
 
 import subprocess
 import sys
-from importlib import import_module
 from pathlib import Path
-from pkgutil import walk_packages
 
 import pytest
 
-import gong
 from gong.harness.testing import failures
 from gong.harness.testing.failures import Failures, folder_name
 from gong.history import load
@@ -35,16 +32,6 @@ class Counter:
     def read(self):
         return self.sum
 """
-
-
-@pytest.fixture(scope="module", autouse=True)
-def imported() -> None:
-    """Import gong first: pytester forgets what an inner run imports, which would leave two copies."""
-    for package in ("gong.history", "gong.checker", "gong.harness.testing", "gong.harness.report"):
-        for module in walk_packages(import_module(package).__path__, f"{package}."):
-            import_module(module.name)
-    for name in gong.__all__:
-        getattr(gong, name)
 
 
 @pytest.fixture
