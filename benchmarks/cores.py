@@ -26,7 +26,7 @@ from gong.checker.values import Value
 from gong.checker.verifier.certificate import certify
 from gong.checker.verifier.verify import Flaw, verify
 from gong.history import Operation, Outcome
-from tests.support.generators import KINDS, Kind, legal_history
+from tests.support.checker.generators import KINDS, Kind, legal_history
 from tests.support.strategies import ask_cas_register, atomic_history
 
 SIZES: Final = (100, 1_000, 10_000)

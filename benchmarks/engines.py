@@ -21,7 +21,7 @@ from gong.checker.linearizability.plan import key_engines
 from gong.checker.linearizability.witness import validate_order
 from gong.checker.model import Model
 from gong.history import Operation
-from tests.support.generators import KINDS, Kind, legal_history
+from tests.support.checker.generators import KINDS, Kind, legal_history
 
 SIZES: Final = (1_000, 10_000, 100_000)
 REPEATS: Final = 3

@@ -22,7 +22,7 @@ from gong.checker import Action, Budget, Model, State, VerdictKind, check
 from gong.checker.linearizability.search import lowering
 from gong.checker.values import Value
 from gong.history import Operation, Outcome
-from tests.support.growing import Tags, model_of
+from tests.support.checker.growing_objects import Tags, model_of
 from tests.support.strategies import atomic_history
 
 TIME_LIMIT_S: Final = 10.0

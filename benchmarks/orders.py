@@ -22,8 +22,8 @@ from gong.checker.linearizability.key_engine import Accepted, Refuted
 from gong.checker.sequential import Order, validate_order
 from gong.checker.sequential.decide import judge
 from gong.history import Operation, load
-from tests.support.bursts import bursting_history
-from tests.support.sessions import (
+from tests.support.checker.mdl_histories import bursting_history
+from tests.support.checker.session_histories import (
     ask_register,
     lagging_history,
     pipelined_history,

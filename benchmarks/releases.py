@@ -20,8 +20,8 @@ from benchmarks.models import history_of
 from benchmarks.tables import add_write_option, table_head, table_row, write_table
 from benchmarks.transactions import lines_of, run, write_once, write_sessions
 from gong.history.formats.saving import save
-from tests.support.predicates import SimulatedTable
-from tests.support.transactions import REGISTERS
+from tests.support.checker.predicates import SimulatedTable
+from tests.support.checker.transactions import REGISTERS
 
 TITLE: Final = "Model or level"
 

@@ -15,7 +15,7 @@ from msgspec import structs
 
 from gong.checker import Budget, Undecided, check, find_model
 from gong.history import Operation, Outcome
-from tests.support.bursts import bursting_history, with_lost_ends
+from tests.support.checker.mdl_histories import bursting_history, with_lost_ends
 
 SIZES = ((10_000, 20), (40_000, 50), (50_000, 200))
 

@@ -35,9 +35,9 @@ from typing import Final
 
 from benchmarks.tables import add_write_option, format_table, table_head, table_row, write_table
 from gong.checker.models.isolation import LEVELS
-from tests.support.predicates import SimulatedTable
-from tests.support.transactions import LISTS, REGISTERS, Database, Step
-from tests.support.transactions_agreement import compare
+from tests.support.checker.predicates import SimulatedTable
+from tests.support.checker.transactions import LISTS, REGISTERS, Database, Step
+from tests.support.checker.transactions_agreement import compare
 
 SETTINGS: Final = ("serializable", "one-stale-read", "standby", "snapshot", "read-committed")
 

@@ -1,7 +1,7 @@
 """What is wrong with a history, as facts. `gong.checker.explain.wording` turns them into text.
 
 Engines, searches and diagnoses report findings. The docstring of each kind says what must be true of the
-operations that were examined, and `tests/property/test_explanations.py` checks that it is. If only a part of the
+operations that were examined, and `tests/property/checker/test_explain.py` checks that it is. If only a part of the
 history was examined, a `Scope` says which part. The *culprit* is the operation whose result cannot be explained.
 """
 

@@ -4,7 +4,7 @@ A view turns the paths of an action into paths over that part alone. Conditions 
 that depends on the rest becomes `ANY`. So whenever the model allows a step from s to t, the new paths allow a step
 from the part of s to the part of t. If a history has no order in a view, it therefore has none at all.
 
-Each rule here is an equation that holds whenever the original term can be evaluated. `tests/property/test_views.py`
+Each rule here is an equation that holds whenever the original term can be evaluated. `tests/property/checker/models/test_source.py`
 compares them with `step` on generated models.
 """
 

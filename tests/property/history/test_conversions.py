@@ -11,7 +11,7 @@ from gong.checker import find_model
 from gong.checker.models.by_name import BUILT_IN_NAMES
 from gong.harness.cli import main
 from gong.history.formats.saving import save
-from tests.support.model_samples import SAMPLES, saved
+from tests.support.checker.model_samples import SAMPLES, saved
 
 TARGETS = ("out.jsonl", "out.operations.jsonl", "out.cbor", "out.edn")
 

@@ -10,7 +10,7 @@ import random
 from gong.history import Operation
 from gong.history.formats.jsonl import read
 from gong.history.unpairing import events_of
-from tests.support.generators import histories
+from tests.support.checker.generators import histories
 
 
 def lines_of(operations: list[Operation]) -> list[dict[str, object]]:

@@ -14,6 +14,7 @@ from gong.checker.budget import Meter, resident_mb
 from gong.checker.limits import LimitReached, Watch, limited
 from gong.checker.linearizability.search.lowering import native_search
 from gong.history import Operation, Outcome
+from tests.support.paths import ROOT
 from tests.support.strategies import operation
 
 Row = tuple[str, Any, Any, int, int | None]
@@ -64,7 +65,7 @@ def print_excess(room_mb: int) -> None:
 @pytest.mark.parametrize("room_mb", [40, 70])
 def test_the_peak_stays_under_the_limit(room_mb: int) -> None:
     code = f"from {__name__} import print_excess; print_excess({room_mb})"
-    root = Path(__file__).parents[3]
+    root = ROOT
     printed = subprocess.check_output([sys.executable, "-c", code], cwd=root, text=True)
     assert float(printed) < 3
 

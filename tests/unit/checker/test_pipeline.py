@@ -20,9 +20,10 @@ from gong.checker.models.register import Register
 from gong.checker.models.set import Unsaid
 from gong.harness.cli.check import command
 from gong.history import Operation
+from tests.support.paths import ROOT
 from tests.support.strategies import operation
 
-ENGINES_PAGE = Path(__file__).parents[3] / "docs" / "internals" / "engines.md"
+ENGINES_PAGE = ROOT / "docs" / "internals" / "engines.md"
 REGISTER = find_model("register")
 
 needs_columns = pytest.mark.skipif(not IS_NATIVE, reason="no native engine in this build")

@@ -1,0 +1,169 @@
+"""Claim: on columns, the native search judges registers of few values as by trying every order.
+
+Larger histories are compared with the search that asks the Python model. `GONG_BUDGET` asks for
+more.
+"""
+
+import os
+import random
+import re
+from collections import Counter
+from typing import Any
+
+import pytest
+from msgspec import structs
+
+from gong.checker import Linearizable, Model, NotLinearizable, check, find_model
+from gong.checker.linearizability import columnar
+from gong.checker.linearizability.columnar import search
+from gong.checker.linearizability.witness import validate_order
+from gong.checker.verdict import Verdict
+from gong.checker.verifier.certificate import certify
+from gong.checker.verifier.verify import verify
+from gong.history import Operation, Outcome
+from tests.support.checker.brute_force import brute_force, exhaustive
+from tests.support.checker.engines import on_columns
+from tests.support.strategies import ask_cas_register, atomic_history
+
+pytestmark = pytest.mark.skipif(not columnar.IS_NATIVE, reason="no native engine in this build")
+
+BUDGET = int(os.environ.get("GONG_BUDGET", "1500"))
+
+
+def searched(history: list[Operation], model: Model) -> Verdict | None:
+    """What the search on columns says, whether or not zones would have known."""
+    return on_columns(history, model, "register-search")
+
+
+def small(rng: random.Random, model: Model) -> list[Operation]:
+    """Up to eight operations of two or three values: any overlaps, failures, crashes and results."""
+    count = rng.randrange(1, 9)
+    ends = [number for number in range(count) for _ in range(2)]
+    rng.shuffle(ends)
+    values: list[Any] = rng.choice([[1, None], [1, "b"], [1, 2, None]])
+    keys: list[Any] = rng.choice([[None], [None], ["x", "y"]])
+    made: list[Operation] = []
+    for number in sorted(range(count), key=ends.index):
+        call, return_ = (at for at, end in enumerate(ends) if end == number)
+        outcome = rng.choices(list(Outcome), [8, 1, 2])[0]
+        operation = Operation(
+            index=len(made), process=number, f="read", key=rng.choice(keys), outcome=outcome,
+            call=call, return_=None if outcome is Outcome.UNKNOWN else return_, call_time=call,
+        )  # fmt: skip
+        kind = rng.random()
+        if kind < 0.35:
+            operation = structs.replace(operation, f="write", value=rng.choice(values))
+        elif kind < 0.65 and "cas" in model.operations:
+            pair = [rng.choice(values), rng.choice(values)]
+            operation = structs.replace(operation, f="cas", value=pair, output=rng.random() < 0.5)
+        else:
+            operation = structs.replace(operation, output=rng.choice(values))
+        made.append(operation)
+    return made
+
+
+@pytest.mark.slow
+def test_verdicts_on_small_histories_match_brute_force() -> None:
+    seen: Counter[str] = Counter()
+    for seed in range(BUDGET):
+        rng = random.Random(seed)
+        model = find_model(rng.choice(["register", "cas-register", "kv"]))
+        model = model.with_initial(rng.choice([None, None, 1, "nobody's"]))
+        history = small(rng, model)
+        if not any(operation.outcome is Outcome.OK for operation in history):
+            continue  # nothing to judge, which is for `check` to say
+        verdict = searched(history, model)
+        assert verdict is not None, seed
+        assert verdict.kind is brute_force(history, model), seed
+        seen[verdict.kind.value] += 1
+        if isinstance(verdict, Linearizable):
+            assert validate_order(history, model, verdict.witness.order) is None, seed
+        elif isinstance(verdict, NotLinearizable):
+            by_python = check(history, model, engine="native", shrink=False)
+            assert isinstance(by_python, NotLinearizable), seed
+            told, expected = verdict.counterexample, by_python.counterexample
+            if told.key == expected.key:
+                assert expected.operation == told.operation
+                # The steps differ, because the search over objects also looks for the cause.
+                said, more = (
+                    re.sub(r"step \d+", "step", c.details.reason) for c in (told, expected)
+                )
+                assert more.startswith(said)
+    assert min(seen.values()) > BUDGET // 10, seen
+
+
+def open_ended(rng: random.Random, model: Model) -> list[Operation]:
+    """Up to nine operations, most of which have no answer; and some that say what was not there."""
+    count, is_kv = rng.randint(2, 9), model.name == "kv"
+    ends = [number for number in range(count) for _ in range(2)]
+    rng.shuffle(ends)
+    lost = rng.choice([0.3, 0.6, 0.8])
+    made: list[Operation] = []
+    for number in sorted(range(count), key=ends.index):
+        call, return_ = (at for at, end in enumerate(ends) if end == number)
+        pair = [rng.choice([None, 1, 2, 3]), rng.choice([1, 2, 3, 4, 5, None])]
+        f, value, output = rng.choice(
+            [
+                ("read", None, pair[1]),
+                ("write", pair[1], None),
+                ("cas", pair, True),
+                ("cas", pair, False),
+                ("delete", None, rng.choice([None, False])) if is_kv else ("write", 9, None),
+            ]
+        )
+        is_lost = f != "read" and rng.random() < lost
+        made.append(
+            Operation(
+                index=len(made), process=number, f=f, value=value, call=call, call_time=call,
+                output=None if is_lost else output, return_=None if is_lost else return_,
+                outcome=Outcome.UNKNOWN if is_lost else Outcome.OK,
+            )
+        )  # fmt: skip
+    return made
+
+
+@pytest.mark.slow
+def test_preprocessing_changes_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
+    """As if each history were a hard one: what somebody saw took place, and what nobody did is one."""
+    monkeypatch.setattr(search, "_EASY", 0)
+    seen: Counter[str] = Counter()
+    for seed in range(BUDGET):
+        rng = random.Random(f"open {seed}")
+        model = find_model(rng.choice(["cas-register", "kv"]))
+        model = model.with_initial(rng.choice([None, None, 1, "nobody's"]))
+        history = open_ended(rng, model)
+        if not any(operation.outcome is Outcome.OK for operation in history):
+            continue
+        verdict = searched(history, model)
+        assert verdict is not None, seed
+        assert isinstance(verdict, Linearizable) == exhaustive(history, model), seed
+        seen[verdict.kind.value] += 1
+        if isinstance(verdict, Linearizable):
+            assert validate_order(history, model, verdict.witness.order) is None, seed
+    assert min(seen.values()) > BUDGET // 10, seen
+
+
+@pytest.mark.parametrize("seed", range(24))
+def test_verdicts_on_larger_histories_match_the_python_model(seed: int) -> None:
+    rng = random.Random(seed)
+    model = find_model(rng.choice(["cas-register", "kv"]))
+    made = atomic_history(
+        rng,
+        model,
+        ask_cas_register,
+        operations=300,
+        processes=rng.choice([2, 5, 20]),
+        keys=rng.choice([1, 1, 7]),
+        crashed=rng.choice([0, 0.03]),
+    )
+    if seed % 2:
+        reads = [o for o in made if o.f == "read" and o.outcome is Outcome.OK]
+        for wrong in rng.sample(reads, 3):
+            made[wrong.index] = structs.replace(wrong, output=rng.choice([0, 1, 2, 3, 9]))
+    verdict = searched(made, model)
+    by_python = check(made, model, engine="native", shrink=False)
+    assert verdict is not None
+    assert verdict.kind is by_python.kind
+    whole = check(made, model)
+    assert whole.kind is by_python.kind
+    assert verify(made, certify(made, whole, model=model.name), model) is None

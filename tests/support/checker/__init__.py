@@ -1,0 +1,1 @@
+"""Generators of histories, and brute-force oracles, for the tests of the checker."""
