@@ -37,6 +37,7 @@ _OF_A_CHECK = (
     "scheduler",
     "send",
     "keep_going",
+    "record",
 )
 """With --replay and --search, the run supplies all other options of Maelstrom."""
 _EPILOG = """\b

@@ -17,7 +17,7 @@ from gong.harness.formatting.terminal import echo
 from gong.harness.overview.page import render_overview
 from gong.harness.overview.scan import scan
 from gong.harness.report import ReportError, write_run_report
-from gong.harness.report.assembly import write_page
+from gong.harness.report.assembly import is_foreign_page, write_page
 from gong.harness.report.excerpt import Excerpt
 from gong.harness.report.history_page import write_report
 from gong.history.files.directories import history_in
@@ -115,9 +115,11 @@ def _write_history_report(file: str, options: CheckOptions, excerpt: Excerpt) ->
 
 def _has_runs(directory: Path) -> bool:
     overview = scan(directory)
-    return bool(overview.suites) or any(run.path != "." for run in overview.runs)
+    return bool(overview.suites or overview.searches) or any(
+        run.path != "." for run in overview.runs
+    )
 
 
 def _refuse_to_overwrite(page: Path) -> None:
-    if page.is_file() and b'<meta name="generator" content="gong' not in page.read_bytes():
+    if is_foreign_page(page):
         raise InputError(f"{page} exists and was not written by gong; move it aside")

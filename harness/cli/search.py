@@ -17,7 +17,6 @@ from gong.harness.cli.numbers import SECONDS
 from gong.harness.cli.scheduler import connect, scheduler_options
 from gong.harness.concurrency.futures import processors, result_of
 from gong.harness.exit_codes import ExitCode
-from gong.harness.formatting.plurals import count_of
 from gong.harness.formatting.terminal import echo
 from gong.harness.planning.options import OPTIONS, flags_of, partial_options
 from gong.harness.run.display import show_line, summary
@@ -39,7 +38,7 @@ from gong.harness.workers.placement import place_runs
 
 _Command = TypeVar("_Command", bound=Callable[..., Any])
 
-_ONLY_FOR_A_SEARCH: Final = ("cpu", "jobs", "scheduler", "failures", "keep_going")
+_ONLY_FOR_A_SEARCH: Final = ("cpu", "jobs", "scheduler", "failures", "record", "keep_going")
 _NOT_FOR_A_SEARCH: Final = ("keep", "conformance", "test_count")
 _OF_THE_PLAN: Final = ("nemesis", "nemesis_interval_s", "overlap")
 
@@ -50,6 +49,13 @@ def search_options(command: _Command) -> _Command:
         "--keep-going",
         is_flag=True,
         help="Go on searching after a failure, and keep one run for each distinct kind of failure.",
+    )(command)
+    command = click.option(
+        "--record",
+        type=click.Path(file_okay=False, path_type=Path),
+        metavar="DIR",
+        help="Keep the record and the page of a search in this directory. If it has a record, "
+        "continue from that, with new seeds and with what is untried.",
     )(command)
     command = click.option(
         "--failures",
@@ -140,6 +146,7 @@ def perform_search(
             jobs=jobs,
             out=Path(out),
             failures=params["failures"],
+            record=params["record"],
             checked=checked,
         ).run(partial(_show_progress, tally))
     text = summary(result, is_verbose=is_verbose())
@@ -175,10 +182,4 @@ def _to_check(run: Path, given: dict[str, Any], *, is_local: bool) -> tuple[Retr
 
 async def _show_progress(tally: Tally) -> None:
     began = trio.current_time()
-
-    def line() -> str:
-        count = runs_being_checked()
-        checking = f"; checking {count_of(count, 'history', 'histories')}" if count else ""
-        return tally.progress_line(trio.current_time() - began) + checking
-
-    await show_line(line)
+    await show_line(lambda: tally.progress_line(trio.current_time() - began, runs_being_checked()))

@@ -1,4 +1,4 @@
-"""`gong serve`: browse runs and suites in a web browser."""
+"""`gong serve`: browse runs, searches and suites in a web browser."""
 
 from contextlib import suppress
 from pathlib import Path
@@ -31,7 +31,7 @@ Example:
     help="The port on 127.0.0.1, or 0 for any free one.",
 )
 def command(directory: Path, port: int) -> ExitCode:
-    """Browse the runs and suites in DIR, by default `runs`, until Ctrl-C.
+    """Browse the runs, searches and suites in DIR, by default `runs`, until Ctrl-C.
 
     The server is read-only, and can be reached only from this machine. `gong report DIR` writes the
     same overview to a file.

@@ -38,7 +38,7 @@ def _options_of_run(*, without: str, shown: Collection[str]) -> list[click.Param
     epilog=_SEARCH_EPILOG,
     params=_options_of_run(
         without="search",
-        shown=("system", "cpu", "failures", "keep_going", "jobs", "scheduler", "send"),
+        shown=("system", "cpu", "failures", "record", "keep_going", "jobs", "scheduler", "send"),
     ),
 )
 @click.argument("file", required=False, metavar="[FILE.py[:NAME] | FILE.yaml]")

@@ -9,7 +9,7 @@ import re
 import shutil
 import tempfile
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final
 
@@ -35,22 +35,30 @@ def in_use(folder: Path) -> Iterator[None]:
         yield
 
 
+@contextmanager
+def used_alone(folder: Path) -> Iterator[bool]:
+    """Lock a directory for the block. Yield False if another process has locked it."""
+    with _locking(folder.resolve(), fcntl.LOCK_EX | fcntl.LOCK_NB) as refusal:
+        yield not isinstance(refusal, BlockingIOError)
+
+
 def remove_if_abandoned(folder: Path) -> None:
     """Remove a directory of `scratch_directory` that no process uses. Leave any other alone."""
     if _NAME.fullmatch(folder.name):
-        with _locking(folder, fcntl.LOCK_EX | fcntl.LOCK_NB) as is_abandoned:
-            if is_abandoned:
+        with _locking(folder, fcntl.LOCK_EX | fcntl.LOCK_NB) as refusal:
+            if refusal is None:
                 shutil.rmtree(folder, ignore_errors=True)
 
 
 @contextmanager
-def _locking(folder: Path, how: int) -> Iterator[bool]:
-    """Yield whether the lock was granted. Some file systems grant none, and so nothing is removed."""
-    is_locked = False
+def _locking(folder: Path, how: int) -> Iterator[OSError | None]:
+    """Yield the error if the lock was not granted. Some file systems grant none."""
+    refusal = None
     with ExitStack() as closing:
-        with suppress(OSError):
+        try:
             descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
             closing.callback(os.close, descriptor)
             fcntl.flock(descriptor, how)
-            is_locked = True
-        yield is_locked
+        except OSError as error:
+            refusal = error
+        yield refusal

@@ -5,12 +5,21 @@ Colours are dropped, and other control characters become `\uXXXX`, which is also
 """
 
 import re
+from collections.abc import Sequence
 from typing import Final
 
 import click
 
 COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
 _CONTROL: Final = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
+_LINE_MAX: Final = 79
+"""Some terminals of 80 columns wrap a line that fills the last one."""
+
+
+def first_that_fits(lines: Sequence[str]) -> str:
+    """Return the first of these forms of a line that fits 80 columns, or else cut off the last."""
+    fitting = (line for line in lines if len(line) <= _LINE_MAX)
+    return next(fitting, f"{lines[-1][: _LINE_MAX - 1]}…")
 
 
 def without_escape_codes(text: str) -> str:

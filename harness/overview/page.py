@@ -27,13 +27,14 @@ class _Matrix(NamedTuple):
 
 
 def render_overview(root: Path) -> bytes:
-    """Return the page for the runs and suites below `root`."""
+    """Return the page for the runs, searches and suites below `root`."""
     overview = scan(root)
     counts = Counter(run.outcome for run in overview.runs)
     style, script = asset("page.css") + asset("overview.css"), script_of(["overview"])
     page = template("overview.html").render(
         title=root.resolve().name,
         runs=overview.runs,
+        searches=overview.searches,
         counts={outcome: counts[outcome] for outcome in _OUTCOMES if counts[outcome]},
         matrices=[_matrix(path, suite) for path, suite in overview.suites.items()],
         link=lambda path: quote(os.fsencode(path)),

@@ -1,4 +1,4 @@
-"""Find the runs and suites below a directory, reading only their small JSON files."""
+"""Find the runs, searches and suites below a directory, reading only their small JSON files."""
 
 import os
 import re
@@ -14,13 +14,16 @@ from gong.harness.files.stored_json import read_json
 from gong.harness.formatting.plurals import count_of
 from gong.harness.run.result import RunResult
 from gong.harness.run.stored.directory import RunDirectory
+from gong.harness.search.record.contents import PAGE_FILE, RECORD_FILE, SearchEntry, read_record
+from gong.harness.search.record.page import matrices_of
 from gong.harness.suite.results import SuiteResult
 from gong.harness.suite.store import STATE_FILE, SuiteDirectory
 
 _DEPTH_MAX: Final = 5
-_RUN_NAME: Final = re.compile(r"(?!suite-).+-\d{8}T\d{6}Z-\d+(-\d+)?")
+_RUN_NAME: Final = re.compile(r"(?!suite-|search-).+-\d{8}T\d{6}Z-\d+(-\d+)?")
 _SHRINK_NAME: Final = re.compile(r"shrink-\d{8}T\d{6}Z-\w+")
 _LINKED: Final = {"report.html": "report", "history.jsonl": "history", "result.json": "result"}
+SEARCH_FILES: Final = {PAGE_FILE: "page", RECORD_FILE: "record"}
 
 _T = TypeVar("_T")
 
@@ -66,12 +69,28 @@ class Run(Struct, kw_only=True):
     logs: list[str] = []
 
 
+class Search(Struct, kw_only=True):
+    """One row of the table of searches."""
+
+    path: str
+    files: dict[str, str]
+    details: str
+    latest: SearchEntry | None = None
+    """The last search of the record, or None if the record is damaged."""
+    test: str = ""
+    runs: int = 0
+    last_new: int | None = None
+    """The number of the last run that has reached something new."""
+    coverage: str = ""
+
+
 class Overview(Struct):
-    """The runs and the suites, newest first."""
+    """The runs, the suites and the searches, newest first."""
 
     runs: list[Run]
     suites: dict[str, SuiteResult]
     """By their directories, relative to the overview's."""
+    searches: list[Search] = []
 
 
 def scan(root: Path) -> Overview:
@@ -84,6 +103,8 @@ def scan(root: Path) -> Overview:
                 raise InputError(f"cannot list the directory: {files.strerror}")  # noqa: TRY301
             if STATE_FILE in files:
                 overview.suites[relative] = SuiteDirectory.read(path).result
+            elif RECORD_FILE in files and "run.json" not in files:
+                overview.searches.append(_read_search(path, relative, files))
             elif _is_shrinking(path.name, files):
                 overview.runs.append(_read_shrinking(path, relative, files))
             else:
@@ -92,6 +113,9 @@ def scan(root: Path) -> Overview:
             overview.runs.append(Run(path=relative, details=str(error).removeprefix(f"{path}/")))
     overview.runs.sort(key=lambda run: (run.started, run.path), reverse=True)
     overview.suites = dict(sorted(overview.suites.items(), reverse=True))
+    overview.searches.sort(
+        key=lambda each: (str(each.latest.started) if each.latest else "", each.path), reverse=True
+    )
     return overview
 
 
@@ -114,7 +138,7 @@ def _is_shrinking(name: str, files: set[str]) -> bool:
 
 
 def _directories(path: Path, depth: int) -> Iterator[tuple[Path, set[str] | OSError]]:
-    """Yield each run and suite with the names of its regular files."""
+    """Yield each run, search and suite with the names of its regular files."""
     try:
         files, inside = _list(path)
     except OSError as error:
@@ -123,7 +147,7 @@ def _directories(path: Path, depth: int) -> Iterator[tuple[Path, set[str] | OSEr
     if _is_run(path.name, files) or (depth < _DEPTH_MAX and _is_shrinking(path.name, files)):
         yield path, files
         return
-    if STATE_FILE in files:
+    if STATE_FILE in files or RECORD_FILE in files:
         yield path, files
     for name in inside if depth else ():
         if not name.startswith("."):
@@ -163,6 +187,25 @@ def _read_run(path: Path, relative: str, files: set[str]) -> Run:
     run.details = anomaly or result.reason or _caveats(result)
     run.operations, run.seconds = result.operations, result.seconds
     return run
+
+
+def _read_search(path: Path, relative: str, files: set[str]) -> Search:
+    linked = {name: word for name, word in SEARCH_FILES.items() if name in files}
+    try:
+        record = read_record(path)
+    except InputError as error:
+        return Search(path=relative, files=linked, details=str(error).removeprefix(f"{path}/"))
+    tables = (f"{each.subject} {each.tried:,}/{each.possible:,}" for each in matrices_of(record))
+    return Search(
+        path=relative,
+        files=linked,
+        details=record.latest.details,
+        latest=record.latest,
+        test=record.test,
+        runs=record.total_runs,
+        last_new=record.last_new.number if record.last_new else None,
+        coverage=", ".join(tables),
+    )
 
 
 def _caveats(result: RunResult) -> str:

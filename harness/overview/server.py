@@ -13,12 +13,15 @@ from typing import BinaryIO, ClassVar, Final
 from urllib.parse import unquote_to_bytes
 
 from gong.harness.overview.page import render_overview
-from gong.harness.overview.scan import is_run_or_suite
+from gong.harness.overview.scan import SEARCH_FILES, is_run_or_suite
+from gong.harness.report.assembly import is_foreign_page
+from gong.harness.search.record.contents import PAGE_FILE
 
 HOST: Final = "127.0.0.1"
 _OWN_NAMES: Final = re.compile(r"(127\.0\.0\.1|localhost|\[::1\])(:\d+)?", re.IGNORECASE)
 """Any other Host means that a foreign site has pointed its name at this address (DNS rebinding).
 The port is not compared, because an SSH tunnel may change it."""
+_PAGES: Final = ("/report.html", f"/{PAGE_FILE}")
 _HTML: Final = "text/html; charset=utf-8"
 _TEXT: Final = "text/plain; charset=utf-8"
 _SANDBOX: Final = "sandbox allow-scripts; frame-ancestors 'none'"
@@ -53,7 +56,7 @@ class _Handler(BaseHTTPRequestHandler):
             self.send_error(HTTPStatus.NOT_FOUND)
         else:
             with file:
-                self._send(file, _HTML if path.endswith("/report.html") else _TEXT, _SANDBOX)
+                self._send(file, _HTML if path.endswith(_PAGES) else _TEXT, _SANDBOX)
 
     do_HEAD = do_GET  # noqa: N815 - the base class looks for this name
 
@@ -74,11 +77,14 @@ class _Handler(BaseHTTPRequestHandler):
 
 
 def _open_inside(root: Path, url_path: str) -> BinaryIO | None:
-    """Open a regular file of a run or a suite. Return None for anything else."""
+    """Open a regular file of a run, a search or a suite. Return None for anything else."""
     try:
         path = (root / os.fsdecode(unquote_to_bytes(url_path)).lstrip("/")).resolve(strict=True)
         if not path.is_relative_to(root) or not stat.S_ISREG(path.stat().st_mode):
             return None
+        page = path.with_name(PAGE_FILE)  # the directory of a record may also have the user's files
+        if path.name in SEARCH_FILES and page.is_file() and not is_foreign_page(page):
+            return path.open("rb")
         owner = path.parent.parent if path.parent.name == "logs" else path.parent
         if not owner.is_relative_to(root) or not is_run_or_suite(owner):
             return None

@@ -68,8 +68,7 @@ def _untried(fractions: Mapping[str, float], memory: Memory) -> dict[str, float]
     """Return the chances of the recipes that have had no run, if this run is for one of them."""
     if memory.number is None or memory.number % 3 == 0:
         return {}
-    tries = memory.tries(RECIPE)
-    untried = {name: fraction for name, fraction in fractions.items() if not tries[name]}
+    untried = {name: fractions[name] for name in memory.untried(RECIPE, fractions)}
     if untried and not memory.runs_in_progress:  # no other job can have made the same choice
         return {max(untried, key=untried.__getitem__): 1.0}
     return untried

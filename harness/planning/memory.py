@@ -8,7 +8,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
-from typing import Final
+from typing import Final, TypeVar
 
 from gong.harness.planning.costs import Costs
 
@@ -26,6 +26,8 @@ _ROUNDS_MAX: Final = 10
 """A value that is further ahead loses no more weight, so that no weight underflows to zero."""
 _OPENING_RUNS: Final = 2
 
+_T = TypeVar("_T")
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Experience:
@@ -36,6 +38,8 @@ class Experience:
     costs: Costs
     cpu_s_of_recipes: Mapping[str, float] = field(default_factory=dict)
     """The mean CPU time of the finished runs of each recipe."""
+    earlier_choices: frozenset[str] = frozenset()
+    """The choices of the searches that this one continues."""
 
 
 class Memory:
@@ -48,6 +52,7 @@ class Memory:
         """The place of this run in its search, from 0, or None for a single varied run."""
         self.costs = experience.costs if experience else None
         self._cpu_s_of_recipes = experience.cpu_s_of_recipes if experience else {}
+        self._earlier = experience.earlier_choices if experience else frozenset()
         self._tries = defaultdict[str, Counter[str]](Counter)
         for choice, runs in Counter(already_tried).items():
             subject, _, value = choice.partition(": ")
@@ -56,6 +61,16 @@ class Memory:
     def tries(self, subject: str) -> Counter[str]:
         """Return the number of runs with each value of a subject, such as `fault` or `workload`."""
         return self._tries[subject]
+
+    def is_left_over(self, subject: str, value: str) -> bool:
+        """Return whether this search continues others, and neither it nor they have made a choice."""
+        is_tried = self.tries(subject)[value] or f"{subject}: {value}" in self._earlier
+        return bool(self._earlier) and not is_tried
+
+    def untried(self, subject: str, values: Iterable[str]) -> list[str]:
+        """Return the values that earlier searches have left over, or else all that this one lacks."""
+        untried = [value for value in values if not self.tries(subject)[value]]
+        return [value for value in untried if self.is_left_over(subject, value)] or untried
 
     def turns_of_recipes(self) -> Mapping[str, float]:
         """Return how much each recipe has had of the search, in runs of average cost."""
@@ -118,7 +133,7 @@ class Choices:
         A value that is listed twice gets twice as many turns.
         """
         tries = self.memory.tries(subject)
-        untried = [value for value in values if not tries[value]]
+        untried = self.memory.untried(subject, values)
         turns = tries - self.memory.tries(_out_of_turn(subject))
         weights = in_rotation(Counter(untried or values), turns)
         (chosen,) = self.random.choices(list(weights), list(weights.values()))
@@ -162,14 +177,25 @@ def recipe_of(made: Mapping[str, bool]) -> str | None:
     return next((value for subject, _, value in chosen if subject == RECIPE), None)
 
 
+def shown_choices(made: Mapping[str, bool]) -> dict[str, bool]:
+    """Leave out the entries that only keep track of turns and links."""
+    internal = DRAWN, _LINKS, _out_of_turn("")
+    return {name: made[name] for name in made if not name.partition(": ")[0].endswith(internal)}
+
+
+def by_subject(choices: Mapping[str, _T]) -> dict[str, dict[str, _T]]:
+    """Group what is known about each choice by its subject, and then by its value."""
+    grouped: dict[str, dict[str, _T]] = {}
+    for choice, known in choices.items():
+        subject, _, value = choice.partition(": ")
+        grouped.setdefault(subject, {})[value] = known
+    return grouped
+
+
 def untried_values(made: Mapping[str, bool]) -> dict[str, list[str]]:
     """Return the choices that no run of a search has made, by their subjects."""
-    untried: dict[str, list[str]] = {}
-    for choice, was_made in made.items():
-        if not was_made:
-            subject, _, value = choice.partition(": ")
-            untried.setdefault(subject, []).append(value)
-    return untried
+    untried = by_subject({choice: None for choice, was_made in made.items() if not was_made})
+    return {subject: list(values) for subject, values in untried.items()}
 
 
 def untried_note(made: Mapping[str, bool]) -> str | None:

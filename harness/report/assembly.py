@@ -32,6 +32,11 @@ def write_page(path: Path, page: str) -> None:
         raise ReportError(f"{path}: cannot write the report: {error.strerror}") from error
 
 
+def is_foreign_page(path: Path) -> bool:
+    """Return whether there is a file that gong has not written, and so must not replace."""
+    return path.is_file() and b'<meta name="generator" content="gong' not in path.read_bytes()
+
+
 def data_block(data: object) -> str:
     """Encode `data` as JSON that is safe inside a script element."""
     words = json.dumps(data, ensure_ascii=True, separators=(",", ":"), allow_nan=False)

@@ -20,7 +20,7 @@ from rich.text import Text
 from gong.harness.concurrency.interrupts import discard_lost_output
 from gong.harness.containers.images.names import short_id
 from gong.harness.formatting.plurals import count_of, times
-from gong.harness.formatting.terminal import echo, without_escape_codes
+from gong.harness.formatting.terminal import echo, first_that_fits, without_escape_codes
 from gong.harness.formatting.text import visible, visible_lines
 from gong.harness.report.coverage_table import COVERAGE_COLUMNS, columns_for, coverage_row
 from gong.harness.report.remarks import remarks_of
@@ -77,7 +77,7 @@ async def show_line(
                     for warning in warnings[shown:]:
                         console.print(Text(f"warning: {visible(warning)}"))
                     shown = len(warnings)
-                    live.update(Text(line()), refresh=True)
+                    live.update(Text(line(), no_wrap=True, overflow="ellipsis"), refresh=True)
                     await trio.sleep(REFRESH_S)
         while True:
             for warning in warnings[shown:]:
@@ -110,13 +110,18 @@ def progress_line(progress: Progress, now: float) -> str:
     """Format the elapsed time, the phase, the counts of operations and faults, and the leader."""
     if not progress.started_at:
         waiting = progress.waits_for and f": waiting for {progress.waits_for}"
-        return f"{progress.phase}{waiting} …"
-    faults = "  ".join(f"{name} {count}" for name, count in progress.fault_stats.faults.items())
-    return (
-        f"{now - progress.started_at:6.1f} s  {progress.phase:<11}  {progress.ok:,} ok  "
-        f"{progress.failed:,} failed  {progress.unknown:,} unknown  {faults}  "
-        f"{f'leader: {progress.leader}' if progress.leader else ''}"
-    ).rstrip()
+        return first_that_fits([f"{progress.phase}{waiting} …"])
+    counts = (
+        f"{now - progress.started_at:6.1f} s  {progress.phase}  {progress.ok:,} ok  "
+        f"{progress.failed:,} failed  {progress.unknown:,} unknown"
+    )
+    faults = progress.fault_stats.faults
+    kinds = "".join(f"  {name} {count}" for name, count in faults.items())
+    total = f"  {count_of(sum(faults.values()), 'fault')}" if faults else ""
+    leader = f"  leader: {progress.leader}" if progress.leader else ""
+    without_ballot = leader.partition(",")[0]
+    endings = kinds + leader, total + without_ballot, total
+    return first_that_fits([counts + ending for ending in endings])
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -268,21 +273,31 @@ def _ending(result: RunResult, detail: _Detail) -> Iterator[tuple[str, str]]:
     elif not search:
         yield from _about_repeating(result)
     if search:
-        yield "search", _extent(search)
-        if any(search.cpu_s.values()) and (is_verbose or result.outcome == "undecided"):
-            yield "CPU time", _shares(search.cpu_s)
-        if result.run is None:
-            yield from _totals(result, search, is_verbose=is_verbose)
-        elif search.runs > 1 and search.operations and has_figures:
-            yield "all runs", _in_all(search)
-        yield from _failures(search)
+        yield from _about_search(result, search, is_verbose=is_verbose, has_figures=has_figures)
     if result.outcome == "passed" and not is_verbose:
         yield _UNTESTED, f"{visible(untested_line(result))} (see --verbose)"
+    if search and search.page and (is_verbose or result.outcome != "failed"):
+        yield "coverage", search.page
     if search and result.run is None:
         return
     yield "report", f"{result.run}/report.html"
     if result.replay and result.outcome != "passed":
         yield "replay", result.replay
+
+
+def _about_search(
+    result: RunResult, search: Searched, *, is_verbose: bool, has_figures: bool
+) -> Iterator[tuple[str, str]]:
+    yield "search", _extent(search)
+    if search.earlier_runs and result.outcome != "failed":
+        yield "continues", f"a record of {count_of(search.earlier_runs, 'earlier run')}"
+    if any(search.cpu_s.values()) and (is_verbose or result.outcome == "undecided"):
+        yield "CPU time", _shares(search.cpu_s)
+    if result.run is None:
+        yield from _totals(result, search, is_verbose=is_verbose)
+    elif search.runs > 1 and search.operations and has_figures:
+        yield "all runs", _in_all(search)
+    yield from _failures(search)
 
 
 def _failures(search: Searched) -> Iterator[tuple[str, str]]:

@@ -222,6 +222,11 @@ class Searched(Struct, frozen=True, kw_only=True):
     """In the check of a fix, how many runs passed and reached the step that was reached least."""
     kept: list[str] = []
     """The directories of the runs to which the warnings refer."""
+    record: str | None = None
+    page: str | None = None
+    """The paths of the search's record and of the page that shows it."""
+    earlier_runs: int = 0
+    """The number of runs of the earlier searches in that record."""
 
 
 class RunResult(Struct, frozen=True, kw_only=True):

@@ -15,7 +15,7 @@ from gong.harness.errors import InputError
 from gong.harness.planning.options import OPTIONS
 from gong.harness.run.job import Job
 from gong.harness.run.launch import FinishedRun, job_for, refuse_misplaced_call
-from gong.harness.run.result import CODES
+from gong.harness.run.result import CODES, RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.run.user_tests.definition import Test
 from gong.harness.run.user_tests.pickling import pickled_test
@@ -36,6 +36,7 @@ def search(
     cpu: float | None = None,
     out: str | PathLike[str] | None = None,
     failures: str | PathLike[str] | None = None,
+    record: str | PathLike[str] | None = None,
     keep_going: bool = False,
     jobs: int | None = None,
     **changes: Any,  # noqa: ANN401 - as in `Test`
@@ -51,6 +52,8 @@ def search(
         cpu: the CPU time in seconds, of all its processes together, after which the search also ends.
         out: the directory in which a failed run is kept, by default `runs`.
         failures: a directory in which each failure is stored. Those in it are tried first.
+        record: the directory for the record and the page of the search, by default a new one in
+            `out`. If it has a record, the search continues from that.
         keep_going: whether to go on after a failure, and keep one run of each kind.
         jobs: the number of concurrent runs. By default, the search uses all cores, or its share of
             them under pytest-xdist.
@@ -90,13 +93,21 @@ def search(
             jobs=jobs,
             out=Path(out or OPTIONS["out"].default),
             failures=folder,
+            record=None if record is None else Path(record),
         )
         result = searching.run()
     if searching.signal is not None:
         raise_signal(searching.signal)  # Ctrl-C must also stop the caller, such as pytest
-    for retry in trial.retries if result.outcome == "passed" else ():
-        if not retry.times_reached:  # pytest shows nothing of a test that passes, except warnings
-            warnings.warn(f"{retry.source} was not tested: {retry.why_untested()}", stacklevel=2)
+    return _finished(searching, result)
+
+
+def _finished(searching: Search, result: RunResult) -> FinishedRun:
+    """Also issue warnings, because pytest shows nothing else of a test that passes."""
+    for retry in searching.trial.retries if result.outcome == "passed" else ():
+        if not retry.times_reached:
+            warnings.warn(f"{retry.source} was not tested: {retry.why_untested()}", stacklevel=3)
+    for warning in searching.recorder.warnings:
+        warnings.warn(warning, stacklevel=3)
     directory = RunDirectory(Path(result.run or searching.out))
     return FinishedRun(directory, result.as_json(), CODES[result.outcome])
 

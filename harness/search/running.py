@@ -25,6 +25,7 @@ from gong.harness.run.job import Job
 from gong.harness.run.result import DistinctFailure, FindingKind, RunResult
 from gong.harness.run.stored.directory import RunDirectory
 from gong.harness.search.planning import Trial
+from gong.harness.search.record.recorder import Recorder, recording
 from gong.harness.search.retries import Retry
 from gong.harness.search.scenario import scenario_of
 from gong.harness.search.stored import store_failure
@@ -57,10 +58,13 @@ class Search:
     out: Path
     failures: Path | None = None
     """The directory in which failures are stored."""
+    record: Path | None = None
+    """The directory of the record to continue. By default, the search begins one in `out`."""
     checked: Retry | None = None
     """The failure whose fix is checked. The search then performs no other runs."""
     signal: int | None = None
     """The signal that has interrupted the search."""
+    recorder: Recorder = field(init=False)
     _why_real_time: str | None = None
     """Why the search has given up virtual time."""
     _compared: set[str] = field(default_factory=set)
@@ -70,6 +74,15 @@ class Search:
 
     def run(self, show: Callable[[], Awaitable[None]] = trio.sleep_forever) -> RunResult:
         """Return the result. Call this outside Trio. `show` displays the tally until cancelled."""
+        with recording(self.record, self.out, self.trial, self.tally.meter) as self.recorder:
+            self.tally.first_seed = self.recorder.record.latest.first_seed
+            result = self.recorder.conclude(self._search(show))
+        if result.run is not None:
+            RunDirectory(Path(result.run)).write_result(result)
+            write_run_report(Path(result.run))
+        return result
+
+    def _search(self, show: Callable[[], Awaitable[None]]) -> RunResult:
         tally, out = self.tally, self.out
         with ExitStack() as scratch:
             with as_input_error(OSError, where="--out"):
@@ -94,19 +107,17 @@ class Search:
         if not self.trial.has_time_limit:
             text = _LONGER_RUNS.sub(b"un a longer search", msgspec.json.encode(result.as_json()))
             result = RunResult.of(msgspec.json.decode(text))
-        if result.run is not None:
-            RunDirectory(Path(result.run)).write_result(result)
-            write_run_report(Path(result.run))
         return result
 
     async def _try_seeds(self, out: Path, show: Callable[[], Awaitable[None]]) -> None:
         tally = self.tally
-        seeds, began, may_end = count(tally.first_seed), trio.current_time(), trio.Event()
+        began, may_end = trio.current_time(), trio.Event()
 
         async def work(number: int) -> None:
             # A run in real time needs two cores.
             while not (self._why_real_time and number % 2):
-                await self._try_seed(next(seeds), out, elapsed_s=trio.current_time() - began)
+                seed = self.recorder.take_seed()
+                await self._try_seed(seed, out, elapsed_s=trio.current_time() - began)
                 if self._may_end():
                     may_end.set()
                 is_used_up = tally.used_share(trio.current_time() - began) >= 1
@@ -135,6 +146,7 @@ class Search:
             with bare_errors(WorkLost, InputError):
                 async with until_signal(interrupt), trio.open_nursery() as working:
                     working.start_soon(show)
+                    working.start_soon(self.recorder.keep_saving)
                     working.start_soon(end_at_limit)
                     for number in range(self.jobs):
                         working.start_soon(work, number)
@@ -148,8 +160,7 @@ class Search:
         if retry := self._next_retry(elapsed_s):
             job = retry.next_job(job)
         else:
-            job = job.with_options(already_tried=tuple(self.tally.tried))
-            job = dataclasses.replace(job, experience=self.tally.start_new_run())
+            job = self._with_experience(job)
         job = dataclasses.replace(job, report="never")
         result = await self._perform(job, out)
         if is_virtual and not retry and (sign := self._sign_for_real_time(result)):
@@ -157,9 +168,20 @@ class Search:
                 result = real
             elif self._why_real_time:
                 return  # another job has made the change
+        self.recorder.add(result, job.options.get("seed"), is_retry=retry is not None)
         for unneeded in self.tally.add(result, retry):
             if unneeded.run is not None:
                 shutil.rmtree(out / Path(unneeded.run).name, ignore_errors=True)
+
+    def _with_experience(self, job: Job) -> Job:
+        """Tell a new run what this search and those that it continues have tried."""
+        recorder = self.recorder
+        recorded = recorder.record.already_tried() if recorder.earlier_runs else ()
+        experience = dataclasses.replace(
+            self.tally.start_new_run(), earlier_choices=recorder.earlier_choices
+        )
+        job = job.with_options(already_tried=(*recorded, *self.tally.tried))
+        return dataclasses.replace(job, experience=experience)
 
     async def _perform(self, job: Job, out: Path) -> RunResult:
         self.tally.unfinished += 1

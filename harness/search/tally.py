@@ -12,7 +12,8 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from gong.harness.cluster.log_excerpt import LastWords
-from gong.harness.formatting.plurals import count_of, times
+from gong.harness.formatting.plurals import count_of
+from gong.harness.formatting.terminal import first_that_fits
 from gong.harness.planning.costs import Usage, costs_of
 from gong.harness.planning.memory import Experience, recipe_of, untried_note, with_injected
 from gong.harness.run.checks.application import untried_calls
@@ -380,24 +381,26 @@ class Tally:
             search=searched,
         )
 
-    def progress_line(self, elapsed_s: float) -> str:
-        """Describe how far the search has come."""
+    def progress_line(self, elapsed_s: float, checking: int = 0) -> str:
+        """Describe how far the search has come. The last parts are left out if they do not fit."""
         parts = [f"{self.outcomes['passed']:,} passed"]
         if self.failures:
             parts.append(f"{self.outcomes['failed']:,} failed")
         if undecided := self.outcomes["undecided"]:
             parts.append(f"{undecided:,} undecided")
+        checks = [f"checking {count_of(checking, 'history', 'histories')}"] if checking else []
+        parts += *checks, count_of(self.faults.total(), "fault")
         if self.virtual_s:
             parts.append(f"{self.virtual_s:,.0f} virtual seconds")
-        parts.append(count_of(self.faults.total(), "fault"))
         if changes := self._totals.counts["leader_changes"]:
-            parts.append(f"the leader changed {times(changes)}")
+            parts.append(count_of(changes, "leader change"))
         if not self.runs:
-            parts = [_first_run(self.folder)]
+            parts = checks or _first_run(self.folder)
         used = f"{_of_limit(elapsed_s, self.limit_s)} s"
         if self.cpu_limit_s < inf:
             used += f", {_of_limit(self.meter.total_s(), self.cpu_limit_s)} CPU s"
-        return f"searching, {used}: {', '.join(parts)}"
+        ends = range(len(parts), 0, -1)
+        return first_that_fits([f"searching, {used}: {', '.join(parts[:end])}" for end in ends])
 
 
 def _of_limit(used_s: float, limit_s: float) -> str:
@@ -439,14 +442,14 @@ def _as_retried(result: RunResult, retry: Retry) -> RunResult:
     )
 
 
-def _first_run(folder: Path | None) -> str:
+def _first_run(folder: Path | None) -> list[str]:
     """Say how far the oldest run in a directory has come."""
     run = min(folder.glob("[!.]*-*/run.json"), default=None) if folder else None
     if run is None or not (history := RunDirectory(run.parent).history).exists():
-        return "waiting for the first run"
+        return ["waiting for the first run"]
     if (shown := read_progress(run.parent)) is None:  # it is in real time, or is being checked
-        return f"the first run has recorded {history.stat().st_size // 1000:,} kB of history"
+        return [f"first run at {history.stat().st_size // 1000:,} kB of history"]
     operations = count_of(sum(shown.figures[n] for n in ("ok", "failed", "unknown")), "operation")
     faults = count_of(sum(shown.faults.values()), "fault")
     place = f"{shown.loaded_s or 0:.0f} s ({shown.figures['phase']})"
-    return f"first run at {place}, {operations}, {faults}"
+    return [f"first run at {place}", operations, faults]

@@ -130,6 +130,10 @@ class CallCoverage(PointCoverage):
             tries[action] += self.tried[point_of(at_empty_poll(action), call)]
         return dict(+tries)
 
+    def _untried_at(self, call: Call) -> list[Action]:
+        tried = self._tries_at(call)
+        return [each for each in ACTIONS if point_of(each, call) in self.seen and each not in tried]
+
     def _polls_at(self, call: Call) -> dict[str, Any]:
         if not (empty := self.contents[call, Content.NOTHING]):
             return {}
@@ -172,6 +176,7 @@ class CallCoverage(PointCoverage):
                 "seen": self.calls[call],
                 "may_write": not is_minor(call),
                 "tried": self._tries_at(call),
+                "untried": self._untried_at(call),
             }
             | self._polls_at(call)
             for call in ordered

@@ -197,6 +197,7 @@ def _a_few(kinds: Sequence[Kind], choices: Choices, *, most: int) -> list[str]:
     weights = in_rotation(turns, tries)
     # Sorting by exponential variates is a weighted draw without replacement.
     ranked = sorted(weights, key=lambda name: random.expovariate(weights[name]))
+    ranked.sort(key=lambda name: not choices.memory.is_left_over(DRAWN, name))
     if tries:  # a short search must not miss the frequent kinds
         ranked.sort(key=lambda name: name in frequent and name not in tries, reverse=True)
     drawn = ranked[: random.randint((most + 1) // 2, most)]

@@ -78,7 +78,7 @@ def _name_of_test(options: RunOptions) -> str:
     return running["function"] if running else "test"
 
 
-def _new_directory(out: Path, name: str) -> Path:
+def new_directory(out: Path, name: str) -> Path:
     """Create a directory. Its name gets a number if a run with this seed began in the same second."""
     path, number = out / name, 1
     while True:
@@ -107,7 +107,7 @@ class RunDirectory:
         """
         started = datetime.now(UTC)
         name = f"{_name_of(options)}-{started:%Y%m%dT%H%M%SZ}-{options.seed}"
-        run = cls(_new_directory(options.out, name))
+        run = cls(new_directory(options.out, name))
         run._write("run.json", run._description(options, model, started))
         run._link_latest()
         return run
@@ -167,7 +167,7 @@ class RunDirectory:
 
     def move_into(self, out: Path, *, is_latest: bool = True) -> "RunDirectory":
         """Move the directory within its file system, and by default point `latest` in `out` at it."""
-        moved = RunDirectory(_new_directory(out, self.path.name))
+        moved = RunDirectory(new_directory(out, self.path.name))
         self.path.replace(moved.path)
         if is_latest:
             moved._link_latest()

@@ -147,7 +147,7 @@ def test_a_load_that_blocks_gong_in_real_time_is_interrupted(run, tmp_path):
     assert "store_test.py:" in result["reason"]
 
 
-def test_a_search_that_is_killed_leaves_no_directory(run, tmp_path):
+def test_a_search_that_is_killed_leaves_only_its_record(run, tmp_path):
     del run  # it has written the test
     command = [sys.executable, "-m", "gong", "search", "store_test.py", "--time=300", "--jobs=1"]
 
@@ -162,7 +162,10 @@ def test_a_search_that_is_killed_leaves_no_directory(run, tmp_path):
             wait_until(lambda: any(tmp_path.glob("runs/.search-*/*/history.jsonl")))
         finally:
             search.send_signal(signal.SIGKILL)
-    wait_until(lambda: not any((tmp_path / "runs").iterdir()))
+    wait_until(lambda: not any(tmp_path.glob("runs/.search-*")))
+    (left,) = (tmp_path / "runs").iterdir()
+    assert "or was killed" in (left / "search.html").read_text()
+    assert '"outcome":"unfinished"' in (left / "search.json").read_text()
 
 
 @pytest.mark.parametrize("flaw", ["loses", "lags"])

@@ -143,7 +143,10 @@ async def test_a_search_on_workers_brings_back_only_the_failing_run(cluster, tmp
     done = await gong(*command, "--scheduler", cluster.address, cwd=user)
     assert done.code == 1, done.err
     run = user / json.loads(done.out)["run"]
-    assert {path.resolve() for path in (user / "runs").iterdir()} == {run}
+    assert {path.resolve() for path in (user / "runs").iterdir()} == {
+        run,
+        *user.glob("runs/search-*"),
+    }
     assert (run / "report.html").exists()
 
 

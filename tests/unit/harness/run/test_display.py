@@ -54,9 +54,17 @@ def test_the_progress_line_has_the_time_and_the_counts() -> None:
         fault_stats=FaultStats(faults={"kill-leader": 2}),
     )
     line = progress_line(progress, 112.3)
-    for part in ("12.3 s", "loading", "4,321 ok", "3 failed", "5 unknown", "kill-leader 2"):
+    for part in ("12.3 s", "loading", "4,321 ok", "3 failed", "5 unknown", "2 faults"):
         assert part in line
-    assert line.endswith("leader: replica 2, ballot 4.2")
+    assert line.endswith("leader: replica 2")
+
+
+def test_the_progress_line_fits_80_columns() -> None:
+    faults = FaultStats(faults={f"kill:role-{number}": 100 for number in range(9)})
+    busy = Progress(phase="final reads", started_at=1.0, ok=10**6, leader="n1", fault_stats=faults)
+    assert progress_line(busy, 3600).endswith("900 faults")
+    for progress in busy, Progress(waits_for="a service with a long name, " * 5):
+        assert len(progress_line(progress, 3600)) < 80
 
 
 def test_the_leader_is_omitted_if_it_is_unknown() -> None:

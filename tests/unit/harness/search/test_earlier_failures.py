@@ -79,7 +79,7 @@ def test_a_search_that_goes_on_keeps_one_run_of_each_kind(search):
     done = search([failed("a"), PASSED, failed("b"), failed("a")], *SEARCH, "--keep-going")
     kinds = json.loads(Path("runs/latest/result.json").read_text())["search"]["failures"]
     assert [(each["subject"], each["runs"]) for each in kinds] == [("a", 2), ("b", 1)]
-    assert {*map(str, Path("runs").iterdir())} == {"runs/latest", *(each["run"] for each in kinds)}
+    assert {*map(str, Path("runs").glob("kv-*"))} == {each["run"] for each in kinds}
     assert (done.code, len(stored())) == (1, 2)
     assert "failure 2    broken assertion: b, in 1 run" in done.out
 

@@ -1,72 +1,26 @@
 """Searches, with a stand-in for `gong run` that returns results at once."""
 
 import json
-import os
-import signal
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 import trio
-from trio.testing import MockClock
 
 from gong.harness.files.scratch import in_use
 from gong.harness.run.preparation import prepare
 from gong.harness.run.result import FindingKind, RunResult
 from gong.harness.search.cpu_meter import CpuMeter
 from gong.harness.search.tally import Tally
-from tests.support.command_line import caller
 from tests.support.programs import small_store
 
 SYSTEM = f"{small_store.__file__}:System"
 SEARCH = ("run", "--system", SYSTEM, "--seed=1", "--no-virtual-time", "--jobs=1")
 
 
-class Runs:
-    """`fields` gives the result for a seed. After the seed `last`, runs never end."""
-
-    def __init__(self):
-        self.calls = []
-        self.fields = lambda seed: {}
-        self.last = 5
-        self.interrupts = False
-
-    async def __call__(self, job, out):
-        seed = job.options["seed"]
-        run = out / f"kv-{seed}"
-        run.mkdir()
-        if seed > self.last:
-            if self.interrupts:
-                os.kill(os.getpid(), signal.SIGINT)
-            await trio.sleep_forever()
-        assert job.report == "never"
-        self.calls.append(job.options)
-        result = {"outcome": "passed", "verdict": "linearizable", "run": str(run), "ok": 10}
-        result |= {"faults": {"kill": 2}, "leader_changes": 1, "tracebacks": f"{run}/errors.txt"}
-        return RunResult.of(result | self.fields(seed))
-
-
-@pytest.fixture
-def runs(monkeypatch, tmp_path):
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("gong.harness.workers.placement.run_in_child", runs := Runs())
-    monkeypatch.setattr("gong.harness.search.running.write_run_report", lambda path: None)
-
-    def run(*arguments, real=trio.run):  # a signal takes real time to arrive
-        return real(*arguments, clock=None if runs.interrupts else MockClock(autojump_threshold=0))
-
-    monkeypatch.setattr(trio, "run", run)
-    return runs
-
-
-@pytest.fixture
-def gong(capsys):
-    return caller(capsys)
-
-
 def kept():
-    return sorted(path.name for path in Path("runs").iterdir())
+    return sorted(path.name for path in Path("runs").iterdir() if not path.match("search-*"))
 
 
 def test_only_the_first_failing_run_is_kept(runs, gong):
@@ -167,7 +121,7 @@ def test_a_test_that_cannot_run_does_not_use_up_the_time(runs, gong, reason, ok)
     assert "The search gave up" in done.out
 
 
-def test_an_interrupted_search_is_undecided_and_leaves_nothing(runs, gong):
+def test_an_interrupted_search_is_undecided_and_keeps_no_run(runs, gong):
     runs.interrupts = True
     done = gong(*SEARCH, "--search=3600")
     assert (done.code, kept()) == (2, [])
@@ -299,6 +253,7 @@ def test_a_pass_sums_up_the_gaps_of_its_runs_in_one_line(runs, gong):
         "seen": 9,
         "may_write": True,
         "tried": {},
+        "untried": ["lose-response"],
     }
     runs.fields = lambda seed: {
         "tested": "a store",
@@ -404,3 +359,12 @@ def test_a_search_removes_only_the_abandoned_directories_of_others(runs, gong):
     with in_use(Path("runs/.search-is_alive")):
         gong(*SEARCH, "--search=0.05")
     assert kept() == [".search-is_alive", ".search-notes"]
+
+
+def test_the_progress_line_fits_80_columns_and_keeps_the_failures():
+    tally = Tally(first_seed=1, limit_s=28800, cpu_limit_s=50000, keeps_going=True, virtual_s=1e6)
+    tally.add(RunResult(outcome="failed", faults={"kill": 50000}, leader_changes=9000))
+    tally.outcomes.update(passed=12000, undecided=100)
+    line = tally.progress_line(20000, checking=2)
+    assert len(line) < 80
+    assert "12,000 passed, 1 failed" in line
