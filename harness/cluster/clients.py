@@ -28,6 +28,7 @@ from gong.harness.cluster.session import DualMethod, Session
 from gong.harness.formatting.json_values import as_json_value
 from gong.harness.timeline.client_errors import Tracebacks
 from gong.harness.user_code import place_of, with_place
+from gong.harness.virtual.client_stalls import client_task
 from gong.harness.virtual.usage import as_client
 from gong.harness.workloads import Request
 from gong.history import MISMATCH, Info, Invocation, Ok, Recorder, Response
@@ -217,7 +218,7 @@ class _Call:
 
     async def _await(self, method: Callable[..., Awaitable[object]]) -> None:
         if self._begin():
-            self._answer(await method(*self._arguments))
+            self._answer(await client_task(method(*self._arguments)))
 
     def end(self) -> Response:
         """Return the response. If there is none yet, record an unknown outcome."""

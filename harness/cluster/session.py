@@ -18,6 +18,7 @@ import trio
 from gong.harness.cluster.async_library import needs_asyncio, uses_asyncio
 from gong.harness.cluster.calling import ask, on_loop, result_of
 from gong.harness.cluster.interface import Node, System
+from gong.harness.virtual.client_stalls import client_thread, release_threads
 from gong.harness.virtual.usage import as_client
 
 T = TypeVar("T")
@@ -189,6 +190,8 @@ class Session:
         if iscoroutinefunction(close) or (self._is_on_loop and uses_asyncio(self.system)):
             await self.on_loop(self._close_on_loop)
         elif self.is_blocked and self.system.interruptible and close is not None:
+            # A stalled thread would read later, when its descriptor may belong to another client.
+            release_threads()
             await ask(close)
         elif self.is_blocked:
             self.submit(self._call_close)
@@ -217,8 +220,9 @@ async def _serve(
     """Run the jobs on one thread, until None arrives or the Trio run ends."""
 
     def run_all() -> None:
-        while (job := jobs.get()) is not None:
-            job()
+        with client_thread():
+            while (job := jobs.get()) is not None:
+                job()
 
     try:
         await trio.to_thread.run_sync(run_all, abandon_on_cancel=True, limiter=threads)

@@ -6,7 +6,7 @@ from typing import Final
 from msgspec import ValidationError, convert
 
 from gong.harness.errors import InputError
-from gong.harness.faults.actions import clock, disk, links, maintenance, process, threads
+from gong.harness.faults.actions import clients, clock, disk, links, maintenance, process, threads
 from gong.harness.faults.fault import Action, Fault, Kind, Strategy
 from gong.harness.faults.plan import Step
 from gong.harness.faults.strategies import (
@@ -78,6 +78,8 @@ _FAULTS: Final[tuple[type[Fault], ...]] = (
     threads.StarveThread,
     threads.StallThreads,
     threads.StallLocks,
+    clients.StallClients,
+    clients.PauseClient,
     maintenance.KillAfterMaintenance,
 )
 KINDS: Final = {fault.name: fault for fault in _FAULTS}

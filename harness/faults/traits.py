@@ -43,6 +43,8 @@ class Need(Enum):
     """The adapter declares `varied_maintenance`."""
     REQUESTS = auto()
     """The fault sends requests of its own, and gets the run's write-once keys for them."""
+    CLIENTS = auto()
+    """The clients are those of an adapter, so gong can stall them."""
 
 
 Needs: TypeAlias = tuple[Need | Ability, ...]

@@ -21,7 +21,12 @@ from gong.harness.faults.traits import why_not as why_not_kind
 from gong.harness.faults.when import standing_plan, with_moments, with_parsed
 from gong.harness.planning.episodes.plans import Settings
 from gong.harness.planning.episodes.replicas import make_plan
-from gong.harness.planning.episodes.sequences import plan_second_crashes, plan_staggered_outages
+from gong.harness.planning.episodes.sequences import (
+    plan_repeated_outage,
+    plan_second_crashes,
+    plan_staggered_outages,
+    plan_within_background,
+)
 from gong.harness.planning.memory import FAULT, Memory
 from gong.harness.planning.options import FaultOrder, RunOptions
 from gong.harness.planning.system import PlannedSystem, PlannedTopology
@@ -36,6 +41,8 @@ _Planner: TypeAlias = Callable[[Sequence[str], Settings, Mapping[str, fault.Kind
 _SEQUENCES: Final[Mapping[FaultOrder | None, _Planner]] = {
     "second crashes": plan_second_crashes,
     "staggered outages": plan_staggered_outages,
+    "within background": plan_within_background,
+    "repeated outage": plan_repeated_outage,
 }
 
 
@@ -229,6 +236,8 @@ def _lacks(
         lacks.setdefault(Need.MEMBERSHIP, "at least 3 nodes are needed; raise --nodes")
     if Need.MAINTENANCE in needs and not ((declared := system.declared()) and declared.maintenance):
         lacks[Need.MAINTENANCE] = "the system needs an adapter that declares `varied_maintenance`"
+    if Need.CLIENTS in needs and system.declared() is None:
+        lacks[Need.CLIENTS] = "gong can stall only the clients of an adapter"
     probes = {Need.DISK: lambda: why_no_disks(options.out), Need.CLOCK: why_no_clocks}
     if is_sandboxed():  # the process that has prepared the run has already mounted a disk
         del probes[Need.DISK]

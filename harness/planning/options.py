@@ -20,7 +20,12 @@ from gong.harness.faults.selection import ALL, SWARM
 
 BUSY_KEYS: Final = 10
 FaultOrder: TypeAlias = Literal[
-    "second crashes", "staggered outages", "full minutes", "first precedes each"
+    "second crashes",
+    "staggered outages",
+    "full minutes",
+    "first precedes each",
+    "within background",
+    "repeated outage",
 ]
 _TIME_OF_DAY: Final = re.compile(r"([01][0-9]|2[0-3])(:[0-5][0-9]){1,2}")
 

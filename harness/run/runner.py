@@ -207,6 +207,7 @@ class _Run:
             ),
             successes=(lambda: context.progress.ok) if context.options.limits_downtime else None,
             cues=tested.cues,
+            calls=testbed.calls if context.options.fault_order == "repeated outage" else None,
         )
 
     async def perform(self) -> None:

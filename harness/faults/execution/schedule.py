@@ -28,6 +28,7 @@ import trio
 from msgspec import UNSET
 from msgspec.structs import replace
 
+from gong.harness.cluster.network.calls import Calls
 from gong.harness.cluster.network.traffic import traffic_of
 from gong.harness.concurrency.waiting import move_on_when, notify, until
 from gong.harness.faults.cues import Cues
@@ -36,6 +37,7 @@ from gong.harness.faults.execution.finished import redirected
 from gong.harness.faults.execution.full_minutes import wait_for_full_minute_s
 from gong.harness.faults.execution.injection import Injection
 from gong.harness.faults.execution.progress import ProgressWait
+from gong.harness.faults.execution.reconnection import Reconnection
 from gong.harness.faults.execution.triggers import Triggers
 from gong.harness.faults.fault import Kind, Need, Role
 from gong.harness.faults.interface import ActiveFault, Target
@@ -58,6 +60,8 @@ _MARGIN_S: Final = 0.01
 _SERVED_WRITES: Final = 3
 """So many writes show that a system has recovered, and give the next fault something to lose."""
 _RECOVERY_MAX_S: Final = 3.0
+_RECONNECTION_SHARE: Final = 0.15
+"""The largest share of a run that one wait for the callers of a node may take."""
 
 
 class Schedule:
@@ -75,6 +79,7 @@ class Schedule:
         progress: ProgressWait | None = None,
         successes: Callable[[], int] | None = None,
         cues: Cues | None = None,
+        calls: Calls | None = None,
     ) -> None:
         """Prepare to carry out `plan`.
 
@@ -90,6 +95,8 @@ class Schedule:
             successes: returns the number of successful operations so far. If it is given, faults
                 are delayed so that the system serves for half of the time.
             cues: what the system asks of the timing.
+            calls: if they are given, a recovery lasts until the targets of the first fault receive
+                their regular calls again.
         """
         self._target = target
         plan = upgraded(plan, kinds)
@@ -103,6 +110,8 @@ class Schedule:
         self._progress = progress
         self._successes = successes
         self._cues = cues or Cues()
+        self._calls = calls
+        self._reconnection: Reconnection | None = None
         self._downtime: Downtime | None = None
         self._injections: list[Injection] = []
         self._running: list[int] = []
@@ -234,6 +243,8 @@ class Schedule:
         fault, now, downtime = self._plan[index], trio.current_time(), self._downtime
         if fault.awaits_recovery:
             with trio.move_on_at(min(latest, now + self._share_s(index, now) / 4)):
+                if self._reconnection:
+                    await self._reconnection.wait(_RECONNECTION_SHARE * (self._target.end - began))
                 await self._wait_served()
             self._move(index, trio.current_time() - began - fault.start_s)
             return trio.current_time() < latest
@@ -305,6 +316,8 @@ class Schedule:
     async def _inject(self, index: int, began: float) -> None:
         fault = self._plan[index] = self._without_leader(self._plan[index])
         await self._triggers.wait_turn(self._kinds[fault.kind])
+        if self._calls and not self._reconnection:
+            self._reconnection = Reconnection(self._calls, self._kinds[fault.kind])
         target = dataclasses.replace(self._target, random=stream(fault.seed), planned=fault)
         target.store_steps = lambda steps: self._amend(index, steps=steps)
         target.store_crashes = lambda crashes: self._amend(index, crashes=crashes)

@@ -127,7 +127,8 @@ class Starvation(Recipe):
 
 def stalls_threads(kind: Kind) -> bool:
     """Return whether the fault delays threads at random, and can do so for a whole run."""
-    return Placement.CONTINUOUS in kind.placement and not _stalls_at_locks(kind)
+    is_special = _stalls_at_locks(kind) or Need.CLIENTS in kind.needs
+    return Placement.CONTINUOUS in kind.placement and not is_special
 
 
 def _stalls_at_locks(kind: Kind) -> bool:

@@ -7,6 +7,7 @@ from gong.harness.planning.draft import draw_mix, draw_settings, draw_size, draw
 from gong.harness.planning.recipe import Repertoire
 from gong.harness.planning.recipes import (
     calendar,
+    clients,
     connections,
     crashes,
     opening,
@@ -40,6 +41,8 @@ FOR_DATABASES: Final = Repertoire(
         races.Contention(),
         races.LockRaces(),
         races.Starvation(),
+        clients.SlowClients(),
+        clients.PausedClients(),
         crashes.LongOutage(),
         crashes.KillsDuringStalls(),
         crashes.KillsAfterMaintenance(),
@@ -51,6 +54,7 @@ FOR_STACKS: Final = Repertoire(
     steps=(stacks.draw_stack_load,),
     recipes=(
         stacks.AllFaults(),
+        stacks.RepeatedOutage(),
         stacks.DependencyOutage(),
         calendar.PeriodicJobs(),
         connections.CutResponses(),

@@ -1,8 +1,11 @@
 """The load and the recipes of a stack."""
 
+from functools import partial
 from typing import Final
 
-from gong.harness.faults.fault import Need
+from gong.harness.cluster.network.interface import CLIENTS, Ability
+from gong.harness.cluster.roles import CLIENTS_ROLE
+from gong.harness.faults.fault import Kind, Need
 from gong.harness.planning.draft import Draft
 from gong.harness.planning.episodes.plans import is_basic
 from gong.harness.planning.memory import FAULT
@@ -14,6 +17,8 @@ from gong.harness.planning.situation import Situation
 _RATES: Final = (2.5, 3.5, 5.0)
 """Requests take much of a run's CPU time, and a fault at a call needs only one of them."""
 _CLIENTS: Final = (4, 6, 10)
+_OUTAGES: Final = 12
+"""If one outage in four breaks a worker, so many outages break each of a few in most runs."""
 
 
 def draw_stack_load(draft: Draft) -> PartialOptions:
@@ -38,6 +43,56 @@ class AllFaults(Recipe):
     def draw(self, situation: Situation) -> Drawn:
         """Keep the faults and the length of the test."""
         return Drawn(drawn_faults=())
+
+
+class RepeatedOutage(Recipe):
+    """For a service that only sometimes survives a reconnection, or leaks something in each.
+
+    Its other instances would do its work, and a restart would cure it. This drill therefore takes
+    one role away again and again, and never restarts the callers, so that their damage adds up.
+    """
+
+    name = "repeated outage"
+    after_runs = 1
+
+    def suits(self, situation: Situation) -> bool:
+        """Require a role that a service calls, and that the run may kill or disconnect."""
+        return situation.is_open and bool(self._outages(situation))
+
+    def share(self, situation: Situation) -> Fixed:
+        """Take enough time for a few roles."""
+        return Fixed(0.25)
+
+    def draw(self, situation: Situation) -> Drawn:
+        """Take the roles in turn. The load is light, because the run mostly waits for reconnections."""
+        draft = situation.draft
+        return Drawn(
+            drawn_faults=(situation.choices.pick(self.name, self._outages(situation)),),
+            fault_order="repeated outage",
+            trials=_OUTAGES,
+            time_limit_s=120.0,
+            rate=1.0 if "rate" in draft.chosen and "rate" not in draft.given else None,
+        )
+
+    def _outages(self, situation: Situation) -> list[str]:
+        """Return the kill of each called role. If that is left out, return the resets of its links."""
+        layout = situation.draft.system.topology.layout(situation.options.replicas)
+        called = [role for caller, role in layout.calls if caller != CLIENTS_ROLE]
+        outages = []
+        for role in dict.fromkeys(called):
+            nodes = layout.roles[role]
+            kills = situation.in_mix(partial(_kills, nodes))
+            outages += kills or situation.in_mix(partial(_disconnects, nodes))
+        return [kind.name for kind in outages]
+
+
+def _kills(nodes: tuple[int, ...], kind: Kind) -> bool:
+    return is_basic(kind) and Need.KILL in kind.needs and kind.among == nodes
+
+
+def _disconnects(nodes: tuple[int, ...], kind: Kind) -> bool:
+    is_aimed = all(source != CLIENTS and target in nodes for source, target in kind.links)
+    return tuple(kind.needs) == (Ability.BREAK,) and bool(kind.links) and is_aimed
 
 
 class DependencyOutage(Recipe):

@@ -88,6 +88,12 @@ void install_filter();
 // Does so for other calls. The missing ones fail with ENOSYS, and `foreign` decides those of other architectures.
 void install_filter(const std::vector<CallType>& types, std::span<const long> missing, uint32_t foreign);
 
+// client_stalls.cpp
+constexpr int kClientStalls = 0x676f6e63;  // an option of `prctl`
+Action control_client_stalls(World& world, Thread& thread);
+// May stall a thread that a descriptor is about to wake.
+void stall_if_client(World& world, Thread& thread);
+
 // scheduler.cpp
 Time cost_of(Thread& thread, Cost cost);
 bool is_starved(const Process& process);

@@ -144,6 +144,7 @@ Thread& add_thread(World& world, pid_t id, const Thread* parent) {
   Thread& thread = *world.threads.emplace_back(std::make_unique<Thread>());
   thread.id = id;
   if (parent != nullptr) thread.pretended = parent->pretended;
+  thread.is_client = parent != nullptr && parent->is_client;
   if (parent != nullptr && syscall(SYS_tgkill, parent->process->id, id, 0) == 0) {
     thread.process = parent->process;
     thread.timing = thread.process->offspring.split();

@@ -38,6 +38,7 @@ Time due(const World& world, const Thread& thread) {
   if (thread.place == Thread::Place::kInKernel || thread.awaits_namespace) return kNever;
   if (thread.stall > 0 && !thread.unhandled_status && is_starved(*thread.process))
     return thread.ready_at + thread.stall;
+  if (thread.client_stall_end > thread.ready_at && !thread.unhandled_status) return thread.client_stall_end;
   if (!thread.is_blocked || !thread.call.deadline) return thread.ready_at;
   return std::min(thread.ready_at, world.when(*thread.call.deadline, *thread.process) + thread.latency);
 }
@@ -58,7 +59,9 @@ bool wake_ready_threads(World& world) {
   int ready;
   while ((ready = poll(descriptors.data(), descriptors.size(), 0)) < 0) check(errno == EINTR ? 0 : -1, "poll");
   for (size_t index = 0; ready > 0 && index < owners.size(); ++index) {
-    if (descriptors[index].revents != 0) wake(world, *owners[index]);
+    if (descriptors[index].revents == 0 || !owners[index]->is_blocked) continue;
+    stall_if_client(world, *owners[index]);
+    wake(world, *owners[index]);
   }
   return ready > 0;
 }
@@ -110,7 +113,7 @@ void stop_run(World& world) {
 
 }  // namespace
 
-// Only the processes of nodes stall. The runner and its clients have no clock, and a disk only borrows its caller's.
+// Only the processes of nodes starve. The runner and its clients have no clock, and a disk only borrows its caller's.
 bool is_starved(const Process& process) {
   return process.clock != nullptr && process.clock->stall_one_in > 0 && !process.is_disk;
 }
@@ -178,7 +181,7 @@ void run_until_root_exits(World& world) {
       stop_run(world);
       was_stopped = true;
     } else if (world.time = std::max(world.now(), time); next != nullptr) {
-      next->stall = 0;
+      next->stall = next->client_stall_end = 0;
       run_thread(world, *next);
       draw_stall(world, *next);
     } else {

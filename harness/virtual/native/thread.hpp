@@ -190,6 +190,8 @@ struct Thread {
   bool must_stall = false;  // it has stopped at its call only in order to stall
   bool ends_turn = false;   // it has just begun to stall at a breakpoint
   Time stalled_at = 0;      // the start of its last such stall
+  bool is_client = false;   // it runs a client, or descends from a thread that did
+  Time client_stall_end = 0;
   HandOver hand_over = HandOver::kNone;
   mutable uint64_t python_state = 0;  // where its PyThreadState was last found
   bool is_blocked = false;

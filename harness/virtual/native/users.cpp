@@ -204,6 +204,7 @@ long control_capabilities(const Thread& thread, Credentials& own) {
 }
 
 Action on_prctl(World& world, Thread& thread) {
+  if (thread.call.integer(0) == kClientStalls) return control_client_stalls(world, thread);
   if (thread.call.integer(0) != kPretendRoot) return if_pretended<control_capabilities>(world, thread);
   if (thread.pretended) return respond(-EPERM);
   Credentials& root = thread.pretended.emplace();
@@ -266,8 +267,8 @@ std::vector<CallType> user_calls() {
       USER_CALL(capset, set_capabilities),
       CALL(capget, on_capget, Cost::kFree),
       CALL(prctl, on_prctl, Cost::kFree,
-           {kPretendRoot, PR_GET_KEEPCAPS, PR_SET_KEEPCAPS, PR_GET_SECUREBITS, PR_SET_SECUREBITS, PR_CAPBSET_READ,
-            PR_CAPBSET_DROP, PR_CAP_AMBIENT},
+           {kPretendRoot, kClientStalls, PR_GET_KEEPCAPS, PR_SET_KEEPCAPS, PR_GET_SECUREBITS, PR_SET_SECUREBITS,
+            PR_CAPBSET_READ, PR_CAPBSET_DROP, PR_CAP_AMBIENT},
            0),
   };
 #undef USER_CALL

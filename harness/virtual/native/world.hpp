@@ -36,6 +36,16 @@ struct Device {
   Descriptor copy;
 };
 
+// How the clients stall; see client_stalls.cpp.
+struct ClientStalls {
+  int one_in = 0;  // of their waits, or 0 while the fault is not in place
+  Time longest = 0;
+  bool are_long = false;
+  pid_t process = 0, main_thread = 0;  // the runner, and its thread that injects faults
+  Time quiet_until = 0;                // no stall begins before this time
+  long count = 0;
+};
+
 struct World {
   uint64_t seed = 0;
   std::map<std::string, Random> streams;
@@ -51,6 +61,7 @@ struct World {
   int vdso_segment = -1;
   size_t vdso_code_offset = 0;
   std::map<std::string, NodeClock*> node_clocks;
+  ClientStalls client_stalls;
 
   std::vector<std::unique_ptr<Thread>> threads;  // in the order of their creation
   std::vector<Timer> timers;

@@ -1,0 +1,68 @@
+"""The drill that repeats one outage of a stack: what it hits, and how long it waits in between."""
+
+import pytest
+import trio
+
+import gong
+from gong.harness.cluster.network.calls import Calls
+from gong.harness.faults.execution.reconnection import Reconnection
+from gong.harness.faults.fault import variant
+from gong.harness.faults.kinds import KINDS
+from gong.harness.run.preparation import prepare
+from gong.harness.run.result import RunResult
+from gong.harness.search.tally import Tally
+from tests.support.harness.varied_systems import capable_machine
+
+__all__ = ["capable_machine"]  # an automatic fixture
+
+STACK = gong.Stack(
+    db=gong.Service("db {port}"),
+    queue=gong.Service("queue {port}"),
+    api=gong.Service("api {port} {db.url} {queue.url}"),
+)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("left_out", "expected"),
+    [
+        ((), {"kill:db", "kill:queue"}),
+        (("-kill:db",), {"break:api-db", "kill:queue"}),
+        (("-kill", "-break"), set()),
+    ],
+)
+def test_each_run_repeats_one_allowed_outage_of_a_called_role(left_out, expected):
+    tally, outages = Tally(first_seed=0, limit_s=1), set()
+    given = {"vary": True, "virtual_time": True, "nemesis": ("all", *left_out)}
+    for seed in range(20):
+        options = given | {"seed": seed, "already_tried": tuple(tally.tried)}
+        run = prepare(options, test=gong.Test(STACK))
+        tally.add(RunResult(outcome="passed", choices=dict(run.options.choices)))
+        if run.options.fault_order == "repeated outage":
+            assert len(run.plan) >= 10
+            (outage,) = {fault.kind for fault in run.plan}
+            outages.add(outage)
+    assert outages == expected
+
+
+async def test_the_next_outage_waits_for_the_regular_calls_of_its_target(autojump_clock):
+    calls = Calls(str)
+    calls.seen.update(push=9, pop=9, login=1, elsewhere=9)
+    calls.links.update(push={(2, 1)}, pop={(3, 1)}, login={(3, 1)}, elsewhere={(2, 3)})
+    reconnection = Reconnection(calls, variant(KINDS["kill"], among=(1,)))
+
+    async def resume(call, after_s):
+        await trio.sleep(after_s)
+        calls.seen[call] += 2
+
+    async def waited_s(**resumed):
+        began = trio.current_time()
+        async with trio.open_nursery() as nursery:
+            for call, after_s in resumed.items():
+                nursery.start_soon(resume, call, after_s)
+            await reconnection.wait(20)
+            return round(trio.current_time() - began)
+
+    assert await waited_s(push=1, pop=7) == 7
+    assert await waited_s(push=1) == 20
+    assert await waited_s(push=1) == 1
